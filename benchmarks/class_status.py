@@ -22,7 +22,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from labhelpers.lifecycle.provision import ansible_playbook
+from labhelpers.lifecycle.run_ansible import ansible_playbook
 from labhelpers.trainer.classroom.ansible import FORKS, SETTINGS
 from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
 from labhelpers.trainer.classroom.status import HostConnections

@@ -22,10 +22,10 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks.progress import say
-from labhelpers.course.authoring.chapter_index import chapter_files, choose
+from labhelpers.course.authoring.find_chapters import chapter_files, choose
 from labhelpers.course.execution import start_states
 from labhelpers.course.execution.execute_notebook import execute_notebook
-from labhelpers.course.execution.kernels import ensure_kernels
+from labhelpers.course.execution.kernel_setup import ensure_kernels
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.down import destroy
 from labhelpers.lifecycle.snapshots import operations

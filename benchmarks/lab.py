@@ -26,7 +26,7 @@ from labhelpers.lab.lab import open_lab
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.topology import INVENTORY, load_topology
 from labhelpers.lifecycle.down import destroy
-from labhelpers.lifecycle.provision import ansible_playbook, warm_up
+from labhelpers.lifecycle.run_ansible import ansible_playbook, warm_up
 from labhelpers.lifecycle.up import ensure_up
 
 LAB = "test-bench"

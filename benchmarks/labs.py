@@ -24,7 +24,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.container_states import CGROUPS
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lifecycle.down import destroy
-from labhelpers.lifecycle.provision import warm_up
+from labhelpers.lifecycle.run_ansible import warm_up
 from labhelpers.lifecycle.up import ensure_up
 
 PREFIX = "test-side"

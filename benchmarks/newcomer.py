@@ -14,7 +14,7 @@ import time
 from collections.abc import Sequence
 
 from benchmarks.progress import say
-from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.course.authoring.find_chapters import clone_root
 from tests.support.fresh_machine import USER, FreshMachine
 
 BEFORE = "b783614"

@@ -18,7 +18,7 @@ from labhelpers.common import i18n
 from labhelpers.common.command_hints import program, selecting
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, duration, tr
-from labhelpers.course.authoring.chapter_index import PATHS, chapter_files, choose, foundations, own_folder, read_course
+from labhelpers.course.authoring.find_chapters import PATHS, chapter_files, choose, foundations, own_folder, read_course
 
 if TYPE_CHECKING:
     from labhelpers.course.execution.results import RunRecord
@@ -128,7 +128,7 @@ def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> l
     """Execute a request's runs one after the other. A resumed request does not repeat the runs that passed."""
     from labhelpers.lab.nodes.host import require_root_without_terminal
     from labhelpers.trainer.batch import runner
-    from labhelpers.trainer.batch.checkpoints import LabCheckpoints
+    from labhelpers.trainer.batch.chapter_checkpoints import LabCheckpoints
     from labhelpers.trainer.batch.progress import watcher
     from labhelpers.trainer.batch.report import write_report, write_summary
     from labhelpers.trainer.batch.resume import is_interrupted, read_record

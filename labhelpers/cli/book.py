@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 )
 def book(sources: tuple[Path, ...], output: Path | None) -> None:
 
-    from labhelpers.course.authoring.chapter_index import own_folder
+    from labhelpers.course.authoring.find_chapters import own_folder
     from labhelpers.trainer.book import build_book
 
     with steps() as report:

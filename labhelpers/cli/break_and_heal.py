@@ -8,7 +8,7 @@ from click.shell_completion import CompletionItem
 from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import complete_nodes, json_option, lab_option, warn_if_unfinished
 from labhelpers.cli.printing import print_table, warn
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.i18n import tr
 
@@ -119,7 +119,7 @@ def heal(lab: str, as_json: bool, no_wait: bool) -> int:
     ensure_up_after_reboot(opened_lab, _print_progress)
     report = incidents.heal(opened_lab, wait=not no_wait, progress=_print_progress)
     if as_json:
-        document = json_schemas.HealJson(
+        document = json_output_schemas.HealJson(
             lab=lab,
             undone=report.undone,
             repaired=report.repaired,
@@ -129,7 +129,7 @@ def heal(lab: str, as_json: bool, no_wait: bool) -> int:
             cluster=report.cluster,
             seconds=round(report.seconds, 1),
         )
-        json_schemas.print_document(document)
+        json_output_schemas.print_document(document)
     else:
         click.echo("\n".join(report.sentences))
     return 0 if report.ok else 1

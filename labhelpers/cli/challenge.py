@@ -77,7 +77,7 @@ def challenge(
 @click.option("--reset", is_flag=True, help=tr("Give Patroni the course's settings again."))
 @click.argument("chapter", required=False, help=tr("A chapter's number; without it, the case studies are listed."))
 def case_study(lab: str, test: bool, seed: int | None, reset: bool, chapter: str | None) -> int:
-    from labhelpers.course.challenges.acceptance_tests import answer
+    from labhelpers.course.challenges.case_study_runner import answer
     from labhelpers.lab.lab import open_lab
 
     return 0 if answer(lambda: open_lab(lab), click.echo, chapter, test=test, reset=reset, seed=seed) else 1

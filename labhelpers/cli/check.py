@@ -10,7 +10,7 @@ import click
 
 from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import json_option, lab_option, warn_if_unfinished
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
 
@@ -47,8 +47,8 @@ def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: st
 @click.option("--solution", is_flag=True, help=tr("Show all hints, and the command that repairs it."))
 @click.argument("chapter", required=False, shell_complete=complete_chapters, help=tr("A chapter's number, such as 03."))
 def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bool) -> int:
-    from labhelpers.course.authoring.chapter_index import chapter_numbers
     from labhelpers.course.authoring.errors import UnknownChapterError
+    from labhelpers.course.authoring.find_chapters import chapter_numbers
     from labhelpers.course.challenges.state import require_no_challenge
     from labhelpers.course.checks import chapters, nothing_to_check
     from labhelpers.lab import trainee_progress
@@ -60,7 +60,9 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
         if selected not in numbers:
             raise UnknownChapterError(str(chapter), numbers or with_checks)
         if as_json:
-            json_schemas.print_document(json_schemas.CheckJson(lab=lab, chapters=[{"chapter": selected, "checks": []}]))
+            json_output_schemas.print_document(
+                json_output_schemas.CheckJson(lab=lab, chapters=[{"chapter": selected, "checks": []}])
+            )
         else:
             click.echo(nothing_to_check(selected))
         return 0
@@ -70,7 +72,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
         trainee_progress.begin()
     warn_if_unfinished(lab)
     require_no_challenge(opened_lab)
-    chapter_documents: list[json_schemas.CheckedChapterJson] = []
+    chapter_documents: list[json_output_schemas.CheckedChapterJson] = []
     all_passed = True
     with closing(opened_lab):
         for number in [selected] if selected else with_checks:
@@ -85,7 +87,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
                 break
 
     if as_json:
-        json_schemas.print_document(json_schemas.CheckJson(lab=lab, chapters=chapter_documents))
+        json_output_schemas.print_document(json_output_schemas.CheckJson(lab=lab, chapters=chapter_documents))
     return 0 if all_passed else 1
 
 
@@ -106,7 +108,7 @@ def _run_checks(lab: Lab, chapter: str, level: int) -> list[CheckResult]:
 def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed: bool, lab: str) -> None:
     from labhelpers.course.checks import cannot_tell, leaves_no_trace
     from labhelpers.jupyter.magics.check_results import result_text
-    from labhelpers.jupyter.widgets.output_display import plain_bar
+    from labhelpers.jupyter.widgets.output_style_and_updates import plain_bar
 
     passed_count = sum(result.passed for result in results)
     heading = tr("Chapter {number}", number=chapter)
@@ -122,8 +124,8 @@ def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed:
         click.echo(tr("More: {more}", more=next_hint))
 
 
-def _document(result: CheckResult, level: int) -> json_schemas.CheckedStepJson:
-    findings: list[json_schemas.FindingJson] = [
+def _document(result: CheckResult, level: int) -> json_output_schemas.CheckedStepJson:
+    findings: list[json_output_schemas.FindingJson] = [
         {
             "key": finding.key,
             "node": finding.node,

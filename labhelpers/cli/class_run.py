@@ -15,7 +15,7 @@ from labhelpers.cli.options import chapters_argument, language_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common import i18n
 from labhelpers.common.i18n import Language, duration, tr
-from labhelpers.course.authoring.chapter_index import chapter_files, choose
+from labhelpers.course.authoring.find_chapters import chapter_files, choose
 from labhelpers.trainer.classroom.current_inventory import class_command
 
 if TYPE_CHECKING:

@@ -143,7 +143,7 @@ def status(classroom: Classroom, hosts: list[str], watch: bool) -> int:
 
 
 def _print_status(statuses: list[HostStatus]) -> int:
-    from labhelpers.trainer.classroom.trainee_progress import progress_of
+    from labhelpers.trainer.classroom.progress_from_status import progress_of
 
     now = datetime.datetime.now().astimezone()
     trainees = [progress_of(host_status) for host_status in statuses]

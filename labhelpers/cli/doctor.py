@@ -17,6 +17,6 @@ from labhelpers.common.i18n import tr
 def doctor(lab: str, as_json: bool) -> int:
     from labhelpers.lab.nodes.topology import load_topology
     from labhelpers.lifecycle.doctor import examine_machine, print_facts
-    from labhelpers.lifecycle.provision import is_up
+    from labhelpers.lifecycle.run_ansible import is_up
 
     return print_facts(lab, list(examine_machine(lab, lab_is_up=is_up(load_topology(lab)))), as_json=as_json)

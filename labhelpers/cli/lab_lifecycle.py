@@ -11,7 +11,7 @@ import click
 from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import json_option, lab_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps, warn
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.errors import HostError, LabNotFoundError, did_you_mean
 from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, tr
@@ -29,8 +29,8 @@ STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "
     examples={"warmup": tr("on each machine, the day before")},
 )
 def warmup() -> None:
-    from labhelpers.lifecycle.provision import warm_up
-    from labhelpers.trainer.slides.reveal import reveal_files
+    from labhelpers.lifecycle.run_ansible import warm_up
+    from labhelpers.trainer.slides.fetch_revealjs import reveal_files
 
     with steps() as report:
         image = warm_up(report)
@@ -69,7 +69,9 @@ def ensure_up(lab: str, *, as_json: bool = False) -> None:
         changed = up.ensure_up(lab, report, say_waiting)
 
     if as_json:
-        json_schemas.print_document(json_schemas.UpJson(lab=lab, changed=changed, seconds=round(report.seconds, 1)))
+        json_output_schemas.print_document(
+            json_output_schemas.UpJson(lab=lab, changed=changed, seconds=round(report.seconds, 1))
+        )
     elif changed:
         click.echo(
             tr("The lab {lab!r} is up: SSH answers on every node ({took}).", lab=lab, took=duration(report.seconds))
@@ -160,7 +162,7 @@ def labs(as_json: bool) -> None:
 
     entries = list_labs.labs()
     if as_json:
-        json_schemas.print_document(json_schemas.LabsJson(labs=entries))
+        json_output_schemas.print_document(json_output_schemas.LabsJson(labs=entries))
     elif entries:
         rows = [(entry.name, entry.state_text, megabytes(entry.size_bytes)) for entry in entries]
         print_table((tr("Name"), tr("State"), tr("Size")), rows, right=(2,))
@@ -215,7 +217,7 @@ def status(lab: str, as_json: bool) -> None:
     current_status = lab_status(topology, find_problems=challenge is None)
     unfinished = unfinished_text(lab)
     if as_json:
-        json_schemas.print_document(current_status.to_json(unfinished))
+        json_output_schemas.print_document(current_status.to_json(unfinished))
         return
     if current_status.is_absent:
         click.echo(LabNotFoundError(lab))

@@ -23,7 +23,7 @@ import click
 
 from labhelpers.cli.command_decorators import NO_REWRAP
 from labhelpers.cli.options import ALIASES
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.errors import LabError, did_you_mean, printable
 from labhelpers.common.french_typography import NO_BREAK_SPACE, french
@@ -267,7 +267,7 @@ def run_guarded(call: Callable[[], Any], *, as_json: bool = False) -> int:
         exit_status = INTERRUPTED
     message = printable(message)  # a file's name may be anything
     if as_json:
-        json_schemas.print_document(json_schemas.ErrorJson(error=message))
+        json_output_schemas.print_document(json_output_schemas.ErrorJson(error=message))
     else:
         click.echo(f"workshop: {message}", err=True)
     return exit_status

@@ -13,7 +13,7 @@ from labhelpers.common.i18n import tr
 @workshop_command(tr("Generate the notebooks from notebooks/src."), examples={"notebooks": ""})
 @click.option("--check", is_flag=True, help=tr("Write nothing; fail with the names of the notebooks that differ."))
 def notebooks(check: bool) -> None:
-    from labhelpers.course.authoring.chapter_index import clone_root, notebooks_directory, read_course
+    from labhelpers.course.authoring.find_chapters import clone_root, notebooks_directory, read_course
     from labhelpers.course.authoring.generate_notebooks import differences, generate
 
     directory = notebooks_directory()

@@ -10,7 +10,7 @@ import click
 from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.errors import LabNotFoundError
 from labhelpers.common.i18n import duration, number, tr
 from labhelpers.common.paths import LabPaths
@@ -47,7 +47,7 @@ def progress(lab: str, as_json: bool) -> None:
     lines = trainee_progress.read(paths)
     summary = tally(lines)
     if as_json:
-        json_schemas.print_document({"lab": lab, **msgspec.to_builtins(summary)})
+        json_output_schemas.print_document({"lab": lab, **msgspec.to_builtins(summary)})
     elif not lines:
         click.echo(tr("Nothing yet. Open a chapter in JupyterLab, answer its questions and run its checks."))
     else:

@@ -47,7 +47,7 @@ from labhelpers.common.i18n import LANGUAGES, tr
 @click.option("--shard", metavar="K/N", help=tr("Execute only the K-th of N sets of notebooks."))
 def test(arguments: tuple[str, ...], everything: bool, language: str | None, shard: str | None) -> None:
     from labhelpers.common.errors import LabError
-    from labhelpers.course.authoring.chapter_index import clone_root
+    from labhelpers.course.authoring.find_chapters import clone_root
 
     root = clone_root()
     if not (root / "tests").is_dir():

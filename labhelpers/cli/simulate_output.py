@@ -9,13 +9,13 @@ from importlib.metadata import version
 from rich.console import Console
 from rich.text import Text
 
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult, differ, surprises
+from labhelpers.simulation.report.scenario_results import ScenarioResult, differ, surprises
 from labhelpers.simulation.summary import OutcomeSummary
 
 NAME_WIDTH, OUTAGE_WIDTH = 25, 8
@@ -215,7 +215,7 @@ def print_document(
     pairs = list(differing(result_stream)) if len(settings) > 1 else None
     results = list(result_stream) if pairs is None else [before for before, _ in pairs]
     cluster = spec.cluster
-    document: json_schemas.SimulateJson = {
+    document: json_output_schemas.SimulateJson = {
         "patroni": version("patroni"),
         "members": list(cluster.members),
         "etcd": list(cluster.etcd),
@@ -233,16 +233,16 @@ def print_document(
             {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
             for line in results[0].log
         ]
-    json_schemas.print_document(document)
+    json_output_schemas.print_document(document)
     return results
 
 
-def _scenario_document(result: ScenarioResult) -> json_schemas.ScenarioJson:
+def _scenario_document(result: ScenarioResult) -> json_output_schemas.ScenarioJson:
     effects = [_outcome_document(effect) for effect in result.effects]
     return {"name": result.scenario.name, "title": result.scenario.title, "effects": effects}
 
 
-def _outcome_document(effect: OutcomeSummary) -> json_schemas.OutcomeSummaryJson:
+def _outcome_document(effect: OutcomeSummary) -> json_output_schemas.OutcomeSummaryJson:
     return {
         "kind": effect.kind,
         "share": effect.share,

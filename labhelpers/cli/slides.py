@@ -25,7 +25,7 @@ from labhelpers.common.i18n import LANGUAGES, tr
 @sources_option
 @click.option("--output", type=DIRECTORY, metavar="DIR", help=tr("Where the slides go. Default: slides in the clone."))
 def slides(chapters: tuple[str, ...], sources: tuple[Path, ...], output: Path | None) -> None:
-    from labhelpers.course.authoring.chapter_index import own_folder
+    from labhelpers.course.authoring.find_chapters import own_folder
     from labhelpers.trainer.slides import make_decks
 
     decks = make_decks(chapters, sources or (own_folder() / "runs",), output or own_folder() / "slides")

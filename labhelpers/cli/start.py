@@ -16,7 +16,7 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LANGUAGES, Language, tr
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.authoring.chapter_index import OWN, chapter_files, notebooks_directory, own_folder
+from labhelpers.course.authoring.find_chapters import OWN, chapter_files, notebooks_directory, own_folder
 
 SERVER = "server.pid"
 """The name of the file that holds the pid of a lab's JupyterLab."""
@@ -44,7 +44,7 @@ SERVER = "server.pid"
 def start(lab: str, language: Language | None, port: int, no_browser: bool) -> None:
 
     from labhelpers.course.authoring.kernelspecs import KERNELS
-    from labhelpers.course.execution.kernels import ensure_kernels, environment
+    from labhelpers.course.execution.kernel_setup import ensure_kernels, environment
     from labhelpers.jupyter import jupyterlab_settings, server_extension
     from labhelpers.lab.nodes.host import require_root_without_terminal
 

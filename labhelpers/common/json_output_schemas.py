@@ -293,7 +293,7 @@ class SimulateJson(TypedDict):
         corrections: Objects of the class ``labhelpers.simulation.report.clamped_settings.Correction``.
         not_simulated: The parts of the configuration that the simulation ignores.
         faults: The scenarios; with ``--against``, only those that end differently.
-        surprises: Objects of the class ``labhelpers.simulation.report.compare_results.Surprise``.
+        surprises: Objects of the class ``labhelpers.simulation.report.scenario_results.Surprise``.
         against: The same scenarios with the other configuration.
         told: With ``--tell``, the trace of a typical run.
     """

@@ -20,7 +20,7 @@ from typing import Annotated, TypeAlias
 
 import msgspec
 
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import BusyError, LabError
 from labhelpers.common.i18n import LazyText
@@ -121,7 +121,7 @@ class Incident:
             return time.monotonic() - self.since_monotonic
         return (datetime.now(UTC) - self.since).total_seconds()
 
-    def to_json(self) -> json_schemas.IncidentJson:
+    def to_json(self) -> json_output_schemas.IncidentJson:
         """Return the incident as a part of the lab's status."""
         return {
             "id": self.id,

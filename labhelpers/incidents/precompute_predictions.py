@@ -18,7 +18,7 @@ import msgspec
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Settings, SimQuery, healthy
-from labhelpers.incidents.prediction.cache import TABLE
+from labhelpers.incidents.prediction.cached_predictor import TABLE
 from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.incidents.target_selection import choose
 from labhelpers.lab.nodes.topology import Topology, load_topology

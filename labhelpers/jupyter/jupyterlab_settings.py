@@ -16,7 +16,7 @@ from typing import Any
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import ensure_text
-from labhelpers.course.authoring.chapter_index import ChapterFile
+from labhelpers.course.authoring.find_chapters import ChapterFile
 from labhelpers.lab.nodes.topology import load_topology
 
 SETTINGS: dict[str, dict[str, Any]] = {

@@ -1,4 +1,4 @@
-"""Opens the course in the browser, as an extension of the Jupyter server.
+"""A Jupyter server extension that redirects ``/workshop`` to the first chapter in the user's language.
 
 ``/workshop`` leads to the first chapter in the language that the browser asks for, unless ``workshop start
 --language`` chose one.
@@ -20,7 +20,7 @@ from tornado import web
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import Language, language, tr
-from labhelpers.course.authoring.chapter_index import chapter_files
+from labhelpers.course.authoring.find_chapters import chapter_files
 from labhelpers.jupyter.jupyterlab_settings import first_page
 
 PATH = "/workshop"

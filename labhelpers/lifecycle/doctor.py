@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.command_hints import MAIN, command_hint, program
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import log_file
@@ -171,7 +171,7 @@ def print_facts(lab: str, facts: list[MachineFact], *, as_json: bool) -> int:
         The exit status: 1 if something needs repair, otherwise 0.
     """
     if as_json:
-        json_schemas.print_document(json_schemas.DoctorJson(lab=lab, machine=facts))
+        json_output_schemas.print_document(json_output_schemas.DoctorJson(lab=lab, machine=facts))
     else:
         _print(facts)
     return 1 if any(fact.remedy for fact in facts) else 0

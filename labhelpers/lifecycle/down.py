@@ -12,7 +12,7 @@ from labhelpers.lab.lock import is_held, locked
 from labhelpers.lab.nodes.host import as_root, bridge_is_ours, bridge_is_unfinished
 from labhelpers.lab.nodes.topology import Topology, load_topology
 from labhelpers.lifecycle.file_ownership import hand_over, is_mine
-from labhelpers.lifecycle.provision import ProgressCallback, no_progress, play
+from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress, play
 from labhelpers.recording.recording_lock import end_recording
 
 PURGE = """

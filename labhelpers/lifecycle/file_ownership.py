@@ -1,4 +1,4 @@
-"""Gives a lab's files to the user who brings it up. Any user who can become root may take over any lab.
+"""Transfers the ownership of a lab's files to the user who starts the lab.
 
 The lab's keys, journal, recordings, logs and settings belong to the user. The nodes' disks, their layers in the
 snapshots and LXC's files belong to root, in directories that only the user can enter.

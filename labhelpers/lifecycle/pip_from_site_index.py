@@ -1,4 +1,4 @@
-"""Installs Python packages from this site's package index, ignoring all other pip settings of the user or machine.
+"""Installs Python packages from the locally configured package index, ignoring all other pip settings.
 
 ``python -m labhelpers.lifecycle.pip_from_site_index install ARGUMENT…`` installs into that Python's environment. It
 uses uv if uv is installed, which takes a fifth of the time. If uv fails, pip tries: it supports more ways to reach an

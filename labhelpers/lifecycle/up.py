@@ -14,7 +14,7 @@ from labhelpers.lab.lock import locked
 from labhelpers.lab.nodes.host import network_is_up
 from labhelpers.lab.nodes.topology import LabConfigDamagedError, Topology, load_topology, read_lab_config
 from labhelpers.lifecycle.file_ownership import hand_over, is_mine
-from labhelpers.lifecycle.provision import ProgressCallback, image_is_there, is_up, no_progress, play, warm_up
+from labhelpers.lifecycle.run_ansible import ProgressCallback, image_is_there, is_up, no_progress, play, warm_up
 from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
 from labhelpers.lifecycle.snapshots.operations import resume
 

@@ -1,4 +1,4 @@
-"""Maintains the marks on a recording's time axis, each with its prediction.
+"""Maintains the marks for incidents and manual operations on a recording's time axis, with their predictions.
 
 A mark is written at once, and again when its action has completed, when its prediction is ready, and when it ends.
 """

@@ -18,7 +18,7 @@ from labhelpers import incidents
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.incidents.prediction import cache
+from labhelpers.incidents.prediction import cached_predictor
 from labhelpers.incidents.prediction.simulation_input import parts_of
 from labhelpers.recording import charts
 from labhelpers.recording.batch_parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
@@ -189,7 +189,7 @@ def predict(lab: Lab, work: FaultKind, *nodes: str) -> None:
         UsageError: The operation or a node is unknown.
     """
     fault = Fault(work, tuple(lab.topology.expand(nodes)))
-    prediction = cache.predict(incidents.engine(lab).lab_state().as_predicted_from().ask(fault))
+    prediction = cached_predictor.predict(incidents.engine(lab).lab_state().as_predicted_from().ask(fault))
     print(tr("A prediction, not a measurement: {prediction}", prediction=prediction.short()))
 
 
@@ -246,7 +246,7 @@ def explain(session: Session) -> None:
     from labhelpers.simulation import simulate
 
     question = session.question()
-    prediction = cache.predict(question)
+    prediction = cached_predictor.predict(question)
     if question is None or not prediction.runs:
         raise LabError(tr("This recording has no incident that was simulated. Run the cell with the fault first."))
     first_logged_at: dict[str, float] = {}

@@ -1,4 +1,4 @@
-"""Detects the start and end of incidents, whether they come from a button, a cell or a terminal.
+"""Polls the incident journal, and reports the start and end of each incident to a recording.
 
 The incidents' journal is a directory. Its modification time is checked, which is cheap, and it is read only after a
 change.

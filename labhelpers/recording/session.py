@@ -27,7 +27,7 @@ from labhelpers.lab.nodes.container_states import StatesReader
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.recording.annotations import Marks, question_by_hand
 from labhelpers.recording.commit_audit import Account, account_on
-from labhelpers.recording.incident_detection import IncidentFollower
+from labhelpers.recording.incident_journal_poller import IncidentFollower
 from labhelpers.recording.invariants import Report, report
 from labhelpers.recording.leader_key_watch import KeyLog
 from labhelpers.recording.node_logs import read_events

@@ -1,4 +1,4 @@
-"""The prediction for an incident: the next leader, who can write, whether commits may be lost, and when."""
+"""Defines ``Prediction``, an incident's expected outcome (leader, writers, lost commits, timing), and its texts."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from functools import cache
 import yaml
 
 from labhelpers.common.i18n import Language
-from labhelpers.course.authoring.chapter_index import chapter_files
+from labhelpers.course.authoring.find_chapters import chapter_files
 
 PREDICT = "%%predict "
 

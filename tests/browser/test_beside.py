@@ -9,7 +9,7 @@ from jupyterlab_server.workspaces_handler import WorkspacesManager
 from playwright.sync_api import Locator, Page, expect
 
 from labhelpers import incidents
-from labhelpers.course.authoring.chapter_index import chapter_files
+from labhelpers.course.authoring.find_chapters import chapter_files
 from labhelpers.jupyter.jupyterlab_settings import layout
 from labhelpers.jupyter.magics.node_output import SMALLEST_PIXELS
 from labhelpers.lab.lab import Lab

@@ -6,8 +6,8 @@ import nbformat
 import pytest
 from playwright.sync_api import Page, expect
 
+from labhelpers.recording.charts.embed_in_notebook import bundle
 from labhelpers.recording.charts.incident import incident_figure
-from labhelpers.recording.charts.static_figure import bundle
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.recording_file import Recording
 from tests.support.jupyterlab import OWN, JupyterLab, opened

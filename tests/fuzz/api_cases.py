@@ -15,7 +15,7 @@ from labhelpers.common import waiting
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.paths import validate_lab_name
 from labhelpers.course import checks
-from labhelpers.course.authoring import chapter_index
+from labhelpers.course.authoring import find_chapters
 from labhelpers.course.execution import start_states
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, split, split_command
@@ -206,7 +206,7 @@ def _course(lab: Lab) -> dict[str, Any]:
         "snapshots.find": (lambda name: operations.find(lab, name), (absent_snapshot,)),
         "archive.take": (lambda name: export_import.take(lab, Path(A_FILE, "none", name.lstrip("/"))), (raw_words,)),
         "chapter_index.choose": (
-            lambda name: chapter_index.choose([name], chapter_index.chapter_files()),
+            lambda name: find_chapters.choose([name], find_chapters.chapter_files()),
             (raw_words,),
         ),
         "states.is_at_start": (lambda name: start_states.is_at_start(lab, name), (absent_snapshot,)),

@@ -21,13 +21,13 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.ssh import Node, Nodes
 from labhelpers.lab.nodes.topology import Topology
-from labhelpers.lifecycle import down, provision, up
+from labhelpers.lifecycle import down, run_ansible, up
 from labhelpers.recording import experiment
 
 OWNERS: dict[str, Any] = {
     "": labhelpers, "recording": recording, "incidents": incidents, "checks": checks,
     "experiment": experiment, "panel": panel,
-    "quorum": quorum, "waiting": waiting, "lab": Lab, "lock": lock, "provision": provision,
+    "quorum": quorum, "waiting": waiting, "lab": Lab, "lock": lock, "provision": run_ansible,
     "up": up, "down": down, "node": Node, "nodes": Nodes, "containers": Containers, "topology": Topology,
     "patroni": Patroni, "etcd": Etcd, "postgres": Postgres, "pgbackrest": PgBackRest,
 }  # fmt: skip

@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.course.authoring.chapter_index import ChapterFile, chapter_files, choose, foundations, read_course
+from labhelpers.course.authoring.find_chapters import ChapterFile, chapter_files, choose, foundations, read_course
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import open_lab
 from labhelpers.lifecycle.up import ensure_up
 from labhelpers.trainer.batch import runner
-from labhelpers.trainer.batch.checkpoints import LabCheckpoints
+from labhelpers.trainer.batch.chapter_checkpoints import LabCheckpoints
 from labhelpers.trainer.batch.progress import Lines
 from tests.support.small_notebooks import write_notebook
 from tests.support.this_machine import WORKSHOP, leaving_nothing, workshop

@@ -19,8 +19,8 @@ from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.lab.lab import Lab
 from labhelpers.recording import experiment
+from labhelpers.recording.charts.embed_in_notebook import LARGEST_BYTES, bundle
 from labhelpers.recording.charts.incident import incident_figure
-from labhelpers.recording.charts.static_figure import LARGEST_BYTES, bundle
 from labhelpers.recording.commit_audit import account_on, read_rows
 from labhelpers.recording.record_types import TABLE, Attempt
 from labhelpers.recording.recording_lock import end_recording

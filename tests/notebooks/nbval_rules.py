@@ -6,7 +6,7 @@
 * If the chapters that a notebook builds on were not executed just before, its lab is prepared as by ``workshop run``.
 * A misspelt magic fails: IPython only prints its ``UsageError``, and nbval sees nothing wrong in that.
 * A task that passes before it is done fails.
-* Kernels talk over private sockets (:mod:`labhelpers.course.execution.kernels`): no race for a port.
+* Kernels talk over private sockets (:mod:`labhelpers.course.execution.kernel_setup`): no race for a port.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pathlib import Path
 import pytest
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.chapter_index import chapter_files, notebooks_directory
+from labhelpers.course.authoring.find_chapters import chapter_files, notebooks_directory
 from labhelpers.course.execution.execute_notebook import OUTPUT_TIMEOUT_SECONDS
 from tests.support.course_lab import CourseLab, course_foundations
 from tests.support.labs import session_lab
@@ -47,7 +47,7 @@ def pytest_configure(config: pytest.Config) -> None:
         import nbval.kernel
         from jupyter_client.manager import KernelManager
 
-        from labhelpers.course.execution.kernels import with_private_sockets
+        from labhelpers.course.execution.kernel_setup import with_private_sockets
 
         # nbval has no option for it, and calls its manager without awaiting.
         nbval.kernel.KernelManager = with_private_sockets(KernelManager)

@@ -18,7 +18,7 @@ from playwright.sync_api import sync_playwright
 
 from labhelpers.common.i18n import Language
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.authoring.chapter_index import ChapterFile, clone_root
+from labhelpers.course.authoring.find_chapters import ChapterFile, clone_root
 from labhelpers.course.execution import start_states
 from labhelpers.course.execution.execute_notebook import execute_notebook
 from labhelpers.course.execution.results import ChapterRecord, RunRecord

@@ -22,8 +22,8 @@ from pathlib import Path
 import pytest
 from pexpect.fdpexpect import fdspawn
 
-from labhelpers.common import json_schemas
-from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.common import json_output_schemas
+from labhelpers.course.authoring.find_chapters import clone_root
 from labhelpers.lifecycle.pip_from_site_index import PASSES
 from tests.support.documents import read_document
 
@@ -111,7 +111,7 @@ def test_what_only_tells_something_installs_nothing(clone: Path) -> None:
     assert typed(link).stdout == typed(link, "--help").stdout
     assert typed(link, _WORKSHOP_COMPLETE="bash_source").stdout == ""
     assert re.search(r"^[✓→] root ", typed(link, "doctor").stdout, re.MULTILINE)
-    assert read_document(typed(link, "doctor", "--json").stdout, json_schemas.DoctorJson)["machine"]
+    assert read_document(typed(link, "doctor", "--json").stdout, json_output_schemas.DoctorJson)["machine"]
     assert set(clone.rglob("*")) == before
 
 

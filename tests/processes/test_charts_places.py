@@ -9,7 +9,7 @@ import nbformat
 import pytest
 
 from labhelpers.course.execution.execute_notebook import execute_notebook
-from labhelpers.recording.charts.static_figure import PLOTLY_MIME
+from labhelpers.recording.charts.embed_in_notebook import PLOTLY_MIME
 
 BEGIN = f"""
 import sys

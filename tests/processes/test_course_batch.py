@@ -19,12 +19,12 @@ import pytest
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import Language
 from labhelpers.common.state_files import decode
-from labhelpers.course.authoring.chapter_index import chapter_files, clone_root, foundations, read_course
 from labhelpers.course.authoring.chapter_source import Chapter
 from labhelpers.course.authoring.errors import NotebooksMissingError
+from labhelpers.course.authoring.find_chapters import chapter_files, clone_root, foundations, read_course
 from labhelpers.course.authoring.generate_notebooks import generate
 from labhelpers.course.execution.execute_notebook import CellStarted, first_line
-from labhelpers.course.execution.kernels import batch_kernel_manager, sweep_sockets
+from labhelpers.course.execution.kernel_setup import batch_kernel_manager, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
 from labhelpers.trainer.batch import runner
 from labhelpers.trainer.batch.report import report_html, write_report
@@ -244,7 +244,7 @@ def test_batch_kernels_listen_on_no_port_and_leave_no_socket(tmp_path: Path) -> 
 
 def test_sockets_of_a_killed_batch_are_swept_and_a_living_ones_are_not() -> None:
     script = (
-        "from labhelpers.course.execution.kernels import batch_kernel_manager as m; "
+        "from labhelpers.course.execution.kernel_setup import batch_kernel_manager as m; "
         "k = m()(); print(k._sockets, flush=True)"
     )
     process = subprocess.run(

@@ -9,7 +9,7 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.course.authoring.find_chapters import clone_root
 from tests.support.course_lab import follows
 
 

@@ -15,10 +15,10 @@ import pytest
 
 from labhelpers.common import child_environment
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.execution import kernels
+from labhelpers.course.execution import kernel_setup
 from labhelpers.course.execution.execute_notebook import execute_notebook
 from labhelpers.jupyter.jupyterlab_settings import terminal_files
-from labhelpers.jupyter.magics.local_shell import host_environment, run_on_host
+from labhelpers.jupyter.magics.run_host_script import host_environment, run_on_host
 from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, load_topology
 from labhelpers.lifecycle import file_ownership
 from labhelpers.recording.outage_summary import without_commit
@@ -73,7 +73,7 @@ def test_the_nodes_are_asked_past_the_sites_proxy(monkeypatch: pytest.MonkeyPatc
         monkeypatch.setenv(name, value)
     monkeypatch.setenv("no_proxy", "intranet")
     node = load_topology("test-x").node("pg-1")
-    for environ in (kernels.environment("test-x"), host_environment("test-x")):
+    for environ in (kernel_setup.environment("test-x"), host_environment("test-x")):
         assert environ["HTTPS_PROXY"] == "http://192.0.2.1:3128"
         for name in ("no_proxy", "NO_PROXY"):
             assert {"intranet", node.name, node.address} <= set(environ[name].split(","))

@@ -21,7 +21,7 @@ from labhelpers.incidents.prediction import (
     healthy,
     predict,
 )
-from labhelpers.incidents.prediction.cache import TABLE, simulated
+from labhelpers.incidents.prediction.cached_predictor import TABLE, simulated
 from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.incidents.prediction.worker import answer
 from labhelpers.jupyter.widgets.panel_model import panel_state

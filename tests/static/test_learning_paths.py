@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.course.authoring.chapter_index import PATHS, read_course
+from labhelpers.course.authoring.find_chapters import PATHS, read_course
 from labhelpers.course.authoring.start_state_cells import all_chapter_code, required_chapters
 
 HOURS = {"two-hours": 2, "tutorial": 3, "one-day": 6, "three-days": 18, "second-year": 6}

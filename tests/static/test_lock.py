@@ -14,7 +14,7 @@ from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
 from packaging.utils import NormalizedName, canonicalize_name
 
-from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.course.authoring.find_chapters import clone_root
 from tests.static.test_packaging import named_in_pyproject
 
 ROOT = clone_root()

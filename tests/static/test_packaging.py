@@ -15,7 +15,7 @@ import yaml
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.course.authoring.find_chapters import clone_root
 
 ROOT = clone_root()
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
@@ -89,7 +89,7 @@ def test_wheel_carries_the_packages_data(tmp_path: Path) -> None:
 
 
 def test_generated_notebooks_agree_with_their_sources() -> None:
-    from labhelpers.course.authoring.chapter_index import notebooks_directory, read_course
+    from labhelpers.course.authoring.find_chapters import notebooks_directory, read_course
     from labhelpers.course.authoring.generate_notebooks import differences
 
     directory = notebooks_directory()

@@ -8,10 +8,10 @@ from typing import Any
 import nbformat
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.authoring.find_chapters import read_course
 from labhelpers.course.authoring.generate_notebooks import generate
+from labhelpers.recording.charts.embed_in_notebook import bundle
 from labhelpers.recording.charts.incident import headline, incident_figure
-from labhelpers.recording.charts.static_figure import bundle
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.recording_file import Recording
 from tests.support import scenes

@@ -24,7 +24,7 @@ from playwright.sync_api import TimeoutError as PageTimeout
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import timeout_factor, wait_until
-from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.course.authoring.find_chapters import clone_root
 
 T = TypeVar("T")
 CHROMIUM = Path(__file__).with_name("chromium")

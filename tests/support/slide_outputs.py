@@ -8,10 +8,10 @@ from typing import Any
 import nbformat
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.chapter_index import read_course
 from labhelpers.course.authoring.chapter_source import Chapter
+from labhelpers.course.authoring.find_chapters import read_course
 from labhelpers.recording import charts
-from labhelpers.recording.charts.static_figure import bundle
+from labhelpers.recording.charts.embed_in_notebook import bundle
 from labhelpers.recording.comparison import Comparison
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.recording_file import Recording

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labhelpers.course.checks import find_check
-from labhelpers.course.toolkit.task_checks import QuestionCheck
+from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
 
 BY_CHANCE = "%task task.pg-1-follows"
 """A thawed leader does not always diverge, as chapter 07 says."""

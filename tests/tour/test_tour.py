@@ -23,7 +23,7 @@ import pytest
 
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.authoring.chapter_index import chapter_files, chapter_numbers
+from labhelpers.course.authoring.find_chapters import chapter_files, chapter_numbers
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.chapters.start_state_checks import ALREADY_DONE
 from labhelpers.course.checks import start_results

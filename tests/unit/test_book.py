@@ -14,7 +14,7 @@ from bs4 import BeautifulSoup, Tag
 from labhelpers.cli.main import main
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
-from labhelpers.course.authoring.chapter_index import notebooks_directory
+from labhelpers.course.authoring.find_chapters import notebooks_directory
 from labhelpers.trainer.book import Book, build_book
 from labhelpers.trainer.book.build import _put
 from labhelpers.trainer.book.chapter import terms_of

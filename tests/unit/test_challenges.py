@@ -16,7 +16,7 @@ import pytest
 from labhelpers.cli.main import main
 from labhelpers.common.errors import BusyError, LabError, UsageError
 from labhelpers.common.i18n import LANGUAGES
-from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.authoring.find_chapters import read_course
 from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.commands import listing

@@ -22,13 +22,13 @@ import pytest
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.charts.chart_data import chart_data_of
 from labhelpers.recording.charts.chart_widget import ChartWidget, Drawing
+from labhelpers.recording.charts.embed_in_notebook import LARGEST_BYTES, PLOTLY_MIME, bundle
 from labhelpers.recording.charts.incident import headline, incident_figure
 from labhelpers.recording.charts.live import SHOWN_SECONDS, LiveFigure, status
 from labhelpers.recording.charts.outage_phases import phases_figure
 from labhelpers.recording.charts.overlays import band_annotations
+from labhelpers.recording.charts.plotly_to_svg import picture
 from labhelpers.recording.charts.plotly_traces import Window
-from labhelpers.recording.charts.static_figure import LARGEST_BYTES, PLOTLY_MIME, bundle
-from labhelpers.recording.charts.svg import picture
 from labhelpers.recording.commit_audit import account_for
 from labhelpers.recording.outage import Outage, measure_outage
 from labhelpers.recording.record_types import Attempt, KeyEvent, Mark, MemberSample, NodeChange, Record

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from labhelpers.course.chapters.ch02_infrastructure import parse_hosts
-from labhelpers.course.chapters.ch03_etcd.etcd_config import faults, parse_environment
-from labhelpers.course.chapters.ch04_patroni.patroni_config import (
+from labhelpers.course.chapters.ch03_etcd.validate_etcd_config import faults, parse_environment
+from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import (
     config_faults,
     dcs_faults,
     hosts_of,

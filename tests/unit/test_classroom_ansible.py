@@ -15,7 +15,7 @@ from click.testing import CliRunner
 
 from labhelpers.cli.class_options import hosts_argument
 from labhelpers.common.errors import HostError, UsageError
-from labhelpers.lifecycle.unlogged_tables import WARNING_MARK
+from labhelpers.lifecycle.unlogged_table_warning import WARNING_MARK
 from labhelpers.trainer.classroom import preflight
 from labhelpers.trainer.classroom.ansible import HostResult, answer_of, play, task_count
 from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class

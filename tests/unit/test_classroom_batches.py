@@ -20,7 +20,7 @@ from labhelpers.cli import class_run
 from labhelpers.cli.classroom import class_
 from labhelpers.common.errors import UsageError, WaitTimeoutError
 from labhelpers.common.state_files import StateFileDamagedError
-from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.course.authoring.find_chapters import clone_root
 from labhelpers.trainer.batch.resume import RunRequest, begin
 from labhelpers.trainer.classroom import batches, current_inventory, lab_transfer
 from labhelpers.trainer.classroom.ansible import HostResult, play

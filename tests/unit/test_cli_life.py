@@ -27,7 +27,7 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.journal import new_incident
 from labhelpers.lifecycle import down
 from labhelpers.lifecycle.list_labs import state_of
-from labhelpers.lifecycle.provision import _work_on_image
+from labhelpers.lifecycle.run_ansible import _work_on_image
 from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.records import read_snapshots, record_path
 from labhelpers.lifecycle.snapshots.take_and_restore import Transition

@@ -11,7 +11,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.authoring.find_chapters import read_course
 from labhelpers.course.chapters.ch17_client_routing import route_comparison
 from labhelpers.course.chapters.ch17_client_routing.route_comparison import ROUTES, RoutingExperiment, compare, state_of
 from labhelpers.lab.clients.postgres import Postgres

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.course.authoring.chapter_index import read_course
 from labhelpers.course.authoring.chapter_source import Chapter, read_chapter
+from labhelpers.course.authoring.find_chapters import read_course
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import checks_of, find_check, run_check
-from labhelpers.course.toolkit.task_checks import LookupTask
+from labhelpers.course.toolkit.transient_task_checks import LookupTask
 from tests.support import scripted_lab
 from tests.support.tasks import complaint
 

@@ -9,8 +9,8 @@ import nbformat
 import pytest
 from nbformat import NotebookNode
 
-from labhelpers.course.authoring.chapter_index import chapter_files, choose, foundations, read_course
 from labhelpers.course.authoring.errors import InvalidSourcesError, UnknownChapterError
+from labhelpers.course.authoring.find_chapters import chapter_files, choose, foundations, read_course
 from labhelpers.course.authoring.generate_notebooks import differences, generate
 
 CHAPTER = """\

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from labhelpers.common.french_typography import french
-from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.authoring.find_chapters import read_course
 
 N, W = "\u202f", "\u00a0"
 

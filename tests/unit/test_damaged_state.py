@@ -33,7 +33,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import LabConfig, LabConfigDamagedError, load_topology, read_lab_config
 from labhelpers.lab.playbook.files import preflight
 from labhelpers.lifecycle.snapshots import compatibility
-from labhelpers.lifecycle.snapshots.disks.layer_usage import collect, keep_named
+from labhelpers.lifecycle.snapshots.disks.layer_usage_and_cleanup import collect, keep_named
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, Snapshot, read_position, read_snapshots
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch
 from labhelpers.trainer.batch.resume import RunRequest, last_unfinished, read_record, read_request
@@ -314,7 +314,7 @@ def test_files_of_state_have_one_reader() -> None:
         if ast.unparse(call.func) in ("json.load", "json.loads") and "read" in ast.unparse(call)
     }
     assert record_types == {
-        "trainer/batch/report_charts.py",
-        "trainer/chapter_titles.py",
+        "trainer/batch/extract_notebook_charts.py",
+        "trainer/titles_and_questions.py",
         "lab/playbook/files/preflight.py",
     }

@@ -13,7 +13,7 @@ from ipywidgets import HTML
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.eventlog import tail
-from labhelpers.incidents.prediction import cache
+from labhelpers.incidents.prediction import cached_predictor
 from labhelpers.jupyter.widgets.panel_html import card_html, clock_html, summary_html, tiles_html
 from labhelpers.jupyter.widgets.panel_model import PanelState, clock, clock_sentence, ended, panel_state, with_outage
 from labhelpers.jupyter.widgets.panel_outage_clock import LatestOutage
@@ -70,7 +70,7 @@ def test_card_promises_no_new_leader_where_no_replica_is_left(engine: Engine, dr
         driver.containers[node] = "frozen"
     [card] = [card for card in state_of(engine).cards if card.key == "primary-frozen"]
     assert card.note == "Simulating …"
-    cache.predict(card.question)
+    cached_predictor.predict(card.question)
     assert state_of(engine).cards[0].note == "Predicted: Nobody can write until it is healed."
 
 

@@ -25,7 +25,7 @@ from labhelpers.lab.nodes.host import SUDO_REFUSED, RootNeedsPasswordError, as_r
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lab.playbook.files import kernel_features, preflight
 from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, room
-from labhelpers.lifecycle.provision import _failure
+from labhelpers.lifecycle.run_ansible import _failure
 
 
 def lab_in(state: Path, name: str, network: str = "10.0.3") -> None:

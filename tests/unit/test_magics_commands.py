@@ -8,7 +8,7 @@ from labhelpers.common.errors import CommandFailedError, CommandSucceededError, 
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.node_output import FEWEST_LINES, FOLD_ABOVE, FOLDED_LINES, KEPT_LINES, Block, lines_each
 from labhelpers.jupyter.magics.shell_cells import conceal, run_on_nodes, secrets_of
-from labhelpers.jupyter.widgets.output_display import strip_terminal
+from labhelpers.jupyter.widgets.output_style_and_updates import strip_terminal
 from tests.support.scripted_lab import RecordingCanvas, ScriptedNodes, lab
 
 

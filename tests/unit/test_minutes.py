@@ -10,8 +10,8 @@ import pytest
 from benchmarks.minutes import FIRST_TASK_MINUTES, IDLE_MINUTES, idle_minutes, main, pace_of
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.common.state_files import write
-from labhelpers.course.authoring.chapter_index import clone_root, read_course
 from labhelpers.course.authoring.chapter_source import Chapter, parse_chapter
+from labhelpers.course.authoring.find_chapters import clone_root, read_course
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
 
 CHAPTERS = read_course()

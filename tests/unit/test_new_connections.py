@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from labhelpers.lab.diagnosis.connection_failures import is_ignored
+from labhelpers.lab.diagnosis.unresponsive_postgres import is_ignored
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ import pytest
 from labhelpers.common import state_files
 from labhelpers.common.errors import UsageError
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.challenges.case_studies import CASE_STUDIES
+from labhelpers.course.challenges.case_study_catalogue import CASE_STUDIES
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.checks import find_check
 from labhelpers.course.oncall import commands, state

@@ -15,7 +15,7 @@ from typing import Any, ClassVar
 import pytest
 
 from labhelpers.cli.main import main
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.simulation.report.clamped_settings import Correction, effective_settings
 from labhelpers.simulation.report.cluster_spec import ClusterOptions, ClusterSpec, describe, describe_other
@@ -145,7 +145,7 @@ def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[
         and "http" not in markup.replace("http://www.w3.org", "").split("<h2")[0]
     )
     exit_status, output = answer(capfd, file, *ONE_RUN, "--json")
-    document: Any = read_document(output, json_schemas.SimulateJson)
+    document: Any = read_document(output, json_output_schemas.SimulateJson)
     assert (exit_status, SECRET in output, document["not_simulated"]) == (0, False, ["callbacks"])
     assert answer(capfd, file, *ONE_RUN, "--json") == (0, output), "the same call gives another answer"
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers.lifecycle.snapshots.disks.layer_usage import collect, keep_named, scan, sizes
+from labhelpers.lifecycle.snapshots.disks.layer_usage_and_cleanup import collect, keep_named, scan, sizes
 from labhelpers.lifecycle.snapshots.disks.merge_layers import merge
 from labhelpers.lifecycle.snapshots.disks.overlay_lookup import OPAQUE, REDIRECT
 from tests.support.disk_lab import disk, in_use, run

@@ -11,7 +11,7 @@ import pytest
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import write
 from labhelpers.lifecycle.snapshots import disk_generations
-from labhelpers.lifecycle.snapshots.disks.layer_usage import collect, sizes
+from labhelpers.lifecycle.snapshots.disks.layer_usage_and_cleanup import collect, sizes
 from labhelpers.lifecycle.snapshots.records import read_snapshots
 from tests.support.disk_lab import HOOK, NEW, NODES, OLD, disk, go, make_lab, put
 from tests.unit.test_snapshots_records import SNAPSHOT

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.course.challenges.acceptance_verdict import Verdict, is_trial_over, longest_pause
+from labhelpers.course.challenges.case_study_verdict import Verdict, is_trial_over, longest_pause
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest
 from labhelpers.recording.record_types import Attempt
 

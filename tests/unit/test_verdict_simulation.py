@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from labhelpers.simulation.model import Fault
-from labhelpers.simulation.report.compare_results import (
+from labhelpers.simulation.report.scenario_results import (
     OutcomeSummary,
     ScenarioResult,
     Surprise,

@@ -6,7 +6,7 @@ import pytest
 from patroni.version import __version__
 
 from labhelpers.simulation.prediction import Prediction
-from labhelpers.simulation.report.compare_results import ScenarioResult
+from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.summary import SimulationSummary, prediction_from
 from labhelpers.simulation.trace import LeaderKeyChange, LogLine, Outcome, Trace

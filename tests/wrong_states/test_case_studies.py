@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from labhelpers.course.challenges import acceptance_tests
-from labhelpers.course.challenges.case_studies import CASE_STUDIES
+from labhelpers.course.challenges import case_study_runner
+from labhelpers.course.challenges.case_study_catalogue import CASE_STUDIES
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
 
@@ -40,13 +40,13 @@ def back_afterwards(lab: Lab) -> Iterator[None]:
 
 def test_a_lost_order_is_named_and_is_really_missing(lab: Lab) -> None:
     lab.patroni.patch_config(SHORT)
-    verdict = acceptance_tests.judge(lab, CASE_STUDIES["11"], CASE_STUDIES["11"].always[0])
+    verdict = case_study_runner.judge(lab, CASE_STUDIES["11"], CASE_STUDIES["11"].always[0])
     order = verdict.lost[0]
     assert not verdict.passed and f"order {order.sequence}," in str(verdict)
     with lab.postgres.connect(attributes="read-write") as leader:
         rows = leader.execute("select sequence from commits where client = %s", [order.client]).fetchall()
     assert (order.sequence - 1,) in rows and (order.sequence,) not in rows
-    acceptance_tests.reset_settings(lab)
+    case_study_runner.reset_settings(lab)
     assert lab.patroni.config()["ttl"] == 30
 
 
@@ -54,7 +54,7 @@ def test_a_lost_order_is_named_and_is_really_missing(lab: Lab) -> None:
 @pytest.mark.parametrize(("chapter", "settings", "trial"), TOO_SLOW)
 def test_too_long_an_outage_is_refused(lab: Lab, chapter: str, settings: dict[str, Any], trial: int) -> None:
     lab.patroni.patch_config({"ttl": 30, **settings})
-    verdict = acceptance_tests.judge(lab, CASE_STUDIES[chapter], CASE_STUDIES[chapter].always[trial])
+    verdict = case_study_runner.judge(lab, CASE_STUDIES[chapter], CASE_STUDIES[chapter].always[trial])
     assert verdict.is_late and not verdict.passed, str(verdict)
 
 
@@ -65,4 +65,4 @@ def test_a_right_solution_is_accepted(lab: Lab, chapter: str, settings: dict[str
         lab.patroni.patch_config(settings)
     else:
         lab.nodes["backup"].run(f"{CLOSING} && systemctl reload haproxy")
-    assert acceptance_tests.accept(lab, CASE_STUDIES[chapter], 1, print)
+    assert case_study_runner.accept(lab, CASE_STUDIES[chapter], 1, print)

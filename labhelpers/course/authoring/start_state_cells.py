@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
-from labhelpers.course.authoring.chapter_index import ChapterFile, chapter_files, foundations
 from labhelpers.course.authoring.chapter_source import read_builds_on
+from labhelpers.course.authoring.find_chapters import ChapterFile, chapter_files, foundations
 
 FIRST_THAT_CHANGES = "03"
 """The first chapter that changes the lab. It and the earlier ones start from fresh nodes."""

@@ -1,4 +1,4 @@
-"""All case studies, by the number of the chapter that declares them."""
+"""Looks up a case study by the number of the chapter that declares it."""
 
 from __future__ import annotations
 

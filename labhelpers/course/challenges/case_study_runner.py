@@ -12,8 +12,8 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.challenges.acceptance_verdict import Verdict, is_trial_over, longest_pause
-from labhelpers.course.challenges.case_studies import CASE_STUDIES, find
+from labhelpers.course.challenges.case_study_catalogue import CASE_STUDIES, find
+from labhelpers.course.challenges.case_study_verdict import Verdict, is_trial_over, longest_pause
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.checks import CheckFailedError, check_in_order
 from labhelpers.course.toolkit.case_study_spec import TRIALS, AcceptanceTest, CaseStudy

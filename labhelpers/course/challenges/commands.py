@@ -1,4 +1,4 @@
-"""The code shared by the command ``workshop challenge`` and the magic ``%challenge``."""
+"""Lists challenges and carries out the requests of ``workshop challenge`` and the ``%challenge`` magic."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.state import read_challenge
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
-from labhelpers.lifecycle.provision import ProgressCallback, no_progress
+from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 
 
 def listing() -> str:

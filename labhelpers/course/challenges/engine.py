@@ -31,7 +31,7 @@ from labhelpers.course.toolkit.check_spec import CheckResult
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import exam_mode, trainee_progress
 from labhelpers.lab.lab import Lab
-from labhelpers.lifecycle.provision import ProgressCallback, no_progress
+from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.recording.client_impact import Cost, cost_of

@@ -6,7 +6,7 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import on_cell, probe
-from labhelpers.course.toolkit.task_checks import LookupTask, question
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up

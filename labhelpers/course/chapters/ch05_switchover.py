@@ -12,7 +12,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import postgres_cell
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.task_checks import LookupTask, question
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
 from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.lab import Lab
 

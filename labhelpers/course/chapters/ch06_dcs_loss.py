@@ -11,7 +11,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import all_running, on_cell
 from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
-from labhelpers.course.toolkit.task_checks import state, task
+from labhelpers.course.toolkit.transient_task_checks import state, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import statuses_of
 from labhelpers.lab.lab import Lab

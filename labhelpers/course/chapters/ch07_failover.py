@@ -20,7 +20,7 @@ from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_test
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, api, has_hba_rule
-from labhelpers.course.toolkit.task_checks import on, task
+from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 

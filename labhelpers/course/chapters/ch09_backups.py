@@ -27,7 +27,7 @@ from labhelpers.course.toolkit.check_helpers import (
 )
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
 from labhelpers.course.toolkit.rest_conditions import api, members_with
-from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import encode
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path

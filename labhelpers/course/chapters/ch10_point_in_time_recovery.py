@@ -8,14 +8,14 @@ from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
-from labhelpers.course.chapters.ch04_patroni.patroni_config import read_yaml
+from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import read_yaml
 from labhelpers.course.chapters.ch09_backups import read_stanza, stores_archiving
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe, run_probes
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.clients.pgbackrest import STANZA
 from labhelpers.lab.lab import Lab

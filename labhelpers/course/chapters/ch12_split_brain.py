@@ -16,7 +16,7 @@ from labhelpers.course.chapters.shared_faults import UNIT, change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, probe
-from labhelpers.course.toolkit.task_checks import LookupTask, question
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
 from labhelpers.lab.lab import Lab
 

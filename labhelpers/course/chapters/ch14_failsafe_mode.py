@@ -12,7 +12,7 @@ from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy,
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
 

@@ -16,7 +16,7 @@ from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy,
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import members_with, primary_among
-from labhelpers.course.toolkit.task_checks import on, task
+from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
 

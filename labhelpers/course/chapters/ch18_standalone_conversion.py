@@ -8,7 +8,7 @@ from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, run_sql
 from labhelpers.course.toolkit.rest_conditions import LEADS, api, in_shop
-from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
 

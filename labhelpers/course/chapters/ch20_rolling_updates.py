@@ -1,4 +1,4 @@
-"""Declares chapter 20, on rolling updates: the installed Patroni is the one that runs, and the pause has ended."""
+"""Declares chapter 20, on rolling updates, after which each node runs the installed version of Patroni."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
 from labhelpers.course.toolkit.rest_conditions import STREAMS, api
-from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
 _OUTDATED = """\

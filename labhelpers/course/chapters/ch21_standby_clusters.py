@@ -14,7 +14,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api, primary_among
-from labhelpers.course.toolkit.task_checks import on, task
+from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 
 

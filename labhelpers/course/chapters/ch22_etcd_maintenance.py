@@ -15,7 +15,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
-from labhelpers.course.toolkit.task_checks import on, task
+from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.toolkit.rest_conditions import LEADS, THREE_MEMBERS, api, members_with
-from labhelpers.course.toolkit.task_checks import LookupTask, on, question, state, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, state, task
 
 LEADER = question(
     "leader",

@@ -20,13 +20,13 @@ from labhelpers.common.i18n import language, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring import start_state_cells
-from labhelpers.course.authoring.chapter_index import chapter_files, chapter_names, chapter_numbers, choose
 from labhelpers.course.authoring.errors import NotebooksMissingError, UnknownChapterError
+from labhelpers.course.authoring.find_chapters import chapter_files, chapter_names, chapter_numbers, choose
 from labhelpers.course.authoring.start_state_cells import ChapterCode, all_chapter_code, digest, required_chapters
 from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lifecycle.provision import ProgressCallback, no_progress
+from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.change_detection import expectations, fingerprint, is_unchanged
 from labhelpers.lifecycle.snapshots.compatibility import fresh, packages_of, present_image, why_unusable
@@ -355,7 +355,7 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], target: str, progress: Pro
 
     from labhelpers.course.authoring.kernelspecs import KERNELS
     from labhelpers.course.execution.execute_notebook import CellStarted, execute_notebook
-    from labhelpers.course.execution.kernels import ensure_kernels
+    from labhelpers.course.execution.kernel_setup import ensure_kernels
 
     cells = [(chapter.number, cell) for chapter in chapters for cell in chapter.builds]
     cells.append((target, f"%chapter {target}"))

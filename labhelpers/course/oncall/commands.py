@@ -28,7 +28,7 @@ from labhelpers.course.oncall.scenarios import CASES, CAUSES
 from labhelpers.course.oncall.state import Call, ShiftState, changing
 from labhelpers.lab import exam_mode
 from labhelpers.lab.lab import Lab
-from labhelpers.lifecycle.provision import ProgressCallback, no_progress
+from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.recording.recording_lock import take_lock

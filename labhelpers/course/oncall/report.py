@@ -148,7 +148,7 @@ def _commands(shift: ShiftState, begin: float, end: float) -> list[tuple[int, Sh
 
 def _picture(recording: Recording, call: Call, latest: float) -> str:
     from labhelpers.recording.charts.incident import incident_figure
-    from labhelpers.recording.charts.svg import picture
+    from labhelpers.recording.charts.plotly_to_svg import picture
 
     end = min(latest, (call.closed_at or latest) + AROUND_SECONDS)
     figure = incident_figure(recording, title="", begin=max(0.0, call.fault_at - AROUND_SECONDS), end=end)

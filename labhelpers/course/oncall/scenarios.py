@@ -1,4 +1,4 @@
-"""The scenarios of a shift (a challenge's fault, an incident, or a false alert), and how a seed draws them."""
+"""Defines the scenarios of an on-call shift (challenge fault, incident, false alert) and picks them from a seed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The remedies for findings about etcd.
+"""Builds the repair instructions shown when a check finds an etcd problem.
 
 **Invariant.** No remedy deletes working data. If the other etcd members form a running cluster, or one of them holds
 Patroni's keys, only the member outside the cluster joins again, and the others keep their data.

@@ -1,4 +1,4 @@
-"""The conditions and answers of tasks that come from Patroni's REST API.
+"""Builds task conditions and expected answers that query Patroni's REST API.
 
 They use the lab's client, never ``curl``, so that they also work with TLS, authentication or another port.
 """

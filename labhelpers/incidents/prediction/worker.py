@@ -1,4 +1,4 @@
-"""The process that simulates queries.
+"""The worker process that runs the simulator to answer prediction requests.
 
 ``python -m labhelpers.incidents.prediction.worker`` reads lines with a number of runs and a query's text, and writes
 each prediction as a line of JSON. Importing this module imports Patroni, which takes half a second.

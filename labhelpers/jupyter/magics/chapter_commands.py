@@ -17,8 +17,8 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course import checks as course_checks
-from labhelpers.course.authoring.chapter_index import chapter_numbers
 from labhelpers.course.authoring.errors import UnknownChapterError
+from labhelpers.course.authoring.find_chapters import chapter_numbers
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.chapters.start_state_checks import ALREADY_DONE
@@ -30,7 +30,7 @@ from labhelpers.jupyter.magics import check_results
 from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import WrongStateError
-from labhelpers.jupyter.widgets.output_display import GOOD, MUTED, WARN, NotebookCanvas, card, escape
+from labhelpers.jupyter.widgets.output_style_and_updates import GOOD, MUTED, WARN, NotebookCanvas, card, escape
 from labhelpers.lab import trainee_progress
 from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
 

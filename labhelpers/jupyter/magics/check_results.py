@@ -9,7 +9,17 @@ from collections.abc import Sequence
 from labhelpers.common.i18n import tr
 from labhelpers.course.toolkit.check_spec import CheckResult
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.jupyter.widgets.output_display import BAD, GOOD, MONO, MUTED, WARN, bar, card, escape, plain_bar
+from labhelpers.jupyter.widgets.output_style_and_updates import (
+    BAD,
+    GOOD,
+    MONO,
+    MUTED,
+    WARN,
+    bar,
+    card,
+    escape,
+    plain_bar,
+)
 
 _NODE_IN_COMMAND = re.compile(r"(?<=^%%)(on|file \S+) (\S+)")
 SHOWN_FINDINGS = 4

@@ -11,11 +11,11 @@ from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.course.checks import CheckFailedError, CheckResult, find_check, run_check
-from labhelpers.course.toolkit.task_checks import QuestionCheck
+from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
 from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.check_results import task_html, task_text
-from labhelpers.jupyter.widgets.output_display import MUTED, NotebookCanvas, card, draw_widget, escape
+from labhelpers.jupyter.widgets.output_style_and_updates import MUTED, NotebookCanvas, card, draw_widget, escape
 from labhelpers.lab import trainee_progress
 
 if TYPE_CHECKING:

@@ -17,7 +17,15 @@ from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, parse, wi
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.node_output import FOLD_ABOVE, pre
-from labhelpers.jupyter.widgets.output_display import BAD, GOOD, MONO, MUTED, NotebookCanvas, colour_of, escape
+from labhelpers.jupyter.widgets.output_style_and_updates import (
+    BAD,
+    GOOD,
+    MONO,
+    MUTED,
+    NotebookCanvas,
+    colour_of,
+    escape,
+)
 
 _FIELD = re.compile(r"\{\{\s*([A-Za-z_][\w.-]*)\s*\}\}")
 

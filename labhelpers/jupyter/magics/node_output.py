@@ -17,7 +17,16 @@ from typing import Literal
 
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.output_buffer import shortened
-from labhelpers.jupyter.widgets.output_display import BAD, FAINT, GOOD, MONO, MUTED, Canvas, escape, strip_terminal
+from labhelpers.jupyter.widgets.output_style_and_updates import (
+    BAD,
+    FAINT,
+    GOOD,
+    MONO,
+    MUTED,
+    Canvas,
+    escape,
+    strip_terminal,
+)
 
 LIVE_LINES = 12
 """The number of lines that a block shows while its command runs."""

@@ -1,4 +1,4 @@
-"""``%challenge``, ``%case_study`` and ``%shift``: practice without a chapter to follow."""
+"""The magics ``%challenge``, ``%case_study`` and ``%shift``, for practice outside the guided chapters."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from labhelpers.course.challenges.commands import answer
 from labhelpers.course.challenges.state import reminder
 from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.widgets.output_display import escape
+from labhelpers.jupyter.widgets.output_style_and_updates import escape
 from labhelpers.lab import exam_mode
 
 
@@ -40,10 +40,12 @@ class ChallengeMagics(WorkshopMagics):
     @line_magic
     def case_study(self, line: str) -> None:
         """Tell what a customer asks for, or test whether your settings give it."""
-        from labhelpers.course.challenges import acceptance_tests
+        from labhelpers.course.challenges import case_study_runner
 
         args = parse(self.case_study, line)
-        acceptance_tests.answer(self.session.lab, print, args.chapter, test=args.test, reset=args.reset, seed=args.seed)
+        case_study_runner.answer(
+            self.session.lab, print, args.chapter, test=args.test, reset=args.reset, seed=args.seed
+        )
 
     @with_arguments
     @argument("--minutes", type=int, choices=range(3, 121), metavar="N", help="how long (default: 45)")

@@ -14,7 +14,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.widgets import prediction_question as questions
-from labhelpers.jupyter.widgets.output_display import NotebookCanvas
+from labhelpers.jupyter.widgets.output_style_and_updates import NotebookCanvas
 
 
 @magics_class

@@ -18,7 +18,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.output_buffer import CommandResult, OutputStream
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.execution.kernels import environment
+from labhelpers.course.execution.kernel_setup import environment
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lab.nodes.ssh import OnLine

@@ -15,10 +15,10 @@ from labhelpers.common.output_buffer import CommandResult
 from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
-from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.magics.node_output import Block, BlocksView
 from labhelpers.jupyter.magics.prompt_answers import typed
-from labhelpers.jupyter.widgets.output_display import Canvas, NotebookCanvas, colour_of
+from labhelpers.jupyter.magics.run_host_script import run_on_host
+from labhelpers.jupyter.widgets.output_style_and_updates import Canvas, NotebookCanvas, colour_of
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

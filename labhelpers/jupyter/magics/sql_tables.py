@@ -13,7 +13,7 @@ import pandas as pd
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import shortened
 from labhelpers.jupyter.magics.sql_execution import Column, NodeRows
-from labhelpers.jupyter.widgets.output_display import MUTED, escape
+from labhelpers.jupyter.widgets.output_style_and_updates import MUTED, escape
 
 SHOWN_ROWS = 40
 LONGEST_VALUE = 2_000

@@ -12,7 +12,7 @@ import ipywidgets
 
 from labhelpers.common.i18n import tr
 from labhelpers.course.checks import CheckResult, run_check
-from labhelpers.course.toolkit.task_checks import QuestionCheck
+from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
 from labhelpers.jupyter.magics.check_results import merged, task_html
 from labhelpers.lab import trainee_progress
 

@@ -24,11 +24,11 @@ from labhelpers.jupyter.magics.arguments import (
 )
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
-from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.magics.node_output import Block, note
+from labhelpers.jupyter.magics.run_host_script import run_on_host
 from labhelpers.jupyter.magics.shell_cells import host_name
 from labhelpers.jupyter.magics.watch_conditions import condition, observe
-from labhelpers.jupyter.widgets.output_display import GOOD, WARN, Canvas, NotebookCanvas, colour_of
+from labhelpers.jupyter.widgets.output_style_and_updates import GOOD, WARN, Canvas, NotebookCanvas, colour_of
 
 COMMAND_TIMEOUT_SECONDS = 15.0
 """The time limit for one run of the command. A node that does not answer is shown as such, and the watch continues."""

@@ -30,7 +30,7 @@ from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents import HealReport, Incident
 from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.prediction import BackgroundPredictor
-from labhelpers.jupyter.widgets.output_display import NotebookCanvas, draw_widget, escape
+from labhelpers.jupyter.widgets.output_style_and_updates import NotebookCanvas, draw_widget, escape
 from labhelpers.jupyter.widgets.panel_html import summary_html, summary_text
 from labhelpers.jupyter.widgets.panel_model import PanelState, panel_state
 from labhelpers.jupyter.widgets.panel_outage_clock import LatestOutage

@@ -9,7 +9,7 @@ import re
 from collections.abc import Sequence
 
 from labhelpers.common.i18n import tr
-from labhelpers.jupyter.widgets.output_display import BAD, FAINT, GOOD, LINE, MONO, MUTED, colour_of, escape
+from labhelpers.jupyter.widgets.output_style_and_updates import BAD, FAINT, GOOD, LINE, MONO, MUTED, colour_of, escape
 from labhelpers.jupyter.widgets.panel_model import Card, Clock, PanelState, Tile, clock_sentence
 from labhelpers.lab.nodes.topology import Topology
 

@@ -13,7 +13,7 @@ from labhelpers.incidents.journal import Incident, named
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, SimQuery, cached_prediction
 from labhelpers.incidents.target_selection import choose
-from labhelpers.jupyter.widgets.output_display import escape
+from labhelpers.jupyter.widgets.output_style_and_updates import escape
 from labhelpers.recording.outage import Outage
 
 FIRST_CARDS = 8

@@ -28,9 +28,9 @@ from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents.journal import Group
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing, predict
-from labhelpers.jupyter.widgets import output_display
+from labhelpers.jupyter.widgets import output_style_and_updates
 from labhelpers.jupyter.widgets.nodemap import group_titles
-from labhelpers.jupyter.widgets.output_display import BAD, FAINT, GOOD, LINE, MONO, MUTED, escape
+from labhelpers.jupyter.widgets.output_style_and_updates import BAD, FAINT, GOOD, LINE, MONO, MUTED, escape
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.recording import experiment
@@ -301,7 +301,7 @@ class Explorer:
         kind, groups = _incident(initial_state, sides, one_way=one_way)
         where = in_roles(initial_state.topology, initial_state.leader, groups, one_way=one_way)
         where = where or f"{tr('clients')} | {tr('leader')}"
-        canvas = output_display.NotebookCanvas()
+        canvas = output_style_and_updates.NotebookCanvas()
         with experiment.start(self.lab, f"cut-{len(self.runs) + 1}") as session:
             with incidents.incident(self.lab, kind, *groups) as incident:
                 canvas.draw(*_picture(initial_state, groups, incident.prediction))
@@ -329,8 +329,8 @@ class Explorer:
     def show(self) -> None:
         """Show the map with its buttons; without a kernel, the nodes and their roles."""
         lab_state = self._engine.lab_state()
-        output_display.draw_widget(
-            output_display.NotebookCanvas(), _Map(self, lab_state.topology).widget, *_picture(lab_state, ())
+        output_style_and_updates.draw_widget(
+            output_style_and_updates.NotebookCanvas(), _Map(self, lab_state.topology).widget, *_picture(lab_state, ())
         )
 
 
@@ -410,7 +410,7 @@ def _picture(
         rows += f'<div style="color:{colour}">{mark}</div>'
         lines.append(mark)
     html = f'<div style="display:flex;flex-wrap:wrap">{blocks}</div>' + (
-        output_display.card(rows, colour) if rows else ""
+        output_style_and_updates.card(rows, colour) if rows else ""
     )
     return html, "\n".join(lines)
 

@@ -17,7 +17,16 @@ import yaml
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import decimal, tr
-from labhelpers.jupyter.widgets.output_display import BAD, GOOD, LINE, MUTED, NotebookCanvas, card, draw_widget, escape
+from labhelpers.jupyter.widgets.output_style_and_updates import (
+    BAD,
+    GOOD,
+    LINE,
+    MUTED,
+    NotebookCanvas,
+    card,
+    draw_widget,
+    escape,
+)
 from labhelpers.lab import trainee_progress
 
 YES, NO = ("true", "yes", "oui", "vrai"), ("false", "no", "non", "faux")

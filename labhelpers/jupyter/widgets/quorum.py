@@ -12,7 +12,16 @@ from dataclasses import dataclass
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.jupyter.widgets.output_display import BAD, FAINT, GOOD, LINE, MUTED, NotebookCanvas, draw_widget, escape
+from labhelpers.jupyter.widgets.output_style_and_updates import (
+    BAD,
+    FAINT,
+    GOOD,
+    LINE,
+    MUTED,
+    NotebookCanvas,
+    draw_widget,
+    escape,
+)
 
 SIZES = range(1, 10)
 STATIC_SIZES = (1, 2, 3, 4, 5, 6, 7)

@@ -11,13 +11,13 @@ leader's WAL. Healing deletes data for no other reason.
 from __future__ import annotations
 
 from labhelpers.lab.diagnosis.cluster_health import health_problems
-from labhelpers.lab.diagnosis.connection_failures import without_answer
 from labhelpers.lab.diagnosis.etcd_members import rejoin, why_etcd_fails
 from labhelpers.lab.diagnosis.member_problems import why_not_following
 from labhelpers.lab.diagnosis.no_leader import why_nobody_leads
 from labhelpers.lab.diagnosis.node_reports import NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, listed
 from labhelpers.lab.diagnosis.restart_needed import pending_restarts
+from labhelpers.lab.diagnosis.unresponsive_postgres import without_answer
 from labhelpers.lab.diagnosis.whole_cluster import diagnose
 
 __all__ = [

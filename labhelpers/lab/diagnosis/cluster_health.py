@@ -1,4 +1,4 @@
-"""Defines the health of a cluster for ``status``, ``check`` and ``heal``.
+"""Finds a cluster's health problems, including with a test commit, for ``status``, ``check`` and ``heal``.
 
 A cluster is healthy if its members work, a client can commit on the leader, and the replicas replay that commit. A
 standby cluster accepts no commits: a client must be able to connect, and the replicas must keep up with the standby
@@ -14,13 +14,13 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.clients.patroni import TIMEOUT
 from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.diagnosis.commit_failure_details import ServerState, read_server_state
 from labhelpers.lab.diagnosis.commit_failures import client_problem
 from labhelpers.lab.diagnosis.leader_commit import try_commit
 from labhelpers.lab.diagnosis.member_problems import patroni_stopped
 from labhelpers.lab.diagnosis.node_reports import reports
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.diagnosis.replay import Xlog, await_replay, why_replay_is_behind
-from labhelpers.lab.diagnosis.server_state import ServerState, read_server_state
 from labhelpers.lab.diagnosis.whole_cluster import diagnose
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes

@@ -25,11 +25,11 @@ from labhelpers.common.state_files import LARGEST_BYTES, decode, write
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
-from labhelpers.lifecycle.provision import ProgressCallback, no_progress
+from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import records
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, lab_config, require_room, require_usable
 from labhelpers.lifecycle.snapshots.disks import DiskError, call
-from labhelpers.lifecycle.snapshots.disks.layer_usage import IMPORT
+from labhelpers.lifecycle.snapshots.disks.layer_usage_and_cleanup import IMPORT
 from labhelpers.lifecycle.snapshots.disks.shift_uids import ID_RANGE
 from labhelpers.lifecycle.snapshots.errors import BadArchiveError
 from labhelpers.lifecycle.snapshots.records import ID, NAME, Snapshot, new_id, read_snapshots, record_path

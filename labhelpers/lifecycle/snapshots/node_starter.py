@@ -15,7 +15,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import NodesRefusedError
 from labhelpers.lab.nodes.host import RootCommandFailedError
-from labhelpers.lifecycle.provision import ssh_answers
+from labhelpers.lifecycle.run_ansible import ssh_answers
 
 READY_SECONDS = 120.0
 POLL_SECONDS = 0.1

@@ -15,7 +15,7 @@ import time
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lifecycle.provision import ProgressCallback, is_up, no_progress
+from labhelpers.lifecycle.run_ansible import ProgressCallback, is_up, no_progress
 from labhelpers.lifecycle.snapshots import records
 from labhelpers.lifecycle.snapshots.change_detection import is_kept
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, fresh

@@ -42,7 +42,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK
-from labhelpers.lifecycle.provision import ProgressCallback, ensure_network, no_progress
+from labhelpers.lifecycle.run_ansible import ProgressCallback, ensure_network, no_progress
 from labhelpers.lifecycle.snapshots import compatibility, disk_generations, records
 from labhelpers.lifecycle.snapshots.change_detection import expectations, fingerprint, is_kept
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, new_snapshot, require_room
@@ -50,7 +50,7 @@ from labhelpers.lifecycle.snapshots.disks import call
 from labhelpers.lifecycle.snapshots.node_starter import POLL_SECONDS, READY_SECONDS, NodeStarter
 from labhelpers.lifecycle.snapshots.records import FRESH, Expected, Position, Snapshot, read_position, write_position
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, naming_left_state, notify
-from labhelpers.lifecycle.unlogged_tables import warn_of_unlogged_tables
+from labhelpers.lifecycle.unlogged_table_warning import warn_of_unlogged_tables
 from labhelpers.recording.recording_lock import end_recording
 
 LONGEST_CHAIN = 30

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from html import escape
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.recording.charts.svg import picture
+from labhelpers.recording.charts.plotly_to_svg import picture
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure

@@ -20,9 +20,9 @@ from labhelpers.common.i18n import seconds, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.recording.charts import incident
 from labhelpers.recording.charts.chart_data import ChartData
+from labhelpers.recording.charts.embed_in_notebook import CONFIG, show_frozen
 from labhelpers.recording.charts.incident import HEIGHT, assembled, moving_layout, title_layout
 from labhelpers.recording.charts.plotly_traces import Window, trace_arrays
-from labhelpers.recording.charts.static_figure import CONFIG, show_frozen
 from labhelpers.recording.charts_in_panel import chart_place_of
 from labhelpers.recording.recording_file import Follower
 

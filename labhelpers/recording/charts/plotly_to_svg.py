@@ -1,4 +1,4 @@
-"""Draws our figures as plain SVG for pages without plotly.js, in a few tens of kilobytes.
+"""Renders the package's Plotly figures as small, plain SVG images for pages without plotly.js.
 
 It supports only what our figures use of Plotly: horizontal bars, lines, dots, shapes and annotations. Grey texts take
 the page's own colour, so that the picture suits a light page and a dark one.

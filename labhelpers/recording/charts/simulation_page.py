@@ -17,7 +17,7 @@ from labhelpers.simulation import Trace
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult, surprises
+from labhelpers.simulation.report.scenario_results import ScenarioResult, surprises
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.trace import MemberState
 
@@ -82,8 +82,8 @@ def _picture(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> str:
     """Render a simulated run as SVG."""
     from labhelpers.recording.charts.chart_data import chart_data_of
     from labhelpers.recording.charts.incident import assembled, moving_layout, title_layout
+    from labhelpers.recording.charts.plotly_to_svg import picture
     from labhelpers.recording.charts.plotly_traces import Window, trace_arrays
-    from labhelpers.recording.charts.svg import picture
 
     chart_data = chart_data_of(recording_of(spec, scenario, trace))
     window = Window(0.0, chart_data.end - (chart_data.begin or 0.0))

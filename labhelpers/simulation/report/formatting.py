@@ -8,7 +8,7 @@ from labhelpers.common.i18n import plural, tr
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult
+from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.summary import OutcomeSummary, Span
 
 SHOWN_NAMES = 2

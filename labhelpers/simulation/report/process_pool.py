@@ -14,7 +14,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import InitialState
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult
+from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
 
 MOST_PROCESSES = 8

@@ -1,4 +1,4 @@
-"""Judges the summarised runs of scenarios: whether two results differ, and which results are surprising."""
+"""Holds each simulated scenario's worst outage, data loss and split brain, and finds the surprising results."""
 
 from __future__ import annotations
 

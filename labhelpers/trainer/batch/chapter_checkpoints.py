@@ -1,4 +1,4 @@
-"""Restores the states from which a batch's chapters start, and keeps those that they leave.
+"""Restores each chapter's start snapshot during a batch run, and saves the lab's state after the chapter.
 
 These states are snapshots, managed by :mod:`labhelpers.course.execution.start_states`.
 """

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
-from labhelpers.recording.charts.static_figure import PLOTLY_MIME
-from labhelpers.recording.charts.svg import picture
+from labhelpers.recording.charts.embed_in_notebook import PLOTLY_MIME
+from labhelpers.recording.charts.plotly_to_svg import picture
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,10 +19,10 @@ from typing import Any, Protocol, TypeVar
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, tr
-from labhelpers.course.authoring.chapter_index import ChapterFile
 from labhelpers.course.authoring.chapter_source import Chapter
+from labhelpers.course.authoring.find_chapters import ChapterFile
 from labhelpers.course.execution.execute_notebook import CellStarted, execute_notebook, one_sentence
-from labhelpers.course.execution.kernels import ensure_kernels, sweep_sockets
+from labhelpers.course.execution.kernel_setup import ensure_kernels, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
 from labhelpers.trainer.batch.parameters import parameters_of, require_known
 from labhelpers.trainer.batch.versions import packages, versions

@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Sequence
 
 from labhelpers.common.child_environment import for_child
-from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.course.authoring.find_chapters import clone_root
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots.compatibility import present_image
 

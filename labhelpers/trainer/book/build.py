@@ -22,8 +22,8 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.state_files import StateFileDamagedError, read, write
-from labhelpers.course.authoring.chapter_index import notebooks_directory, read_course
-from labhelpers.trainer.batch.report_charts import plotly_js
+from labhelpers.course.authoring.find_chapters import notebooks_directory, read_course
+from labhelpers.trainer.batch.extract_notebook_charts import plotly_js
 from labhelpers.trainer.book import pyodide, simulator
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.choose_notebooks import Edition, editions, read_notebook

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import Language, LazyText, translator
 from labhelpers.course.authoring.generate_notebooks import other
-from labhelpers.recording.charts.static_figure import PLOTLY_MIME
+from labhelpers.recording.charts.embed_in_notebook import PLOTLY_MIME
 from labhelpers.trainer.book.code_listing import is_folded, listing
 
 if TYPE_CHECKING:

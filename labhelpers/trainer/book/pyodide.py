@@ -1,4 +1,4 @@
-"""Puts Python for browsers (https://pyodide.org, MPL 2.0) into the book, with Patroni and the simulation."""
+"""Bundles Pyodide, Patroni and the simulator into the HTML book, so that simulations run in the browser."""
 
 from __future__ import annotations
 

@@ -23,11 +23,11 @@ from labhelpers.common.errors import HostError, printable
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.output_buffer import OutputStream
 from labhelpers.lab.nodes.local_commands import run_streaming
-from labhelpers.lifecycle.provision import ansible_playbook
-from labhelpers.lifecycle.unlogged_tables import WARNING_MARK
+from labhelpers.lifecycle.run_ansible import ansible_playbook
+from labhelpers.lifecycle.unlogged_table_warning import WARNING_MARK
 from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import SSH_PORT, Classroom, TraineeHost
-from labhelpers.trainer.classroom.ssh_login import ssh_line
+from labhelpers.trainer.classroom.ssh_command import ssh_line
 
 PLAYBOOKS = Path(__file__).parent / "playbooks"
 

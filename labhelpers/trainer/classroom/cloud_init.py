@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 import yaml
 
-from labhelpers.trainer.classroom.ssh_login import CLONE
+from labhelpers.trainer.classroom.ssh_command import CLONE
 
 HEAD = "#cloud-config\n"
 """The first line, by which cloud-init recognises the format."""

@@ -12,9 +12,9 @@ from pathlib import Path
 from labhelpers.common.child_environment import as_child
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
-from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.course.authoring.find_chapters import clone_root
 from labhelpers.lab.nodes.host import as_root
-from labhelpers.lifecycle.provision import ProgressCallback, no_progress, warm_up
+from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress, warm_up
 
 PACK_TIMEOUT_SECONDS = 600
 

@@ -20,7 +20,7 @@ from typing import Any
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import LANGUAGES, Language, language, tr
-from labhelpers.lifecycle.provision import ansible_playbook
+from labhelpers.lifecycle.run_ansible import ansible_playbook
 
 SSH_PORT = 22
 READ_TIMEOUT_SECONDS = 60

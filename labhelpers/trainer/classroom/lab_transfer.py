@@ -17,7 +17,7 @@ from labhelpers.common import state_files
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.lab.lab import Lab
-from labhelpers.lifecycle.provision import ProgressCallback, no_progress
+from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.records import read_snapshots

@@ -20,14 +20,14 @@ from labhelpers.common.state_files import write_text
 from labhelpers.course.checks import find_check
 from labhelpers.recording.charts.axes import second_ticks
 from labhelpers.trainer.batch.statistics import nearest_rank
-from labhelpers.trainer.chapter_titles import titles
 from labhelpers.trainer.classroom import statistics
 from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import Classroom
-from labhelpers.trainer.classroom.ssh_login import CLONE, ssh_line
+from labhelpers.trainer.classroom.progress_from_status import STUCK_AFTER, progress_of
+from labhelpers.trainer.classroom.ssh_command import CLONE, ssh_line
 from labhelpers.trainer.classroom.status import HostStatus
-from labhelpers.trainer.classroom.trainee_progress import STUCK_AFTER, progress_of
 from labhelpers.trainer.progress_summary import calibration
+from labhelpers.trainer.titles_and_questions import titles
 
 if TYPE_CHECKING:
     from jinja2 import Environment

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from labhelpers.lab.trainee_progress import AnswerEntry, OutageEntry
 from labhelpers.recording.outage_summary import known_title
 from labhelpers.trainer.batch.statistics import nearest_rank
-from labhelpers.trainer.chapter_titles import Titles
 from labhelpers.trainer.classroom.inventory import TraineeHost
-from labhelpers.trainer.classroom.trainee_progress import TraineeProgress
+from labhelpers.trainer.classroom.progress_from_status import TraineeProgress
 from labhelpers.trainer.progress_summary import Calibration, calibration
+from labhelpers.trainer.titles_and_questions import Titles
 
 FAR_OUT = 3
 """An outage longer than this multiple of the third quartile is left off the axis, where it would squeeze the others."""

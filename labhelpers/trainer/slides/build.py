@@ -10,10 +10,10 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import write_text
-from labhelpers.course.authoring.chapter_index import chapter_files, choose, notebooks_directory, read_course
+from labhelpers.course.authoring.find_chapters import chapter_files, choose, notebooks_directory, read_course
 from labhelpers.trainer.book.choose_notebooks import Edition, editions, read_notebook
 from labhelpers.trainer.slides.deck import slides_of
-from labhelpers.trainer.slides.reveal import reveal_files
+from labhelpers.trainer.slides.fetch_revealjs import reveal_files
 
 ASSETS = Path(__file__).parent / "assets"
 

@@ -1,4 +1,4 @@
-"""The files of reveal.js (https://revealjs.com, MIT licence) that each deck embeds."""
+"""Downloads and caches the reveal.js files that each deck embeds."""
 
 from __future__ import annotations
 

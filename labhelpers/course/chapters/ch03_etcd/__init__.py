@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters.ch03_etcd.etcd_config import EtcdFault, faults, parse_environment
+from labhelpers.course.chapters.ch03_etcd.validate_etcd_config import EtcdFault, faults, parse_environment
 from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS, change_etcd_file
 from labhelpers.course.chapters.shared_faults import change_patroni_file as change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
@@ -18,7 +18,7 @@ from labhelpers.course.toolkit.check_helpers import Facts, on_cell, probe
 from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
-from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import LAST_RUN, OUTSIDE, member_of, peer_url, statuses_of

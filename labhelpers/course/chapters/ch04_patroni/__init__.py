@@ -8,9 +8,9 @@ from __future__ import annotations
 import shlex
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni import patroni_config
+from labhelpers.course.chapters.ch04_patroni import validate_patroni_config
 from labhelpers.course.chapters.ch04_patroni.cluster import client, cluster_findings, profile
-from labhelpers.course.chapters.ch04_patroni.patroni_config import PatroniFault, read_yaml, replication_login
+from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import PatroniFault, read_yaml, replication_login
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
@@ -23,7 +23,7 @@ from labhelpers.course.toolkit.check_helpers import (
     start_commands,
 )
 from labhelpers.course.toolkit.rest_conditions import has_hba_rule
-from labhelpers.course.toolkit.task_checks import on, task
+from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 
 DCS = "/etc/patroni/dcs.yml"
@@ -98,7 +98,7 @@ def dcs(lab: Lab) -> Findings:
         elif document is None:
             faults = [PatroniFault("dcs-yaml", tr("not YAML: {why}", why=yaml_error), "etcd3:")]
         else:
-            faults = list(patroni_config.dcs_faults(document, _addresses(lab), lab.topology.etcd))
+            faults = list(validate_patroni_config.dcs_faults(document, _addresses(lab), lab.topology.etcd))
         for fault in faults:
             yield Finding(fault.key, node, fault.observed, fault.expected, *_dcs_hints(fault.key), repair)
 
@@ -129,7 +129,9 @@ def config(lab: Lab) -> Findings:
         elif document is None:
             faults = [PatroniFault("config-yaml", tr("not YAML: {why}", why=yaml_error), path)]
         else:
-            faults = list(patroni_config.config_faults(document, node, scope, _addresses(lab), lab.topology.etcd))
+            faults = list(
+                validate_patroni_config.config_faults(document, node, scope, _addresses(lab), lab.topology.etcd)
+            )
         for fault in faults:
             hint = tr("Compare {path} with that of another node.", path=path)
             remedy = tr(

@@ -20,7 +20,7 @@ from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_test
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
-from labhelpers.course.toolkit.task_checks import LookupTask, question
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 

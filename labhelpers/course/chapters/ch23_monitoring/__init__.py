@@ -19,7 +19,7 @@ from labhelpers.course.toolkit.challenge_spec import Script as Script
 from labhelpers.course.toolkit.challenge_spec import change_file as change_file
 from labhelpers.course.toolkit.check_helpers import on_cell, postgres_cell, query_rows
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
 _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"

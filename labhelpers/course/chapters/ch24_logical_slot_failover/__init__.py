@@ -12,7 +12,7 @@ from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_ce
 from labhelpers.course.toolkit.check_helpers import on_cell as on_cell
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api
-from labhelpers.course.toolkit.task_checks import on, task
+from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 
 _ENABLE_FAILOVER = "psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT {slot} (failover)'"

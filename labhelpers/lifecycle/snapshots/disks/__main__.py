@@ -17,7 +17,7 @@ from labhelpers.common.locks import held
 from labhelpers.lifecycle.snapshots.disks import LONGEST_WORK_SECONDS
 from labhelpers.lifecycle.snapshots.disks.archive_check import judge
 from labhelpers.lifecycle.snapshots.disks.build_generation import build
-from labhelpers.lifecycle.snapshots.disks.layer_usage import LOCK, collect, keep_named, scan, sizes
+from labhelpers.lifecycle.snapshots.disks.layer_usage_and_cleanup import LOCK, collect, keep_named, scan, sizes
 from labhelpers.lifecycle.snapshots.disks.shift_uids import shift
 
 VERBS: dict[str, Callable[[Any], object]] = {

@@ -1,4 +1,4 @@
-"""Finds the nodes' changes and the layers' sizes, and removes layers that nothing needs any more."""
+"""Lists the files that each node changed, measures the overlay layers' sizes, and deletes unused layers."""
 
 from __future__ import annotations
 

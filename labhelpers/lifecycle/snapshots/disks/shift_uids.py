@@ -1,4 +1,4 @@
-"""Changes the owners in a layer to another range of ids, because two machines may use different ones.
+"""Shifts the user and group ids of a disk layer's files to another machine's id range.
 
 Access lists and capabilities contain ids too. A change of owner removes the set-user-id bits and the capabilities, so
 these are set again.
