@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from importlib.metadata import version
 
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.simulation.report.changes import Change, edit_config_command, is_local
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult, Surprise
 from labhelpers.simulation.report.objectives import Miss, Objectives
 from labhelpers.simulation.report.recommendation import Recommendation
 from labhelpers.simulation.report.remedies import Remedy
+from labhelpers.simulation.report.scenario_results import ScenarioResult, Surprise
 from labhelpers.simulation.summary import OutcomeSummary
 
 SCHEMA_VERSION = 1
@@ -23,7 +23,7 @@ UNBOUNDED_SECONDS = 1e9
 
 def document(
     spec: ClusterSpec, settings: EffectiveSettings, seeds: range, results: Sequence[ScenarioResult]
-) -> json_schemas.SimulateJson:
+) -> json_output_schemas.SimulateJson:
     """Return the fields that every document has.
 
     Args:
@@ -56,7 +56,7 @@ def _typed(name: str, text: str) -> int | bool | str:
     return text == "on" if text in ("on", "off") and name != "synchronous_mode" else text
 
 
-def results_document(results: Sequence[ScenarioResult]) -> json_schemas.SimulatedResultsJson:
+def results_document(results: Sequence[ScenarioResult]) -> json_output_schemas.SimulatedResultsJson:
     """Return the outcomes of the scenarios, and apart from them the limits that were searched.
 
     Args:
@@ -68,7 +68,7 @@ def results_document(results: Sequence[ScenarioResult]) -> json_schemas.Simulate
     }
 
 
-def _scenario_document(result: ScenarioResult) -> json_schemas.ScenarioJson:
+def _scenario_document(result: ScenarioResult) -> json_output_schemas.ScenarioJson:
     return {
         "name": result.scenario.name,
         "title": result.scenario.title,
@@ -80,7 +80,7 @@ def _scenario_document(result: ScenarioResult) -> json_schemas.ScenarioJson:
     }
 
 
-def _outcome_document(effect: OutcomeSummary) -> json_schemas.OutcomeSummaryJson:
+def _outcome_document(effect: OutcomeSummary) -> json_output_schemas.OutcomeSummaryJson:
     return {
         "kind": effect.kind,
         "share": effect.share,
@@ -95,7 +95,7 @@ def _seconds(seconds: float) -> float:
     return round(float(min(seconds, UNBOUNDED_SECONDS)), 2)
 
 
-def finding_document(spec: ClusterSpec, finding: Surprise, remedy: Remedy) -> json_schemas.SurpriseJson:
+def finding_document(spec: ClusterSpec, finding: Surprise, remedy: Remedy) -> json_output_schemas.SurpriseJson:
     """Return a finding with its remedy.
 
     Args:
@@ -107,7 +107,7 @@ def finding_document(spec: ClusterSpec, finding: Surprise, remedy: Remedy) -> js
     return {"kind": finding.kind, "text": finding.text, "faults": list(finding.faults), "remedy": change}
 
 
-def gate_document(objectives: Objectives, misses: Sequence[Miss]) -> json_schemas.GateJson:
+def gate_document(objectives: Objectives, misses: Sequence[Miss]) -> json_output_schemas.GateJson:
     """Return the objectives and whether they are met.
 
     Args:
@@ -123,7 +123,9 @@ def gate_document(objectives: Objectives, misses: Sequence[Miss]) -> json_schema
     }
 
 
-def recommendation_document(spec: ClusterSpec, recommendation: Recommendation) -> json_schemas.SettingsChangeJson:
+def recommendation_document(
+    spec: ClusterSpec, recommendation: Recommendation
+) -> json_output_schemas.SettingsChangeJson:
     """Return the result of ``--recommend``.
 
     Args:
@@ -135,7 +137,7 @@ def recommendation_document(spec: ClusterSpec, recommendation: Recommendation) -
 
 def _change_document(
     spec: ClusterSpec, change: Change | None, results: Sequence[ScenarioResult]
-) -> json_schemas.SettingsChangeJson:
+) -> json_output_schemas.SettingsChangeJson:
     return {
         "exists": change is not None,
         "dynamic": {path: value for path, value in (change or {}).items() if not is_local(spec, path)},

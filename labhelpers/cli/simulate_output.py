@@ -13,7 +13,7 @@ from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.report import formatting, preamble
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult
+from labhelpers.simulation.report.scenario_results import ScenarioResult
 
 NAME_WIDTH, OUTAGE_WIDTH = 25, 8
 """Column widths of the fault and the outage, in characters. A row fits into 80."""

@@ -10,18 +10,18 @@ from rich.console import Console
 from rich.markup import escape
 
 from labhelpers.cli import simulate_advice, simulate_json, simulate_output
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.changes import Change, assignments
 from labhelpers.simulation.report.clamped_settings import effective_settings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult, Surprise, surprises
 from labhelpers.simulation.report.objectives import Objectives
 from labhelpers.simulation.report.paired_runs import differences
 from labhelpers.simulation.report.process_pool import Simulator, require_all
 from labhelpers.simulation.report.recommendation import recommend
 from labhelpers.simulation.report.remedies import Remedy, find_remedy
+from labhelpers.simulation.report.scenario_results import ScenarioResult, Surprise, surprises
 from labhelpers.simulation.report.scenarios import Scenario
 
 OBJECTIVES_MISSED = 3
@@ -146,7 +146,7 @@ class Report:
         if self._sheet:
             require_all(results)
         else:
-            json_schemas.print_document({**self._document, **simulate_json.results_document(self._results)})
+            json_output_schemas.print_document({**self._document, **simulate_json.results_document(self._results)})
         if any(result.failure for result in results):
             return 1
         return OBJECTIVES_MISSED if "gate" in self._document and not self._document["gate"]["passed"] else 0

@@ -10,8 +10,8 @@ from patroni.version import __version__
 
 from labhelpers.simulation import Durations, HealthCheck, SimulatedCluster
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult, surprises
 from labhelpers.simulation.report.process_pool import Simulator
+from labhelpers.simulation.report.scenario_results import ScenarioResult, surprises
 from labhelpers.simulation.report.scenarios import scenario_named
 from labhelpers.simulation.summary import OutcomeSummary
 

@@ -9,8 +9,8 @@ import pytest
 from labhelpers.cli.main import main
 from labhelpers.simulation.report.cluster_options import ClusterOptions
 from labhelpers.simulation.report.cluster_spec import describe
-from labhelpers.simulation.report.compare_results import ScenarioResult, surprises
 from labhelpers.simulation.report.process_pool import Simulator
+from labhelpers.simulation.report.scenario_results import ScenarioResult, surprises
 from labhelpers.simulation.report.scenarios import scenario_named
 
 MEMBER = "scope: bank\nname: n1\n"

@@ -11,13 +11,13 @@ from typing import Any
 import pytest
 
 from labhelpers.cli.main import main
-from labhelpers.common import json_schemas
+from labhelpers.common import json_output_schemas
 from labhelpers.common.errors import UsageError
 from labhelpers.simulation import Outcome, SimulatedCluster
 from labhelpers.simulation.report.changes import PARAMETERS, WATCHDOG, apply_change, edit_config_command
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult
 from labhelpers.simulation.report.objectives import Miss, Objectives, objectives_for
+from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.summary import effects
 from tests.support.documents import read_document
@@ -86,7 +86,7 @@ def test_a_local_parameter_is_not_changed_with_patronictl() -> None:
 @pytest.mark.slow
 def test_an_endless_outage_fails_the_gate_and_has_a_simulated_remedy(simulate: Simulate) -> None:
     status, output = simulate("ttl: 30", "--rto 30 --scenario dcs-lost --runs 2 --seed 5 --json")
-    document: Any = read_document(output, json_schemas.SimulateJson)
+    document: Any = read_document(output, json_output_schemas.SimulateJson)
     assert (status, document["seed"], document["settings"]["ttl"]) == (3, 5, 30) and "null" not in output
     assert document["faults"][0]["worst_outage_seconds"] == 1e9
     remedy = document["surprises"][0]["remedy"]

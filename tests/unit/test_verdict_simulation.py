@@ -8,14 +8,14 @@ from typing import Any
 import pytest
 
 from labhelpers.simulation.model import Fault
-from labhelpers.simulation.report.compare_results import (
+from labhelpers.simulation.report.paired_runs import SIGNIFICANCE, chance_of
+from labhelpers.simulation.report.scenario_results import (
     OutcomeSummary,
     ScenarioResult,
     Surprise,
     effects,
     surprises,
 )
-from labhelpers.simulation.report.paired_runs import SIGNIFICANCE, chance_of
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.trace import LogLine, Outcome, Trace
 

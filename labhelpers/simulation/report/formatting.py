@@ -12,8 +12,8 @@ from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.changes import assignments, is_local
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult
 from labhelpers.simulation.report.remedies import Remedy
+from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.summary import OutcomeSummary
 from labhelpers.simulation.survival import SurvivalLimit
 

@@ -11,7 +11,7 @@ from typing import Literal
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult
+from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario, scenario_named, scenarios_for
 
 

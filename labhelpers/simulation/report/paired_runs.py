@@ -12,8 +12,8 @@ from dataclasses import replace
 
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult
 from labhelpers.simulation.report.process_pool import Simulator
+from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario, scenario_named
 from labhelpers.simulation.trace import Outcome
 

@@ -21,9 +21,9 @@ from labhelpers.simulation.patroni_settings import Settings
 from labhelpers.simulation.report import changes
 from labhelpers.simulation.report.changes import Change, apply_change
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult
 from labhelpers.simulation.report.objectives import Miss, Objectives
 from labhelpers.simulation.report.process_pool import Simulator, require_all
+from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import scenario_named
 
 SENDER_TIMEOUT = changes.PARAMETERS + "wal_sender_timeout"

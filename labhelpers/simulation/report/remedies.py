@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from labhelpers.simulation.report.changes import COMMITS_WAIT, FAILSAFE, SYNCHRONOUS, WATCHDOG, Change, apply_change
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult, Surprise, surprises
 from labhelpers.simulation.report.process_pool import Simulator
+from labhelpers.simulation.report.scenario_results import ScenarioResult, Surprise, surprises
 from labhelpers.simulation.report.scenarios import scenario_named
 
 _SHORT_RETRIES: Change = {"loop_wait": 5, "retry_timeout": 5}

@@ -375,7 +375,7 @@ class SurpriseJson(TypedDict):
     """A finding of the simulation.
 
     Attributes:
-        kind: See ``labhelpers.simulation.report.compare_results.Surprise``.
+        kind: See ``labhelpers.simulation.report.scenario_results.Surprise``.
         text: The translated explanation.
         faults: The scenarios that show it.
         remedy: The change with which they no longer do.
