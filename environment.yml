@@ -54,7 +54,7 @@ dependencies:
   - pip:
       - axe-playwright-python
       - import-linter
-      - patroni[etcd3]>=4.0.7,<5
+      - patroni[consul,etcd3]>=4.0.7,<5
       - playwright
       - psycopg[binary]>=3.2
       - sidecar

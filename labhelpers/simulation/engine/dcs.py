@@ -36,6 +36,8 @@ class Dcs(ABC):
 
     extra_failover_seconds = 0.0
     """The most by which this DCS makes a failover later than ``ttl`` and ``loop_wait`` do with etcd."""
+    stubs: Sequence[tuple[str, Any]] = ()
+    """The parts of Patroni's client that are replaced, as in ``patroni_stubs.REPLACED``."""
 
     def __init__(self, scheduler: Scheduler, network: Network, nodes: Sequence[str], leader: str) -> None:
         self.scheduler, self.network, self.nodes, self.leader = scheduler, network, tuple(nodes), leader

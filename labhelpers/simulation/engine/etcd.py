@@ -319,11 +319,13 @@ class Reply:
         data: The body.
         status: The HTTP status.
         headers: The headers by name.
+        reason: The text after the status.
     """
 
     data: bytes
     status: int = 200
     headers: dict[str, str] = field(default_factory=dict)
+    reason: str = ""
 
 
 class WatchStream(urllib3.response.HTTPResponse):
@@ -406,7 +408,7 @@ class Http:
         """Stand in for ``PoolManager.urlopen``; raise ``urllib3.exceptions.HTTPError`` after the last retry."""
         address = urlparse(url)
         node, path = self.etcd.network.names[address.hostname or ""], address.path
-        connect, total = _seconds(timeout)
+        connect, total = timeout_seconds(timeout)
         if path.endswith("/watch"):
             total = connect
         for retries_left in reversed(range(retries + 1)):
@@ -437,8 +439,12 @@ class Http:
         return reply
 
 
-def _seconds(timeout: Any) -> tuple[float, float]:
-    """Return the connect timeout and the total timeout, in seconds."""
+def timeout_seconds(timeout: Any) -> tuple[float, float]:
+    """Return the connect timeout and the total timeout, in seconds.
+
+    Args:
+        timeout: A number or a ``urllib3.Timeout``.
+    """
     if not isinstance(timeout, urllib3.Timeout):
         return float(timeout), float(timeout)
     connect: Any = timeout._connect  # for a watch, Patroni puts a time-out into a time-out

@@ -298,6 +298,13 @@ def _identifier(name: str) -> Any:
     return types.SimpleNamespace(as_string=lambda _: '"' + name.replace('"', '""') + '"')
 
 
+class _PoolManager:
+    """A stub for ``urllib3.PoolManager``, whose instance is the member's client of the simulated DCS."""
+
+    def __new__(cls, **_: Any) -> Any:
+        return current_process().context["http"]
+
+
 _FUTURES = patched_module(concurrent.futures, ThreadPoolExecutor=_Pool, as_completed=list)
 MODULES: dict[str, Any] = {
     "concurrent": types.SimpleNamespace(futures=_FUTURES),
@@ -339,11 +346,13 @@ MODULES: dict[str, Any] = {
         current_thread=lambda: types.SimpleNamespace(ident=id(getcurrent())),
     ),
     "time": patched_module(time, time=lambda: _scheduler().now, sleep=lambda seconds: _scheduler().sleep(seconds)),
-    "urllib3": patched_module(urllib3, util=types.SimpleNamespace(connection=types.SimpleNamespace())),
+    "urllib3": patched_module(
+        urllib3, PoolManager=_PoolManager, util=types.SimpleNamespace(connection=types.SimpleNamespace())
+    ),
 }  # fmt: skip
 """The stub for each module name that Patroni imports. None makes the module appear not to be installed.
 
 ``importlib.resources`` would supply the validation rules for PostgreSQL's parameters, which are not checked here.
-``urllib3`` is the real module, except for a private namespace for the function that Patroni would otherwise replace for
-the whole process.
+``urllib3`` is the real module, except for its connections, and for a private namespace for the function that Patroni
+would otherwise replace for the whole process.
 """

@@ -70,6 +70,8 @@ class SimulatedNode:
         self._main = self.patroni.spawn(self._run)
 
     def _run(self) -> None:
+        for path, stub in self._dcs.stubs:  # in a fiber, because the import of a DCS client may create a lock
+            patroni_stubs.replace(path, stub)
         try:
             with suppress(SystemExit):
                 abstract_main(Patroni, "")

@@ -333,10 +333,19 @@ def install() -> None:
     """
     newer_stubs = SINCE_4_1 if importlib.util.find_spec(f"{NAME}.thread_pool") else {}
     for path, stub in (REPLACED | newer_stubs).items():
-        _replace(path, stub)
+        replace(path, stub)
 
 
-def _replace(path: str, stub: Any) -> None:
+def replace(path: str, stub: Any) -> None:
+    """Replace one part of ``simulated_patroni``, importing its module if necessary.
+
+    Args:
+        path: The part's dotted name, such as ``log.PatroniLogger``.
+        stub: Its replacement.
+
+    Raises:
+        StubBrokenError: The installed Patroni lacks this part.
+    """
     *parts, name = path.split(".")
     owner = importlib.import_module(NAME)
     try:

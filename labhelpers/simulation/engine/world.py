@@ -10,9 +10,11 @@ from typing import Any
 from simulated_patroni.postgresql.sync import quote_standby_name
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.engine.dcs import KEY_PREFIX
+from labhelpers.simulation.engine.consul import SimulatedConsul
+from labhelpers.simulation.engine.dcs import KEY_PREFIX, Dcs
 from labhelpers.simulation.engine.etcd import SimulatedEtcd
 from labhelpers.simulation.engine.haproxy import HAProxy
+from labhelpers.simulation.engine.kubernetes import SimulatedKubernetes
 from labhelpers.simulation.engine.member import SimulatedNode, member_data
 from labhelpers.simulation.engine.network import DELAY_SECONDS, Network, address, host
 from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM
@@ -38,6 +40,13 @@ class SimulationError(Exception):
     """A stub is wrong, so the run says nothing about Patroni."""
 
 
+def _create_dcs(scheduler: Scheduler, network: Network, cluster: SimulatedCluster, leader: str) -> Dcs:
+    if cluster.dcs.kind == "etcd":
+        return SimulatedEtcd(scheduler, network, cluster.etcd, leader, address if cluster.etcd_has_two_names else host)
+    dcs_class = SimulatedConsul if cluster.dcs.kind == "consul" else SimulatedKubernetes
+    return dcs_class(scheduler, network, cluster, leader)
+
+
 class World:
     """A simulated cluster, which starts healthy and has run until its roles no longer change.
 
@@ -59,8 +68,7 @@ class World:
         self.scheduler = Scheduler(seed)
         self.network = Network(self.scheduler, (*cluster.machines, CLIENT))
         leader = initial_state.etcd_leader or cluster.etcd[seed % len(cluster.etcd)]
-        name = address if cluster.etcd_has_two_names else host
-        self.dcs = SimulatedEtcd(self.scheduler, self.network, cluster.etcd, leader, name)
+        self.dcs = _create_dcs(self.scheduler, self.network, cluster, leader)
         self.nodes = {
             name: SimulatedNode(self.dcs, name, local_config, name in cluster.watchdogs)
             for name, local_config in sorted(cluster.members.items())  # so that their order changes no run
