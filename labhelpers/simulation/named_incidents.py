@@ -27,6 +27,7 @@ class NamedIncident:
         target: The nodes that it affects.
         kind: The kind of its fault.
         scenario_title: Its title in the report of ``workshop simulate``, or None if the report leaves it out.
+            Its field ``dcs`` is the name of the DCS.
         other_side: For a partition of the target alone, the other side.
         one_way: Whether a partition drops only what the first side sends.
     """
@@ -64,7 +65,7 @@ NAMED_INCIDENTS: Mapping[str, NamedIncident] = {
     "patroni-crash": NamedIncident("postgres", "crash-patroni", LazyText("The leader's Patroni dies.")),
     "patroni-frozen": NamedIncident("postgres", "stop-patroni", LazyText("The leader's Patroni hangs.")),
     "primary-cut-from-etcd": NamedIncident(
-        "leader", "partition", LazyText("The leader no longer reaches etcd."), other_side="etcd"
+        "leader", "partition", LazyText("The leader no longer reaches {dcs}."), other_side="etcd"
     ),
     "primary-cut-from-replicas": NamedIncident(
         "leader", "partition", LazyText("The leader no longer reaches the replicas."), other_side="replicas"
@@ -82,10 +83,10 @@ NAMED_INCIDENTS: Mapping[str, NamedIncident] = {
     "replica-power-cut": NamedIncident("replica", "power-cut"),
     "replica-lag": NamedIncident("replica", "pause-replay"),
     "replica-slow-link": NamedIncident("replica", "slow-link"),
-    "etcd-node-lost": NamedIncident("etcd-follower", "freeze", LazyText("One etcd node freezes.")),
+    "etcd-node-lost": NamedIncident("etcd-follower", "freeze", LazyText("One {dcs} node freezes.")),
     "etcd-leader-lost": NamedIncident("etcd-leader", "freeze"),
-    "dcs-majority-lost": NamedIncident("etcd-majority", "freeze", LazyText("etcd loses its majority.")),
-    "dcs-lost": NamedIncident("etcd-all", "freeze", LazyText("All etcd nodes freeze.")),
+    "dcs-majority-lost": NamedIncident("etcd-majority", "freeze", LazyText("{dcs} loses its majority.")),
+    "dcs-lost": NamedIncident("etcd-all", "freeze", LazyText("All {dcs} nodes freeze.")),
     "partition": NamedIncident("groups", "partition"),
     "one-way-partition": NamedIncident("groups", "partition", one_way=True),
 }

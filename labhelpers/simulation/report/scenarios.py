@@ -84,7 +84,8 @@ def _incidents(spec: ClusterSpec, targets: Mapping[TargetKind, tuple[str, ...]])
     for name, incident in NAMED_INCIDENTS.items():
         nodes = targets.get(incident.target)
         if incident.scenario_title and nodes and (incident.other_side is None or applies[incident.other_side]):
-            yield Scenario(name, str(incident.scenario_title), (incident.fault(members, etcd, nodes),))
+            title = incident.scenario_title.translate(dcs=spec.cluster.dcs.name)
+            yield Scenario(name, title, (incident.fault(members, etcd, nodes),))
 
 
 def _double_loss(spec: ClusterSpec, replicas: tuple[str, ...]) -> Iterator[Scenario]:
