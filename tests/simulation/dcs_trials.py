@@ -75,9 +75,7 @@ _SERF = replace(_CONSUL, checks=("serfHealth",))
 _ENDPOINTS = replace(_CONFIGMAPS, use_endpoints=True)
 _BYPASS = replace(_ENDPOINTS, bypass_api_service=True)
 _SHORT = _timing(20, 5, 5)
-
 _DEFAULT = _timing(30, 10, 10)
-_OTHERS = (*REPLICAS, *THREE)
 
 _TRIALS = (
     Trial("consul-on-members-leader-lost", _CONSUL, MEMBERS, _timing(120, 10, 10), _fault("power-cut", LEADER), 38),
@@ -109,6 +107,10 @@ _TRIALS = (
     Trial(
         "consul-remote-switchover", replace(_CONSUL, consul_server="s1"), ONE, _SHORT, _fault("switchover", "pg-3"), 10
     ),
+    Trial("consul-short-freeze", _CONSUL, THREE, _DEFAULT, _fault("freeze", *THREE, until=5), 25),
+    Trial("consul-freeze-ends", _CONSUL, THREE, _timing(70, 4, 5), _fault("freeze", *THREE, until=17), 50),
+    Trial("consul-leader-stall", _CONSUL, THREE, _timing(36, 6, 10), _fault("freeze", LEADER, until=12), 30),
+    Trial("consul-stale-reads", replace(_CONSUL, consistency="stale"), THREE, _SHORT, _fault("power-cut", LEADER), 30),
     Trial("kubernetes-leader-lost", _ENDPOINTS, ONE, _DEFAULT, _fault("power-cut", LEADER), 47),
     Trial(
         "kubernetes-leader-frozen",
@@ -137,5 +139,14 @@ _TRIALS = (
     ),
     Trial("kubernetes-one-of-three-lost", _BYPASS, THREE, _timing(30, 5, 12), _fault("power-cut", DCS_LEADER), 35),
     Trial("kubernetes-majority-frozen", _CONFIGMAPS, THREE, _timing(20, 4, 6), _fault("freeze", "s1", "s2"), 18),
+    Trial("kubernetes-leader-stall", _ENDPOINTS, ONE, _timing(36, 6, 10), _fault("freeze", LEADER, until=12), 30),
+    Trial(
+        "kubernetes-failsafe-leader-partitioned",
+        _BYPASS,
+        ONE,
+        _timing(24, 4, 6, failsafe_mode=True),
+        _partition((LEADER,), ONE),
+        45,
+    ),
 )
 TRIALS = {trial.name: trial for trial in _TRIALS}
