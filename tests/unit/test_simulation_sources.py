@@ -17,6 +17,7 @@ from labhelpers.simulation.report import preamble
 from labhelpers.simulation.report.clamped_settings import effective_settings
 from labhelpers.simulation.report.cluster_options import Assumption, ClusterOptions
 from labhelpers.simulation.report.cluster_spec import ClusterSpec, describe
+from labhelpers.simulation.report.scenarios import scenario_named
 
 MEMBER = "scope: bank\nname: n1\n"
 ZALANDO = """
@@ -196,3 +197,33 @@ def test_each_assumption_is_changed_by_the_option_that_it_names() -> None:
     assert (cluster.etcd, cluster.restart) == (("a", "b", "e1", "e2", "e3"), "always")
     assert cluster.watchdogs == {"a", "b"}
     assert (cluster.health_check, cluster.durations) == (HealthCheck(1, 2, 3), Durations((10, 30), (4, 4), (2, 2)))
+
+
+@pytest.mark.parametrize(
+    ("host", "options", "servers", "agent"),
+    [
+        ("localhost", {}, ("e1", "e2", "e3"), "client"),
+        ("localhost", {"dcs_placement": "shared"}, ("n1", "n2", "e1"), "server"),
+        ("{name}", {}, ("n1", "n2", "e1"), "server"),
+        ("{name}", {"dcs_placement": "dedicated"}, ("e1", "e2", "e3"), "client"),
+        ("store", {}, ("store", "e1", "e2"), "remote"),
+    ],
+)
+def test_a_consul_agent_is_never_known_to_be_a_server(
+    host: str, options: dict[str, str], servers: tuple[str, ...], agent: str
+) -> None:
+    texts = (f"name: {name}\nconsul:\n  host: {host.format(name=name)}:8500" for name in ("n1", "n2"))
+    spec = spec_of(*texts, **options)
+    assert (spec.cluster.etcd, assumption(spec, "consul_agent").value) == (servers, agent)
+    assert "configuration" not in {assumption(spec, topic).origin for topic in ("dcs_nodes", "dcs_placement")}
+
+
+@pytest.mark.parametrize("host", ["a", "z"])
+def test_the_consul_server_that_is_lost_is_the_one_that_patroni_uses(host: str) -> None:
+    [fault] = scenario_named(spec_of(MEMBER + f"consul: {{host: {host}}}"), "etcd-node-lost").faults
+    assert fault.nodes == (host,)
+
+
+def test_patroni_in_a_pod_is_restarted() -> None:
+    spec = spec_of("ttl: 30", dcs="kubernetes")
+    assert spec.cluster.restart == "always" and "evicts" in assumption(spec, "dcs_model").text

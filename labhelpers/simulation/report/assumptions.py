@@ -12,7 +12,7 @@ from typing import Any
 from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.config_allowlist import section
-from labhelpers.simulation.model import Durations, HealthCheck, RestartPolicy, SimulatedCluster, Span
+from labhelpers.simulation.model import DcsSettings, Durations, HealthCheck, RestartPolicy, SimulatedCluster, Span
 from labhelpers.simulation.patroni_settings import Settings, is_on, may_lead, patroni_version, watchdog_mode
 from labhelpers.simulation.report.cluster_options import Assumption, ClusterOptions, origin_of
 from labhelpers.simulation.report.topology import standby_names
@@ -111,19 +111,23 @@ def choose_watchdogs(
     return frozenset(names), Assumption("watchdog", names, origin_of(options.watchdog), option, text)
 
 
-def choose_restart(deployment: Deployment, options: ClusterOptions) -> tuple[RestartPolicy, Assumption]:
-    """Return what happens when Patroni exits. The default is that of Patroni's example unit, ``Restart=no``.
+def choose_restart(
+    deployment: Deployment, dcs: DcsSettings, options: ClusterOptions
+) -> tuple[RestartPolicy, Assumption]:
+    """Return what happens when Patroni exits. The default is that of a Pod, or of Patroni's example unit: ``no``.
 
     Args:
         deployment: What the sources say.
+        dcs: The DCS to simulate.
         options: The user's options.
     """
-    restart = options.restart or deployment.restart or "no"
+    is_pod = dcs.kind == "kubernetes"
+    restart = options.restart or deployment.restart or ("always" if is_pod else "no")
     if restart == "no":
         text = tr("Restart=no: a Patroni that crashes is not started again.")
     else:
         text = tr("Restart={policy}: a Patroni that crashes is started again.", policy=restart)
-    if deployment.platform == "containers":
+    if is_pod or deployment.platform == "containers":
         text += " " + tr("PostgreSQL survives the crash, although in a container it often stops with Patroni.")
     return restart, Assumption(
         "restart", restart, origin_of(options.restart, bool(deployment.restart)), "--restart", text
@@ -183,7 +187,7 @@ def _span_text(span: Span) -> str:
 
 
 def software_assumptions(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[Assumption]:
-    """Yield the assumptions about the names that etcd advertises and about Patroni's version.
+    """Yield the assumptions about the DCS's own configuration and about Patroni's version.
 
     Args:
         deployment: What the sources say.
@@ -197,9 +201,37 @@ def software_assumptions(deployment: Deployment, cluster: SimulatedCluster) -> I
             else tr("etcd advertises the addresses that Patroni's file lists.")
         )
         yield Assumption("etcd_two_names", two_names, origin_of(two_names or None), "--etcd-two-names", text)
+    elif cluster.dcs.kind == "consul":
+        yield _consul_agent(cluster)
+        text = tr("Consul behaves as version 1.7 does with its defaults: raft_multiplier 5, cleanup_dead_servers on.")
+        yield Assumption("dcs_model", "consul", "assumed", "", text)
+    else:
+        text = tr(
+            "The Kubernetes servers are the control plane nodes. Nothing evicts or moves a Pod, and clients do not "
+            "connect through a Service."
+        )
+        yield Assumption("dcs_model", "kubernetes", "assumed", "", text)
     version = patroni_version()
     text = tr("Patroni is version {version}. For another: pip install patroni==VERSION", version=version)
     yield Assumption("patroni", version, origin_of(None, deployment.patroni_version == version), "", text)
+
+
+def _consul_agent(cluster: SimulatedCluster) -> Assumption:
+    """Say which agent Patroni uses. Its session ends with that agent's node, so this can decide the outage."""
+    if server := cluster.dcs.consul_server:
+        text = tr("Every Patroni connects only to the Consul server {server}, without a load balancer.", server=server)
+        return Assumption("consul_agent", "remote", "assumed", "", text)
+    if set(cluster.etcd) & set(cluster.members):
+        text = tr(
+            "Each Patroni connects to the Consul agent on its machine. Where that is a server, its failure ends the "
+            "session long before ttl; with client agents (--dcs-placement dedicated), a failover waits for ttl."
+        )
+        return Assumption("consul_agent", "server", "assumed", "", text)
+    text = tr(
+        "Each Patroni connects to a Consul client agent on its machine. If these agents are servers (--dcs-placement "
+        "shared), a failover comes long before ttl."
+    )
+    return Assumption("consul_agent", "client", "assumed", "", text)
 
 
 def caveats_for(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[Caveat]:

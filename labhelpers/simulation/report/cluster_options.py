@@ -11,7 +11,7 @@ from labhelpers.simulation.model import DcsKind, HealthCheck, RestartPolicy, Spa
 
 Topic: TypeAlias = Literal[
     "settings", "members", "leader", "dcs", "dcs_nodes", "dcs_placement", "etcd_two_names", "watchdog", "restart",
-    "clients", "health_check", "crash_recovery", "shutdown", "promotion", "patroni",
+    "clients", "health_check", "crash_recovery", "shutdown", "promotion", "patroni", "consul_agent", "dcs_model",
 ]  # fmt: skip
 Origin: TypeAlias = Literal["assumed", "configuration", "option"]
 """Whether a value is the simulator's guess, follows from the user's sources, or was given on the command line."""

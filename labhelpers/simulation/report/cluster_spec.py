@@ -104,7 +104,7 @@ def _build_spec(deployment: Deployment, options: ClusterOptions) -> ClusterSpec:
     dcs_nodes, dcs, node_assumptions = topology.choose_dcs_nodes(deployment, dcs, list(members), options)
     leader, leader_assumption = assumptions.choose_leader(deployment, members, options)
     watchdogs, watchdog_assumption = assumptions.choose_watchdogs(deployment, members, options)
-    restart, restart_assumption = assumptions.choose_restart(deployment, options)
+    restart, restart_assumption = assumptions.choose_restart(deployment, dcs, options)
     health_check, client_assumptions = assumptions.choose_clients(deployment, options)
     durations, time_assumptions = assumptions.choose_durations(options)
     cluster = SimulatedCluster(

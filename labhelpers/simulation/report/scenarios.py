@@ -144,7 +144,7 @@ def _limits(spec: ClusterSpec) -> Iterator[Scenario]:
 
 def _etcd_targets(spec: ClusterSpec) -> dict[TargetKind, tuple[str, ...]]:
     """Choose etcd members, preferring those on machines of their own. A target is empty if the cluster lacks it."""
-    etcd = tuple(sorted(spec.cluster.etcd))
+    etcd = tuple(sorted(spec.cluster.etcd, key=lambda name: (name != spec.cluster.dcs.consul_server, name)))
     dedicated = tuple(name for name in etcd if name not in spec.cluster.members)
     losses_to_break_quorum = len(etcd) - len(etcd) // 2
     candidates = tuple(name for name in dict.fromkeys((*dedicated, *etcd)) if name != spec.leader)

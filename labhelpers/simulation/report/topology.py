@@ -180,13 +180,16 @@ def choose_dcs_nodes(
     configured = deployment.dcs
     hosts = list(deployment.dcs_servers) or _dcs_hosts(deployment)
     is_local = bool(configured and configured.endpoints and not hosts)
-    is_complete = bool(deployment.dcs_servers) or len(hosts) > 1
+    # consul.host names an agent, which need not be a server.
+    is_complete = bool(deployment.dcs_servers) or (len(hosts) > 1 and dcs.kind != "consul")
     owners = {host: owner.name or members[0] for host in hosts if (owner := _member_at(host, deployment.members))}
     owners = {host: owner for host, owner in owners.items() if owner in members}
     # On localhost, Consul is usually a client agent, while etcd is usually a server.
     is_shared = bool(owners) or (is_local and dcs.kind == "etcd")
     if options.dcs_placement:
         is_shared = options.dcs_placement == "shared"
+    if dcs.kind == "consul" and not is_shared:
+        hosts = [host for host in hosts if host not in owners]
     if isinstance(options.etcd, tuple):
         names = options.etcd
     else:

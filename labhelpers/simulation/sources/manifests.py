@@ -79,7 +79,9 @@ def read_manifests(documents: Sequence[Any], source: str) -> Deployment:
     if section(spec, "standby") and (is_zalando or spec["standby"].get("enabled")):
         raise UnusableSourceError(source, tr("a standby cluster is not simulated. Give the primary's manifest."))
     count, config, reports = _zalando(spec, source) if is_zalando else _crunchy(spec, source)
-    dcs = ConfiguredDcs("kubernetes", settings=DcsSettings("kubernetes", use_endpoints=True))
+    # Spilo sets KUBERNETES_BYPASS_API_SERVICE by default.
+    settings = DcsSettings("kubernetes", use_endpoints=True, bypass_api_service=is_zalando)
+    dcs = ConfiguredDcs("kubernetes", settings=settings)
     stem = name if NAME.fullmatch(name) else "pg"
     text = tr(
         "The operator's defaults are assumed, with Endpoints for the leader key. Its own configuration may differ, "
