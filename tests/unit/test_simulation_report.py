@@ -15,6 +15,7 @@ from typing import Any, ClassVar
 import pytest
 
 from labhelpers.cli.main import main
+from labhelpers.common import json_output_schemas
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.simulation.report.clamped_settings import Correction, effective_settings
 from labhelpers.simulation.report.cluster_options import ClusterOptions
