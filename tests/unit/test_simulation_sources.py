@@ -40,6 +40,14 @@ services:
   a: &member {image: pg, restart: always, environment: {PATRONI_NAME: a, PATRONI_ETCD3_HOSTS: "store:2379"}}
   b: {<<: *member, environment: [PATRONI_NAME=b, "PATRONI_ETCD3_HOSTS=store:2379"]}
 """
+SPILO = """
+services:
+  etcd: {image: spilo, command: etcd}
+  a: &member
+    image: spilo
+    environment: {SCOPE: bank, ETCD3_HOSTS: '"etcd:2379"', SPILO_CONFIGURATION: "bootstrap: {dcs: {ttl: 50}}"}
+  b: *member
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -74,6 +82,8 @@ def warnings_of(spec: ClusterSpec) -> str:
         ("patroni: {bootstrap: {dcs: {ttl: 30}}}", "Helm chart"),
         ("{apiVersion: apps/v1, kind: StatefulSet}", "show-config"),
         ("services: {web: {image: nginx}}", "no service"),
+        (SPILO.replace("SCOPE: bank", "STANDBY_HOST: far"), "standby cluster"),
+        (SPILO.replace("SCOPE: bank", "ZOOKEEPER_HOSTS: zk"), "ZooKeeper"),
         (MEMBER + "zookeeper: {hosts: [zk]}", "ZooKeeper.*--dcs etcd"),
         (MEMBER + "raft: {self_addr: 'n1:2222'}", "Raft.*--dcs etcd"),
     ],
@@ -102,6 +112,25 @@ def test_a_compose_file_gives_the_nodes_and_asks_for_the_file_in_the_image() -> 
     assert "give that file too" in warnings_of(spec)
     spec = spec_of(COMPOSE, "bootstrap: {dcs: {ttl: 50}}")
     assert spec.cluster.settings == {"ttl": 50} and not warnings_of(spec)
+
+
+def test_containers_are_not_known_to_be_on_different_hosts() -> None:
+    assert assumption(spec_of(COMPOSE), "dcs_placement").origin == "assumed"
+
+
+def test_spilo_is_a_member_unless_it_runs_another_command() -> None:
+    cluster = spec_of(SPILO).cluster
+    assert (list(cluster.members), cluster.etcd, cluster.restart) == (["a", "b"], ("etcd",), "always")
+    assert (cluster.settings["ttl"], cluster.settings["maximum_lag_on_failover"]) == (50, 33_554_432)
+
+
+def test_spilo_prefers_consul_to_etcd() -> None:
+    assert spec_of(SPILO.replace("SCOPE: bank", "CONSUL_HOST: agent")).cluster.dcs.kind == "consul"
+
+
+def test_a_file_that_no_service_reads_is_refused() -> None:
+    with pytest.raises(UsageError, match=r"1\.yml: no service"):
+        spec_of(SPILO, "bootstrap: {dcs: {synchronous_mode: true}}")
 
 
 def test_a_service_that_mounts_only_bootstrap_settings_is_a_member() -> None:

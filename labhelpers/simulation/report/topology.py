@@ -215,7 +215,9 @@ def choose_dcs_nodes(
         else tr("{dcs} runs on machines of its own.", dcs=dcs.name)
     )
     placement_option = options.etcd if isinstance(options.etcd, tuple) else options.dcs_placement
-    is_placed = bool(deployment.dcs_servers) or (is_complete and len(owners) == len(members))
+    if deployment.dcs_servers and not shared:
+        placement += " " + tr("Each container counts as a machine, although several may share a host.")
+    is_placed = is_complete and len(owners) == len(members)
     assumptions = [
         Assumption("dcs_nodes", names, origin_of(options.etcd, is_complete), "--dcs-nodes", text),
         Assumption("dcs_placement", shared, origin_of(placement_option, is_placed), "--dcs-placement", placement),

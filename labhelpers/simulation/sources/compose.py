@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import Any
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation import patroni_settings
 from labhelpers.simulation.config_allowlist import section
 from labhelpers.simulation.model import RestartPolicy
 from labhelpers.simulation.sources import files, local_config
@@ -31,6 +30,8 @@ from labhelpers.simulation.sources.keys import KeyReport
 from labhelpers.simulation.sources.local_config import Fragment
 
 _MEMBER_VARIABLES = ("PATRONI_NAME", "PATRONI_CONFIGURATION", "SPILO_CONFIGURATION")
+_SPILO_DCS = ("zookeeper", "exhibitor", "consul", "etcd3", "etcd")
+"""Spilo takes the first of these for which it has a variable."""
 _INTERPOLATION = re.compile(r"\$\$|\$(\w+)|\$\{(\w+)(?::?-([^}]*)|:?\?[^}]*)?\}")
 _RESTART: Mapping[str, RestartPolicy] = {"always": "always", "unless-stopped": "always", "on-failure": "on-failure"}
 
@@ -54,7 +55,7 @@ def read_compose_file(document: Mapping[Any, Any], path: Path, image_files: Sequ
         image_files: The members' files that the user gave beside it, for services that mount none.
 
     Raises:
-        UsageError: No service runs Patroni, a member's configuration is missing, or the members are not one cluster.
+        UsageError: No service runs Patroni, a member's file is missing or unused, or the members are not one cluster.
     """
     dotenv = path.with_name(".env")
     document = _interpolated(
@@ -63,14 +64,16 @@ def read_compose_file(document: Mapping[Any, Any], path: Path, image_files: Sequ
     services = {str(name): section(document, "services", name) for name in document["services"]}
     members: list[ConfiguredMember] = []
     reports: list[KeyReport] = []
-    member_services, without_file = {}, []
+    policies: set[RestartPolicy | None] = set()
+    member_services, without_file, unused_files = {}, [], list(image_files)
     for name, service in services.items():
         source = f"{path} ({name})"
         base, variables = _mounted_file(service, document, path.parent), _variables(service, path.parent)
-        is_spilo = "spilo" in str(service.get("image")) or "SPILO_CONFIGURATION" in variables
+        is_spilo = _runs_spilo(service, variables) and not _runs_file(name, service, base)
         if not (is_spilo or any(key in variables for key in _MEMBER_VARIABLES) or _runs_file(name, service, base)):
             continue
         member_services[name] = service
+        policies.add("always" if is_spilo else _restart_policy(service))  # in Spilo, runit restarts a killed Patroni
         reports += _missing_env_files(service, path.parent, source)
         slots = _slots(service, source)
         for slot in slots:
@@ -81,6 +84,7 @@ def read_compose_file(document: Mapping[Any, Any], path: Path, image_files: Sequ
                 own_variables.pop("PATRONI_CONFIGURATION", None)
             else:
                 own_file = base or file_for(own_variables.get("PATRONI_NAME", host), image_files, source)
+            unused_files = [file for file in unused_files if file is not own_file]
             if own_file is None and "PATRONI_CONFIGURATION" not in own_variables:
                 without_file.append(name)
             fragment = local_config.with_variables(own_file, own_variables, source)
@@ -93,6 +97,9 @@ def read_compose_file(document: Mapping[Any, Any], path: Path, image_files: Sequ
             "own files instead."
         )
         raise UnusableSourceError(path, reason)
+    if unused_files:
+        reason = tr("no service of {path} reads it. Give either this file or the Compose file.", path=path)
+        raise UnusableSourceError(unused_files[0].source, reason)
     if not any(member.dcs for member in members) and without_file:
         reason = tr(
             "the configuration of {services} is inside the image. Give that file too: workshop simulate {path} "
@@ -102,7 +109,6 @@ def read_compose_file(document: Mapping[Any, Any], path: Path, image_files: Sequ
         )
         raise UnusableSourceError(path, reason)
     others = {name: service for name, service in services.items() if name not in member_services}
-    policies = {_restart_policy(service) for service in member_services.values()}
     return Deployment(
         one_cluster(members),
         keys=tuple(reports),
@@ -223,19 +229,31 @@ def _runs_file(name: str, service: Mapping[Any, Any], mounted_file: Fragment | N
     return bool(sections & {"postgresql", "bootstrap"}) and "patronictl" not in command
 
 
+def _runs_spilo(service: Mapping[Any, Any], variables: Mapping[str, str]) -> bool:
+    """Return whether Spilo configures a service. With a command of its own, the image may run only etcd."""
+    has_own_command = "command" in service or "entrypoint" in service
+    has_image = "spilo" in str(service.get("image")) and ("SCOPE" in variables or not has_own_command)
+    return has_image or "SPILO_CONFIGURATION" in variables
+
+
 def _spilo_file(variables: Mapping[str, str], source: str) -> Fragment:
     """Return the file that Spilo writes from its defaults and variables (``configure_spilo.py``)."""
-    config: dict[str, Any] = {"scope": variables.get("SCOPE"), "bootstrap": {"dcs": SPILO_SETTINGS}}
-    for name in reversed(patroni_settings.dcs_sections()):
-        if values := {
-            key: variables[full] for key in ("hosts", "host", "url") if (full := f"{name}_{key}".upper()) in variables
-        }:
-            config[name] = {key: value.strip("[]") for key, value in values.items()}
+    if any(value and re.fullmatch("STANDBY_(HOST|WAL.*_(PREFIX|BUCKET))", name) for name, value in variables.items()):
+        raise UnusableSourceError(source, tr("it is a standby cluster, which is not simulated."))
+    fragments = [Fragment(source, {"scope": variables.get("SCOPE"), "bootstrap": {"dcs": SPILO_SETTINGS}})]
+    for dcs in _SPILO_DCS:
+        prefix = f"{dcs.upper()}_"
+        values: dict[str, Any] = {
+            name.removeprefix(prefix).lower(): value for name, value in variables.items() if name.startswith(prefix)
+        }
+        if "hosts" in values:  # a YAML list, with or without brackets
+            values["hosts"] = re.findall(r"""[^-\s,'"\[\]][^\s,'"\[\]]*""", values["hosts"])
+        if values:
+            fragments.append(local_config.fragment_of({dcs: values}, source))
             break
-    text = variables.get("SPILO_CONFIGURATION") or variables.get("PATRONI_CONFIGURATION")
-    return local_config.merged(
-        [Fragment(source, config), *([local_config.embedded_fragment(text, source)] if text else [])]
-    )
+    if text := variables.get("SPILO_CONFIGURATION") or variables.get("PATRONI_CONFIGURATION"):
+        fragments.append(local_config.embedded_fragment(text, source))
+    return local_config.merged(fragments)
 
 
 def _slots(service: Mapping[Any, Any], source: str) -> range:
