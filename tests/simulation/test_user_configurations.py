@@ -52,6 +52,11 @@ def test_the_watchdog_fires_before_failsafe_mode_begins(tmp_path: Path) -> None:
     assert "watchdog-reset" in [surprise.kind for surprise in surprises([result], synchronous=False)]
 
 
+def test_the_loss_of_the_only_known_consul_server_is_a_loss_of_the_dcs(tmp_path: Path) -> None:
+    result = result_of(tmp_path, "etcd-node-lost", MEMBER + "consul: {host: store}")
+    assert [surprise.kind for surprise in surprises([result], synchronous=False)] == ["no-dcs"]
+
+
 @pytest.mark.parametrize("has_device", [True, False])
 def test_an_automatic_watchdog_fences_only_if_its_device_exists(tmp_path: Path, has_device: bool) -> None:
     [effect] = result_of(tmp_path, "patroni-crash", MEMBER + "watchdog: {mode: automatic}", watchdog=has_device).effects

@@ -150,7 +150,7 @@ def surprises(results: Sequence[ScenarioResult], synchronous: bool) -> Iterator[
 
 
 def _is_about_dcs(result: ScenarioResult) -> bool:
-    return result.scenario.name.startswith("dcs-")
+    return result.scenario.name.startswith(("dcs-", "etcd-"))
 
 
 def _count_losses(result: ScenarioResult) -> int:
