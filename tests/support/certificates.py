@@ -24,7 +24,7 @@ class Certificate:
 
 
 def self_signed(*, days: int = 1) -> Certificate:
-    """Create a self-signed certificate, valid since ten days ago. With negative ``days`` it has expired."""
+    """Create a self-signed certificate for localhost, valid since ten days ago. Negative ``days`` expire it."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "a node")])
     now = datetime.now(UTC)
@@ -33,6 +33,7 @@ def self_signed(*, days: int = 1) -> Certificate:
         .not_valid_before(now - timedelta(days=10))
         .not_valid_after(now + timedelta(days=days))
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        .add_extension(x509.SubjectAlternativeName([x509.DNSName("localhost")]), critical=False)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .add_extension(
             x509.KeyUsage(

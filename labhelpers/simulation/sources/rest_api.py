@@ -109,7 +109,7 @@ class RestApi:
         tls: The certificates for HTTPS.
 
     Raises:
-        UsageError: The URL is invalid, or a certificate cannot be loaded.
+        UsageError: The URL is invalid, or a certificate cannot be loaded or is given for plain HTTP.
     """
 
     def __init__(self, url: str, tls: TlsFiles) -> None:
@@ -122,6 +122,8 @@ class RestApi:
             raise UsageError(tr("This is not an address. One looks like this: http://db1:8008"))
         name = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
         self.address = f"{parts.scheme.lower()}://{name}:{port}"
+        if tls != TlsFiles() and self.address.startswith("http:"):
+            raise UsageError(tr("--cacert, --cert and --key need an address that begins with https://."))
         self._verify = tls.context() if tls != TlsFiles() else True
 
     def get(self, path: str) -> Mapping[str, Any]:
@@ -151,7 +153,9 @@ class RestApi:
                         raise _no_answer(self.address, tr("too long"))
                 status = response.status_code
         except (httpx.HTTPError, httpx.InvalidURL, ssl.SSLError) as error:
-            if "CERTIFICATE" in str(error).upper():
+            # With TLS 1.3, a server rejects a client's certificate after the handshake, and may just disconnect.
+            is_dropped = isinstance(error, httpx.ReadError | httpx.WriteError | httpx.RemoteProtocolError)
+            if "[SSL" in str(error) or (is_dropped and self.address.startswith("https:")):
                 raise LabError(
                     tr(
                         "The TLS connection to {address} failed ({why}). Give the server's CA with --cacert, and a "
