@@ -103,9 +103,9 @@ def _synchronous(fault: Fault, watch_seconds: float, repetitions: int = 1, **par
     return Experiment((fault,), watch_seconds, parameters, synchronous_mode=True, repetitions=repetitions)
 
 
-def _standby_names(value: str, watch_seconds: float) -> Experiment:
+def _standby_names(value: str, watch_seconds: float, repetitions: int = 1) -> Experiment:
     parameters = {"synchronous_standby_names": value, "wal_sender_timeout": "10s"}
-    return Experiment((_STANDBY_FROZEN,), watch_seconds, parameters)
+    return Experiment((_STANDBY_FROZEN,), watch_seconds, parameters, repetitions=repetitions)
 
 
 _STANDBY_FROZEN, _LEADER_FROZEN = Fault("freeze", (STANDBY,)), Fault("freeze", (LEADER,))
@@ -130,7 +130,7 @@ EXPERIMENTS: Mapping[str, Experiment] = {
     "receiver-timeout-5s": Experiment((_LEADER_FROZEN,), 10, {"wal_receiver_timeout": "5s"}, measure="streaming"),
     "receiver-timeout-default": Experiment((_LEADER_FROZEN,), 10, measure="streaming"),
     "standby-names-one": _standby_names(f'"{STANDBY}"', 28),
-    "standby-names-first": _standby_names(f'FIRST 1 ("{STANDBY}", "{OTHER}")', 15),
+    "standby-names-first": _standby_names(f'FIRST 1 ("{STANDBY}", "{OTHER}")', 20, repetitions=3),
     "standby-names-any": _standby_names(f'ANY 1 ("{STANDBY}", "{OTHER}")', 12),
     "failover-replay-paused": Experiment(
         (Fault("pause-replay", (STANDBY, OTHER), until=32), Fault("freeze", (LEADER,), at=2)), 40

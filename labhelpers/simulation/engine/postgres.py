@@ -116,6 +116,7 @@ class Server:
         self._received_at = self._replayed_at = 0.0
         self._upstream = ""
         self._reconnects_at: float | None = None
+        self._releases_commits_at = 0.0
 
     def become(self, timeline: int, of: int, bytes_behind: int = 0) -> None:
         """Set the server's initial timeline, history and position.
@@ -429,7 +430,17 @@ class Server:
             if overdue > 0 and standby.up and self.network.only_arrives(name, self.name):
                 overdue -= self._last_report_seconds if self.settings.sender_timeout_seconds > STATUS_SECONDS else 0
             if (is_gone and self.network.connects(self.name, name)) or overdue > 0:
+                if self.sync_states.get(name) == "sync" and "potential" in self.sync_states.values():
+                    self._wait_for_next_report()
                 del self.senders[name]
+
+    def _wait_for_next_report(self) -> None:
+        """Keep commits waiting until the standby that takes over reports again (``SyncRepReleaseWaiters``).
+
+        It does so on new WAL, at its status interval, or when asked after half of ``wal_sender_timeout``.
+        """
+        longest = min(STATUS_SECONDS, self.settings.sender_timeout_seconds / 2)
+        self._releases_commits_at = self.scheduler.now + self.scheduler.random.uniform(0, longest)
 
     @property
     def streams(self) -> bool:
@@ -469,6 +480,8 @@ class Server:
         """True if enough synchronous standbys have confirmed all WAL, or none has to."""
         if not self.waits_for_standbys:
             return True
+        if self.scheduler.now < self._releases_commits_at:
+            return False
         needs_replay = self.settings.synchronous_commit == "remote_apply"
         senders = (self.senders[name] for name, state in self.sync_states.items() if state != "potential")
         confirmations = sum((sender.replayed if needs_replay else sender.received) >= self.lsn for sender in senders)
