@@ -440,7 +440,12 @@ class _Map:
         self._cell_context = contextvars.copy_context()
         self._buttons = {node: w.Button(layout=w.Layout(width="6.5em")) for node in self._side}
         self._one_way = w.Checkbox(description=tr("only from A to B"), indent=False, layout=w.Layout(width="auto"))
-        self._run_button = w.Button(description=tr("Partition and compare"), button_style="primary", disabled=True)
+        self._run_button = w.Button(
+            description=tr("Partition and compare"),
+            button_style="primary",
+            disabled=True,
+            layout=w.Layout(width="auto"),
+        )
         self._message, self._leader = w.HTML(), w.HTML()
         rows = []
         for role, nodes in (("etcd", topology.etcd), ("postgres", topology.postgres)):
