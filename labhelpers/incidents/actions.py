@@ -362,9 +362,12 @@ ps -eo pid=,stat=,comm= | while read -r pid stat comm; do
 done
 sql() { sudo -u postgres psql -p $port -XAtqc "$1" </dev/null; }
 [ "$(sql 'select pg_is_in_recovery()' 2>/dev/null)" = t ] || exit 0
-sql 'select pg_wal_replay_resume()' >/dev/null
+sql 'select pg_wal_replay_resume()' >/dev/null || [ "$(sql 'select pg_get_wal_replay_pause_state()')" != paused ]
 """
-"""Resumes the replay. If the node is leader by now, or its PostgreSQL is down, nothing is paused."""
+"""Resumes the replay. If the node is leader by now, or its PostgreSQL is down, nothing is paused.
+
+A promotion that has waited for the startup process ends the pause too, at any moment after SIGCONT.
+"""
 
 
 class PauseReplay(_NodeAction, frozen=True, tag="pause-replay"):
