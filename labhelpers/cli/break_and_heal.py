@@ -101,7 +101,10 @@ def _list_incidents() -> None:
 
 @workshop_command(
     tr("Undo all incidents, and wait until the lab is healthy."),
-    tr("It also repairs what was frozen or stopped by hand. Settings that you changed stay."),
+    tr(
+        "It also repairs what was frozen or stopped by hand. Settings that you changed stay. A member that has "
+        "diverged is rebuilt from the leader, and its old data is kept."
+    ),
     examples={"heal": ""},
 )
 @lab_option

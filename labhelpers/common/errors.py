@@ -13,6 +13,7 @@ from unicodedata import category
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult, shortened
+from labhelpers.common.tls_errors import tls_remedy
 
 STDERR_LINES = 5
 LONGEST_QUOTE = 1_000
@@ -223,15 +224,24 @@ class PatroniRefusedError(PatroniUnreachableError):
 
     def __init__(self, node: str, reason: str, lab: str | None = None) -> None:
         super().__init__(node, reason, lab)
-        remedy = rest_api_access_hint()
+        remedy = rest_api_access_hint(reason)
         message = tr(
             "Patroni on {node} refuses the request ({reason}). {remedy}", node=node, reason=reason, remedy=remedy
         )
         self.args = (printable(message),)
 
 
-def rest_api_access_hint() -> str:
-    """Return the translated remedy for a Patroni REST API that refuses other nodes or this machine."""
+def rest_api_access_hint(reason: str) -> str:
+    """Return the remedy for a Patroni REST API that refuses other nodes or this machine.
+
+    Args:
+        reason: The message of the refusal.
+
+    Returns:
+        Complete sentences in the user's language.
+    """
+    if remedy := tls_remedy(reason):
+        return tr("See restapi and ctl in each node's Patroni file: {remedy}. Then reload Patroni.", remedy=remedy)
     return tr(
         "In each node's Patroni file, give restapi the same authentication, and let its allowlist name all nodes and "
         "this machine. If it has a certfile, ctl needs the cacert that signed it; if it has verify_client, ctl also "

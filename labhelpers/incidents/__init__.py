@@ -153,7 +153,8 @@ def heal(
 ) -> HealReport:
     """Undo one incident, or heal the whole lab.
 
-    Healing the whole lab also repairs what was done by hand, and waits until the lab is healthy.
+    Healing the whole lab also repairs what was done by hand, and waits until the lab is healthy. A member that has
+    provably diverged is rebuilt from the leader if a trial copy succeeds; its old data is kept.
 
     Args:
         lab: The lab to heal.

@@ -4,8 +4,8 @@ A leftover is a difference from a healed lab, such as a frozen node; ``KINDS`` l
 and the check for a clean lab (``incidents.leftovers``) use the same inspection, ``survey``. Not every leftover has a
 repair: ``service-starting`` is only awaited, and reported if it remains.
 
-While it waits for the cluster, healing also rebuilds diverged members from the leader, which deletes their data
-(``wait_healthy``).
+While it waits for the cluster, healing also rebuilds diverged members from the leader, and keeps their old data
+(``member_rebuild``).
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.wait_healthy import Recovery, wait_for_health
 from labhelpers.lab.clients.endpoint_discovery import yaml_document
 from labhelpers.lab.diagnosis import listed
+from labhelpers.lab.diagnosis.etcd_members import OLD_DATA
 
 HEALTHY_TIMEOUT_SECONDS = 120.0
 """Enough for the expiry of a lease, the rebuilding of a diverged member, and one HA loop cycle."""
@@ -63,6 +64,11 @@ class Leftover:
         """The node, for a kind that has one."""
         assert self.node is not None
         return self.node
+
+    @property
+    def subject(self) -> tuple[str | None, str, object]:
+        """What the leftover is about. This stays the same if a repair only changes how it looks."""
+        return (self.node, "service", self.detail) if self.kind in _NEEDS_CLUSTER else (self.node, self.kind, self.pid)
 
     def __str__(self) -> str:
         description = str(KINDS[self.kind].description)
@@ -307,18 +313,25 @@ def heal(
     """
     started = time.monotonic()
     report, deadline = HealReport(), started + REPAIRING_SECONDS * timeout_factor()
+    repairs: dict[Leftover, str] = {}
     for _ in range(UNDO_ATTEMPTS):
         stuck = _undo_all(engine, report, progress)
-        members, remaining = _repair_all(engine, report, progress, stuck, deadline)
+        latest = _repair_all(engine, repairs, progress, stuck, deadline)
         if not stuck:
             break  # otherwise the obstacle may be repaired by now
-    report.unresolved = [*stuck.values(), *remaining]
 
     def new_incidents() -> list[str]:
         return [label_of(entry) for entry in engine.active() if entry.id not in stuck]
 
-    if wait and members:
-        _add_recovery(report, wait_for_health(engine.driver, members, lambda: bool(new_incidents()), timeout, progress))
+    outcome = None
+    if wait and latest.members:
+        outcome = wait_for_health(engine.driver, latest.members, lambda: bool(new_incidents()), timeout, progress)
+        if repairs and outcome.healthy is not None:
+            latest = survey(engine.driver)  # a service that was started may have failed again, or come up
+    report.unresolved += stuck.values()
+    _add_repairs(report, repairs, latest.leftovers, outcome)
+    if outcome:
+        _add_recovery(report, outcome)
     heal_hint = command_hint("heal", engine.driver.topology.lab)
     report.notes += [
         tr("{what} began during the healing, and was left alone. To undo it: {again}", what=label, again=heal_hint)
@@ -346,17 +359,19 @@ def _undo_all(engine: Engine, report: HealReport, progress: Callable[[str], None
 
 
 def _repair_all(
-    engine: Engine, report: HealReport, progress: Callable[[str], None], stuck: Container[str], deadline: float
-) -> tuple[tuple[str, ...], list[str]]:
-    """Repair the leftovers, and return the members of the cluster and the leftovers that remain, as text.
+    engine: Engine,
+    repairs: dict[Leftover, str],
+    progress: Callable[[str], None],
+    stuck: Container[str],
+    deadline: float,
+) -> Survey:
+    """Repair the leftovers, note each attempt in ``repairs`` with its error if any, and return the last survey.
 
     Nodes are repaired from outside first (power, freezer, links), then inside, because a thawed node may contain
     suspended processes. The journal is locked only during a pass of repairs. An incident that began meanwhile (it is
     not in ``stuck``) is not repaired, and no pass begins after ``deadline`` (monotonic seconds).
     """
     driver = engine.driver
-    repaired: dict[Leftover, None] = {}
-    unrepaired: dict[Leftover, str] = {}
     latest = survey(driver)
     for _ in range(REPAIR_PASSES):
         if not latest.leftovers or time.monotonic() > deadline:
@@ -367,31 +382,26 @@ def _repair_all(
             latest = survey(driver)  # another healing may have repaired it meanwhile
             for leftover in latest.leftovers:
                 progress(tr("repairing: {residue}", residue=leftover))
-            repaired |= dict.fromkeys(_repair_once(driver, latest.leftovers, unrepaired))
+            _repair_once(driver, latest.leftovers, repairs)
         latest = _survey_when_settled(driver)
-    report.repaired += [str(leftover) for leftover in repaired if leftover not in latest.leftovers]
-    return latest.members, [unrepaired.get(leftover, str(leftover)) for leftover in latest.leftovers]
+    return latest
 
 
-def _repair_once(
-    driver: LabDriver, leftovers: Sequence[Leftover], unrepaired: dict[Leftover, str]
-) -> Iterator[Leftover]:
-    """Repair the leftovers once, and yield the repaired ones. Nodes are awaited in parallel."""
+def _repair_once(driver: LabDriver, leftovers: Sequence[Leftover], repairs: dict[Leftover, str]) -> None:
+    """Try each repair once. Nodes are awaited in parallel."""
     offline = [leftover for leftover in leftovers if leftover.kind in _OFFLINE]
     unresponsive = [leftover for leftover in leftovers if _is_unresponsive(leftover)]
     for group, start in ((offline, actions.start_or_thaw), (unresponsive, _start)):
         if group:
             nodes = tuple(dict.fromkeys(leftover.place for leftover in group))
-            with _noting_failure(unrepaired, group[0]):
+            repairs |= dict.fromkeys(group, "")
+            with _noting_attempt(repairs, group[0]):
                 start(driver, nodes)
                 actions.wait_until_reachable(driver.nodes, *nodes)
     for leftover in leftovers:
-        if leftover in (*offline, *unresponsive):
-            yield leftover
-        elif repair := KINDS[leftover.kind].repair:
-            with _noting_failure(unrepaired, leftover):
+        if leftover not in (*offline, *unresponsive) and (repair := KINDS[leftover.kind].repair):
+            with _noting_attempt(repairs, leftover):
                 repair(driver, leftover)
-                yield leftover
 
 
 def _is_unresponsive(leftover: Leftover) -> bool:
@@ -414,32 +424,68 @@ def _survey_when_settled(driver: LabDriver) -> Survey:
 
 
 @contextmanager
-def _noting_failure(unrepaired: dict[Leftover, str], leftover: Leftover) -> Iterator[None]:
-    """Note in ``unrepaired`` why the repair in the ``with`` block fails, so that the other repairs still happen."""
+def _noting_attempt(repairs: dict[Leftover, str], leftover: Leftover) -> Iterator[None]:
+    """Note the repair in the ``with`` block, and its error, so that the other repairs still happen."""
+    repairs[leftover] = ""
     try:
         yield
     except Exception as error:
-        unrepaired[leftover] = f"{leftover}: {error}"
+        repairs[leftover] = str(error)
 
 
 def _start(driver: LabDriver, nodes: Sequence[str]) -> None:
     driver.containers.start(*nodes)
 
 
+def _add_repairs(
+    report: HealReport, repairs: Mapping[Leftover, str], remaining: Sequence[Leftover], outcome: Recovery | None
+) -> None:
+    """Add the leftovers to the report. One counts as repaired only if it was seen to be gone."""
+    subjects = {leftover.subject for leftover in remaining}
+    failing_nodes = {problem.node for problem in outcome.problems} if outcome and not outcome.healthy else set()
+    for leftover, error in repairs.items():
+        if error or leftover.subject in subjects:
+            continue
+        if leftover.kind == "service-down" and (outcome is None or leftover.node in failing_nodes):
+            report.notes.append(
+                tr(
+                    "{node}: {unit} was started, but has not been seen to work",
+                    node=leftover.node,
+                    unit=leftover.detail,
+                )
+            )
+        else:
+            report.repaired.append(str(leftover))
+        if leftover.kind == "etcd-removed":
+            report.notes.append(_old_data_note(leftover.place, OLD_DATA))
+    report.unresolved += [
+        f"{leftover}: {repairs[leftover]}" if repairs.get(leftover) else str(leftover) for leftover in remaining
+    ]
+
+
+def _old_data_note(node: str, path: str) -> str:
+    return tr("{node}: its old data is kept in {path}; delete it when you no longer need it", node=node, path=path)
+
+
 def _add_recovery(report: HealReport, outcome: Recovery) -> None:
     """Add the result of the wait for a healthy cluster to the report."""
     report.healthy = outcome.healthy
+    working = {member.node for member in outcome.cluster.members if member.works} if outcome.cluster else set()
+    working -= {problem.node for problem in outcome.problems}
     for member, diagnosis in sorted(outcome.rebuilt.items()):
-        proof = f" ({diagnosis.line or diagnosis.text})"
-        if report.healthy:
+        proof = f" ({diagnosis.text})"
+        if report.healthy or (report.healthy is False and member in working):
             text = tr("{member} had diverged: rebuilt from the leader{proof}", member=member, proof=proof)
+            report.repaired.append(text)
         else:
             text = tr("{member} has diverged: it is being rebuilt from the leader{proof}", member=member, proof=proof)
-        (report.repaired if report.healthy else report.unresolved).append(text)
+            report.unresolved.append(text)
+    report.notes += [_old_data_note(node, path) for node, path in sorted(outcome.old_data.items())]
     descriptions = listed(
         diagnosis
         for diagnosis in outcome.problems
-        if diagnosis.node not in outcome.rebuilt and not (report.unresolved and diagnosis.kind in KINDS)
+        if not (diagnosis.node in outcome.rebuilt and diagnosis.kind in ("diverged", "busy"))
+        and not (report.unresolved and diagnosis.kind in KINDS)
     )
     (report.unresolved if report.healthy is False else report.notes).extend(descriptions)
     report.cluster = str(outcome.cluster) if outcome.cluster else outcome.refused or tr("Patroni does not answer")

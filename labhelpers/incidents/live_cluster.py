@@ -13,6 +13,7 @@ from datetime import datetime
 from labhelpers.common.errors import EtcdUnreachableError, LabError, PatroniRefusedError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.incidents import safe_reinit
 from labhelpers.incidents.member_details import read_member_details
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.lab.cluster_state import Cluster
@@ -183,6 +184,33 @@ class LiveCluster:
     def refused(self) -> str:
         """Return the reason why Patroni refuses requests; empty if it accepts them or does not answer."""
         return self._refused
+
+    def check_new_copy(self, node: str, *, with_backup: bool) -> None:
+        """Check that a member could be copied from the leader now.
+
+        Args:
+            node: The replica to rebuild.
+            with_backup: True to take a trial backup; False to check the room for keeping the old data instead.
+
+        Raises:
+            CopyImpossibleError: It could not.
+            LabError: Patroni does not answer.
+        """
+        safe_reinit.check_new_copy(self._lab, self._nodes, node, with_backup=with_backup)
+
+    def keep_old_data(self, node: str) -> str:
+        """Stop a member's PostgreSQL, and copy its data aside.
+
+        Args:
+            node: The replica to rebuild.
+
+        Returns:
+            The path of the copy on the node.
+
+        Raises:
+            CopyImpossibleError: The copy could not be made.
+        """
+        return safe_reinit.keep_old_data(self._lab, self._nodes, node)
 
     def reinitialize(self, node: str) -> None:
         """Ask Patroni to delete a member's data and copy it again.

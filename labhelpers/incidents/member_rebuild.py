@@ -1,8 +1,8 @@
 """Rebuilds diverged members from the leader while the lab is being healed.
 
-**Invariant.** Data is deleted for only one reason: PostgreSQL, Patroni or the WAL positions show that the member has
-diverged (``Problem.diverged``), and they still do after the time in which Patroni could have repaired it. Any other
-problem is reported with its log line, and the member is left as it is.
+**Invariant.** A member is rebuilt only if its timelines and WAL positions prove that it has diverged
+(``Problem.diverged``), they still do after the time in which Patroni could have repaired it, and a new copy can be
+made. Its old data is kept. With any other problem, the member is left as it is.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.incidents.lab_driver import LabDriver
+from labhelpers.incidents.safe_reinit import CopyImpossibleError
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis import Problem
 
@@ -25,6 +26,8 @@ STOPPED_AFTER_SECONDS = 35.0
 """The time for a diverged member whose PostgreSQL is down: it may be rewinding, or waiting for the HA loop."""
 STARTS_OF_A_REPAIR = 2
 """PostgreSQL starts, Patroni finds that it has diverged and stops it for the rewind, and it starts again."""
+RETRY_SECONDS = 10.0
+"""The pause after a failed check, which may have read all of the leader's data."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,12 +67,15 @@ class Rebuilder:
 
     Attributes:
         rebuilt: The members that were reinitialized, each with the problem that showed its divergence.
+        old_data: The path of each member's old data, on its node.
     """
 
     def __init__(self, driver: LabDriver, expected: Sequence[str], progress: Callable[[str], None]) -> None:
         self.rebuilt: dict[str, Problem] = {}
         self._driver, self._expected, self._progress = driver, expected, progress
+        self.old_data: dict[str, str] = {}
         self._clocks: dict[str, _Clock] = {}
+        self._obstacles: dict[str, tuple[float, CopyImpossibleError]] = {}
 
     def observe(self, cluster: Cluster | None, problems: Sequence[Problem]) -> None:
         """Time the replicas that do not stream although there is a leader, or have diverged even if they stream.
@@ -95,6 +101,43 @@ class Rebuilder:
             node = problem.node or ""
             if problem.diverged and node not in self.rebuilt and node in self._clocks and self._clocks[node].is_overdue:
                 with suppress_and_log(LabError):  # it is tried again after the next diagnosis
-                    self._driver.cluster.reinitialize(node)
-                    self.rebuilt[node] = problem
-                    self._progress(tr("{member} has diverged: it is being rebuilt from the leader", member=node))
+                    self._rebuild(node, problem)
+
+    def _rebuild(self, node: str, problem: Problem) -> None:
+        if node in self._obstacles and time.monotonic() < self._obstacles[node][0]:
+            return
+        try:
+            if node not in self.old_data:
+                self._driver.cluster.check_new_copy(node, with_backup=False)
+                self.old_data[node] = self._driver.cluster.keep_old_data(node)
+            # Only now: a backup switches the leader's WAL, and a member that streams it overwrites its own.
+            self._driver.cluster.check_new_copy(node, with_backup=True)
+        except CopyImpossibleError as obstacle:
+            self._obstacles[node] = time.monotonic() + RETRY_SECONDS, obstacle
+            return
+        self._obstacles.pop(node, None)
+        self._driver.cluster.reinitialize(node)
+        self.rebuilt[node] = problem
+        self._progress(tr("{member} has diverged: it is being rebuilt from the leader", member=node))
+
+    def with_obstacles(self, problems: Sequence[Problem]) -> list[Problem]:
+        """Add to each divergence the reason why its member was not rebuilt.
+
+        Args:
+            problems: The problems of a diagnosis.
+
+        Returns:
+            The same problems. A divergence with such a reason is permanent, and has that reason's remedy.
+        """
+        return [self._with_obstacle(problem) for problem in problems]
+
+    def _with_obstacle(self, problem: Problem) -> Problem:
+        if not problem.diverged or problem.node is None or problem.node not in self._obstacles:
+            return problem
+        _, obstacle = self._obstacles[problem.node]
+        text = tr(
+            "{text}. Its data is left as it is, because a new copy can't be made: {reason}",
+            text=problem.text,
+            reason=obstacle,
+        )
+        return replace(problem, text=text, log="", line="", remedy=obstacle.remedy, is_permanent=True)

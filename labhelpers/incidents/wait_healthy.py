@@ -32,6 +32,7 @@ class Recovery:
         healthy: Whether the cluster became healthy; None if an incident began meanwhile.
         cluster: The last observed state; None if no Patroni reported one.
         rebuilt: The members that were reinitialized, each with the problem that showed its divergence.
+        old_data: The path of the old data of each such member, on its node.
         problems: The remaining problems.
         refused: The reason why Patroni refuses requests; empty if it does not.
     """
@@ -39,6 +40,7 @@ class Recovery:
     healthy: bool | None = False
     cluster: Cluster | None = None
     rebuilt: dict[str, Problem] = field(default_factory=dict)
+    old_data: dict[str, str] = field(default_factory=dict)
     problems: list[Problem] = field(default_factory=list)
     refused: str = ""
 
@@ -64,14 +66,15 @@ def wait_for_health(
     Returns:
         The result, also after a timeout.
     """
-    wait = _Wait(driver, expected, broken_again, Rebuilder(driver, expected, progress))
+    rebuilder = Rebuilder(driver, expected, progress)
+    wait = _Wait(driver, expected, broken_again, rebuilder)
     try:
         wait_until(wait.is_over, goal="cluster", timeout=timeout, every=0.5)
     except LabError:
         wait.outcome.healthy = False
     outcome = wait.outcome
     if outcome.healthy is not None:
-        outcome.problems = _problems_of(driver)
+        outcome.problems = rebuilder.with_obstacles(_problems_of(driver))
     outcome.refused = driver.cluster.refused() if outcome.cluster is None else ""
     return outcome
 
@@ -87,7 +90,7 @@ class _Wait:
     def __init__(
         self, driver: LabDriver, expected: Sequence[str], broken_again: Callable[[], bool], rebuilder: Rebuilder
     ) -> None:
-        self.outcome = Recovery(rebuilt=rebuilder.rebuilt)
+        self.outcome = Recovery(rebuilt=rebuilder.rebuilt, old_data=rebuilder.old_data)
         self._driver, self._expected, self._broken_again, self._rebuilder = driver, expected, broken_again, rebuilder
         self._behind_since: float | None = None
         self._lasting_since: float | None = None
@@ -125,10 +128,12 @@ class _Wait:
     def _help_onto_the_timeline(self, cluster: Cluster, now: float) -> None:
         """Let the leader begin its next WAL file if a replica waits for it; an idle leader never does so by itself.
 
-        The replica's last record broke off at the end of a file, as happens on a full disk.
+        The replica's last record broke off at the end of a file, as happens on a full disk. A diverged replica is not
+        helped: it would overwrite its own WAL with the leader's.
         """
-        leader = cluster.leader
-        if leader is None or not any(member.runs and member.timeline != leader.timeline for member in cluster.replicas):
+        leader, diverged = cluster.leader, {problem.node for problem in self._problems if problem.diverged}
+        replicas = [member for member in cluster.replicas if member.runs and member.node not in diverged]
+        if leader is None or all(member.timeline == leader.timeline for member in replicas):
             self._behind_since = None
         elif self._behind_since is None:
             self._behind_since = now
@@ -143,6 +148,7 @@ class _Wait:
             [Problem("refused", None, refused, is_permanent=True)] if refused else []
         )
         self._rebuilder.rebuild_overdue(self._problems)
+        self._problems = self._rebuilder.with_obstacles(self._problems)
 
     def _is_hopeless(self, now: float, limit_seconds: float) -> bool:
         """Return whether only lasting problems, or one that keeps Patroni from all repairs, have remained for long.

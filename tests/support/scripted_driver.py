@@ -16,6 +16,7 @@ from labhelpers.incidents.network_faults import Direction
 from labhelpers.incidents.prediction import Settings
 from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
+from labhelpers.incidents.safe_reinit import CopyImpossibleError
 from labhelpers.lab.cluster_state import Cluster, Member, health
 from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.nodes.topology import load_topology
@@ -168,6 +169,9 @@ class ScriptedCluster:
         """Other problems that the nodes' logs show."""
         self.incurable: dict[str, Exception] = {}
         """The error that a repair raises, by kind of problem."""
+        self.obstacle: CopyImpossibleError | None = None
+        """The reason why no member can be copied."""
+        self.kept: list[str] = []
         self.reinitialised: list[str] = []
         self.files_begun_by: list[str] = []
         self.refusals = 0
@@ -205,7 +209,17 @@ class ScriptedCluster:
     def etcd_problems(self) -> list[Problem]:
         return [problem for problem in self.ails if problem.kind.startswith("etcd-")]
 
+    def check_new_copy(self, node: str, *, with_backup: bool) -> None:
+        assert node in self.kept or not with_backup, "the WAL switch of a backup may overwrite its WAL"
+        if self.obstacle:
+            raise self.obstacle
+
+    def keep_old_data(self, node: str) -> str:
+        self.kept.append(node)
+        return "/old/data"
+
     def reinitialize(self, node: str) -> None:
+        assert node in self.kept, "its data would be lost"
         self.reinitialised.append(node)
         if self.refusals:
             self.refusals -= 1

@@ -27,8 +27,8 @@ def report(*journal: str, log: tuple[str, ...] = (), age: float = 3, active: str
     """Build a node's report, with log lines of the given age in seconds. The node's clock shows 12:00:00."""
     stamp = f"2026-12-01 11:{59 - int(age) // 60}:{59 - int(age) % 60:02}.000"
     return "\n".join(
-        [f"unit {active}", "now 1796126400.5 2026-12-01 11:59:59.000", control]
-        + [f"journal {1796126400.5 - age:.6f} pg-1 patroni[12]: {line}" for line in journal]
+        [f"unit {active}", "now 1796126399.0 +0000", control]
+        + [f"journal {1796126399 - age:.6f} pg-1 patroni[12]: {line}" for line in journal]
         + [f"log {stamp} UTC [99] {line}" for line in log]
     )
 
@@ -38,7 +38,7 @@ def told(printed: str) -> NodeReport:
 
 
 def why(printed: str, *, member: Member = REPLICA, own: Mapping[str, Any] | None = None) -> Problem:
-    return why_not_following(member, "pg-1", LEADER, told(printed), own or {}, HISTORY, "17-main")
+    return why_not_following(member, "pg-1", LEADER, told(printed), own or {}, HISTORY, TOPOLOGY)
 
 
 @pytest.mark.parametrize(
@@ -52,21 +52,23 @@ def why(printed: str, *, member: Member = REPLICA, own: Mapping[str, Any] | None
         "this server's history",
     ],
 )
-def test_postgresqls_own_words_say_that_it_diverged(words: str) -> None:
-    problem = why(report(log=(words,)))
+def test_log_line_explains_a_divergence_but_does_not_prove_it(words: str) -> None:
+    unproved = why(report(log=(words,)))
+    assert not unproved.diverged and unproved.kind == "divergence-unproved" and words in unproved.line
+    problem = why(report(log=(words,)), own={"timeline": 2, "xlog": {"replayed_location": 0x5000060}})
     assert problem.diverged and problem.kind == "diverged" and words in problem.line
     assert "postgresql-17-main.log" in problem.log and "reinit 17-main pg-1" in problem.remedy
 
 
-def test_patronis_own_words_say_that_it_diverged() -> None:
+def test_failed_rewind_does_not_prove_a_divergence() -> None:
     problem = why(report("2026-12-01 11:59:50,1 ERROR: Failed to rewind from healthy primary: pg-2"))
-    assert problem.diverged and "journalctl" in problem.log
+    assert not problem.diverged and "journalctl" in problem.log
 
 
 def test_words_of_an_earlier_hour_do_not_count() -> None:
     words = ("LOG:  new timeline 3 forked off current database system timeline 2 before current recovery point 0/5",)
-    assert why(report(log=words, age=20)).diverged
-    assert not why(report(log=words, age=40)).diverged
+    assert why(report(log=words, age=20)).line
+    assert not why(report(log=words, age=40)).line
 
 
 @pytest.mark.parametrize(("replayed", "diverged"), [(0x5000000, False), (0x5000001, True)])
@@ -153,7 +155,7 @@ SYSTEM = "7720148257626834492"
 
 def unlisted(printed: str, *, scope: str = "17-main", leads: str = SYSTEM) -> Problem | None:
     control = f"control Database system identifier:           {SYSTEM}\n"
-    return why_not_listed("pg-1", told(control + printed), {"patroni": {"scope": scope}}, leads, "17-main")
+    return why_not_listed("pg-1", told(control + printed), {"patroni": {"scope": scope}}, leads, TOPOLOGY)
 
 
 def test_masked_patroni_that_no_list_shows_is_told_with_its_remedy() -> None:
@@ -166,13 +168,13 @@ def test_masked_patroni_that_no_list_shows_is_told_with_its_remedy() -> None:
 
 def test_patroni_that_runs_without_being_listed_says_why() -> None:
     problem = unlisted(report("2026-12-17 ERROR: Failed to get list of machines from http://e1:2379/v3"))
-    assert problem and problem.kind == "not-listed" and "Failed to get list of machines" in problem.line
+    assert problem and problem.kind == "etcd-unreached" and "Failed to get list of machines" in problem.line
 
 
 def test_data_of_another_system_is_told_whether_its_patroni_still_runs_or_not() -> None:
     control = "control Database system identifier:           8\n"
     failed_report = told(control + report(active="failed enabled"))
-    problem = why_not_following(REPLICA, "pg-1", LEADER, failed_report, {}, HISTORY, "17-main", SYSTEM)
+    problem = why_not_following(REPLICA, "pg-1", LEADER, failed_report, {}, HISTORY, TOPOLOGY, SYSTEM)
     assert (problem.kind, problem.diverged) == ("other-system", False)
     listed_no_more = unlisted(report(active="failed enabled"), leads="7")
     assert listed_no_more and listed_no_more.kind == "other-system"
@@ -184,7 +186,7 @@ def test_node_that_was_never_a_member_or_is_anothers_is_not_missed() -> None:
 
 
 def test_a_silent_node_and_an_unexplained_one_are_never_diverged() -> None:
-    assert not why_not_following(REPLICA, "pg-1", LEADER, None, {}, HISTORY, "17-main").diverged
+    assert not why_not_following(REPLICA, "pg-1", LEADER, None, {}, HISTORY, TOPOLOGY).diverged
     assert why(report()).kind == "not-following"
 
 

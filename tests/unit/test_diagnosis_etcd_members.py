@@ -166,7 +166,8 @@ def advice(etcd: Etcd, node: str = "e3", *, holds_keys: Sequence[str] = ()) -> s
 def test_one_member_joins_a_working_cluster_again() -> None:
     commands = advice(RecordedEtcd(members=("e1", "e2"), silent=("e3",)), holds_keys=("e1", "e2"))
     assert commands.startswith("%%on e3\n") and "member add e3" in commands and "member remove" not in commands
-    assert commands.index("member add e3") < commands.index("rm -rf"), "the data must go last"
+    assert commands.index("member add e3") < commands.index("mv -T"), "the data must go last"
+    assert "rm " not in commands
     initial_cluster = ",".join(f"{name}={RecordedEtcd.peer(name)}" for name in TOPOLOGY.etcd)
     assert f"ETCD_INITIAL_CLUSTER='{initial_cluster}'" in commands, "etcd compares it with the others' list"
     listed = advice(RecordedEtcd(silent=("e3",)))
@@ -176,16 +177,16 @@ def test_one_member_joins_a_working_cluster_again() -> None:
 def test_cluster_of_one_with_patronis_keys_is_joined_and_never_wiped() -> None:
     alone = RecordedEtcd(apart=("e1",), silent=("e2", "e3"))
     assert "member add e3" in advice(alone, "e3", holds_keys=("e1",))
-    assert "rm -rf" not in advice(alone, "e1", holds_keys=("e1",))
+    assert "mv -T" not in advice(alone, "e1", holds_keys=("e1",))
 
 
 def test_without_a_majority_the_keys_on_the_disks_are_left_alone() -> None:
-    assert "rm -rf" not in advice(RecordedEtcd(silent=TOPOLOGY.etcd), holds_keys=("e2",))
+    assert "mv -T" not in advice(RecordedEtcd(silent=TOPOLOGY.etcd), holds_keys=("e2",))
 
 
 def test_where_nothing_works_yet_the_three_are_founded_again() -> None:
     commands = advice(RecordedEtcd(silent=TOPOLOGY.etcd))
-    assert commands.startswith("%%on etcd\n") and "rm -rf" in commands
+    assert commands.startswith("%%on etcd\n") and "mv -T" in commands
 
 
 def test_findings_of_etcd_as_a_whole_have_what_to_type() -> None:

@@ -56,7 +56,7 @@ def test_streaming_replica_that_is_ahead_of_its_leader_has_diverged() -> None:
     assert "timeline 3 at 0/12C; pg-1 leads on timeline 3 too, at 0/C8" in problem.text
 
 
-@pytest.mark.parametrize(("replayed", "asked"), [(200, []), (100, ["pg-3"])], ids=["has all", "lags"])
+@pytest.mark.parametrize(("replayed", "asked"), [(200, []), (100, ["pg-3", "pg-1"])], ids=["has all", "lags"])
 def test_streaming_replica_that_only_lags_is_no_problem(replayed: int, asked: list[str]) -> None:
     nodes = Nodes()
     assert examined(replayed, nodes) == []
@@ -89,7 +89,7 @@ class SmallEtcd(Etcd):
         return {"header": {"cluster_id": "1", "member_id": node[1:]}, "leader": "1"}
 
 
-NOW = "now 1796126400.0 2026-12-01 12:00:00.000\n"
+NOW = "now 1796126400.0 +0000\n"
 REFUSED = (
     f"unit active enabled\n{NOW}log 2026-12-01 11:59:57.000 UTC [9] postgres@postgres FATAL:  no pg_hba.conf entry for "
     'host "[local]", user "postgres", database "postgres", no encryption\n'
@@ -113,10 +113,29 @@ def test_that_line_is_past_once_the_leader_sends_its_wal_and_a_cascade_is_no_pro
     assert examined(200, Nodes(), fed=["pg-2"]) == []
 
 
+def test_patroni_that_has_exited_says_why_while_the_dcs_still_lists_it_as_streaming() -> None:
+    [problem] = examined(200, Logs(BROKEN), fed=["pg-2"])
+    assert (problem.kind, problem.node) == ("not-yaml", "pg-3")
+
+
 def why(cluster: Cluster | None, printed: str, etcd: Etcd | None = None) -> list[Problem]:
     patroni = SimpleNamespace(node_status=lambda _: None, refusal=lambda *_: None, config=lambda *_: {})
     states = dict.fromkeys(TOPOLOGY.names, "running")
     return diagnose(cluster, cast(Patroni, patroni), etcd or SmallEtcd(), Logs(printed), states, TOPOLOGY)
+
+
+def test_cause_is_listed_once_although_another_member_has_none() -> None:
+    failing = f"unit active enabled\n{NOW}journal 1796126397.0 pg-2 patroni[9]: INFO: the pre-promote script failed\n"
+
+    class OneFails(Nodes):
+        def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[CommandResult]:
+            return [CommandResult(name, command, 0, failing if name == "pg-2" else "", "", 0.1) for name in names]
+
+    cluster = Cluster("17-main", tuple(Member(name, "replica", "running", 3, 0) for name in TOPOLOGY.postgres))
+    patroni = SimpleNamespace(refusal=lambda *_: None, config=lambda *_: {})
+    states = dict.fromkeys(TOPOLOGY.names, "running")
+    problems = diagnose(cluster, cast(Patroni, patroni), SmallEtcd(), OneFails(), states, TOPOLOGY)
+    assert [(problem.kind, problem.node) for problem in problems] == [("pre-promote", "pg-2")]
 
 
 def test_members_that_nobody_leads_say_why_in_their_logs() -> None:
@@ -138,3 +157,15 @@ def test_etcd_that_refuses_everybody_is_the_cause_of_all_else() -> None:
 
 def test_before_the_course_has_set_patroni_up_nothing_is_wrong() -> None:
     assert why(None, "unit inactive disabled\n", SmallEtcd("no")) == []
+
+
+def test_member_that_holds_the_leader_key_and_is_not_promoted_says_why() -> None:
+    line = "journal 1796126397.0 pg-1 patroni[9]: INFO: pre_promote script `/bin/false` exited with 1"
+    problems = why(STREAMING, f"unit active enabled\n{NOW}{line}\n")
+    assert [problem.node for problem in problems if problem.kind == "pre-promote"] == ["pg-1"]
+
+
+def test_cluster_without_a_leader_says_that_it_cannot_read_the_logs() -> None:
+    headless = Cluster("17-main", tuple(Member(name, "replica", "running") for name in TOPOLOGY.postgres))
+    problems = why(headless, f"unit active enabled\n{NOW}setting log.level ERROR\n")
+    assert any("can't be read: log.level is ERROR" in problem.text for problem in problems)

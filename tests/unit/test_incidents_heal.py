@@ -29,6 +29,7 @@ from labhelpers.incidents.errors import AutoUndoNotRunningError, JournalUnwritab
 from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.heal import HealReport, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
+from labhelpers.incidents.safe_reinit import CopyImpossibleError
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.lab.diagnosis import Problem
 from tests.support.clock import Clock
@@ -420,6 +421,39 @@ def test_member_that_refuses_to_be_made_again_is_asked_again(
     driver.cluster.diverged, driver.cluster.refusals = {"pg-1"}, 2
     heal(engine, timeout=19)
     assert driver.cluster.reinitialised == ["pg-1"] * 3
+
+
+def test_diverged_member_that_cannot_be_copied_is_left_as_it_is(
+    engine: Engine, driver: ScriptedDriver, clock: Clock
+) -> None:
+    driver.cluster.with_foreign_wal = {"pg-3"}
+    driver.cluster.obstacle = CopyImpossibleError("password authentication failed", "compare the passwords")
+    report = heal(engine)
+    assert driver.cluster.reinitialised == [] and not report.ok and report.repaired == []
+    [message] = report.unresolved
+    assert "password authentication failed" in message and "compare the passwords" in message
+
+
+def test_report_says_where_the_old_data_is(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
+    driver.cluster.with_foreign_wal = {"pg-3"}
+    assert "pg-3: its old data is kept in /old/data" in str(heal(engine))
+
+
+@pytest.mark.parametrize("state_after_start", ["starting", "has"])
+@pytest.mark.parametrize("wait", [True, False])
+def test_service_that_fails_again_is_not_called_repaired(
+    engine: Engine, driver: ScriptedDriver, clock: Clock, state_after_start: str, wait: bool
+) -> None:
+    """systemd calls the unit active until Patroni has read its file."""
+    unit = driver.topology.patroni_unit
+    driver.nodes.answers["pg-3"] = f"has {unit}\ndown {unit}\n"
+    driver.cluster.seen = replace(HEALTHY, members=HEALTHY.members[:2])
+    driver.cluster.ails = [Problem("not-yaml", "pg-3", "no YAML", is_permanent=True)]
+
+    def start(_: str) -> None:
+        driver.nodes.answers["pg-3"] = f"has {unit}\n{state_after_start} {unit}\n"
+
+    assert heal(engine, wait=wait, progress=start).repaired == []
 
 
 def test_member_that_is_slow_to_follow_is_left_in_peace(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:

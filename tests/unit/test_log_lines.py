@@ -67,7 +67,9 @@ def test_reason_for_which_patroni_ended_is_quoted_with_the_way_out(kind: str, li
         ("own-login",
          'psycopg2.OperationalError: connection to server at "localhost" (127.0.0.1), port 5432 failed: FATAL:  no '
          'pg_hba.conf entry for replication connection from host "127.0.0.1", user "replicator", SSL encryption'),
-        ("password", 'FATAL:  password authentication failed for user "replicator"'),
+        ("password", 'psycopg2.OperationalError: FATAL:  password authentication failed for user "replicator"'),
+        ("pre-promote", "2026-12-23 21:52:04,242 INFO: pre_promote script `/bin/false` exited with 1"),
+        ("pre-promote", "WARNING: Releasing the leader key voluntarily because the pre-promote script failed"),
         ("disk-full", 'FATAL:  could not write lock file "postmaster.pid": No space left on device'),
     ],
 )  # fmt: skip
@@ -118,12 +120,42 @@ def test_patroni_that_somebody_stopped_has_no_error_and_one_that_was_never_set_u
 def test_several_nodes_that_say_the_same_are_told_once() -> None:
     problems = []
     for number, name in enumerate(("pg-1", "pg-2")):
-        line = f"2026-12-23 21:18:1{number}.808 UTC [1078{number}] postgres@postgres FATAL:  password authentication "
-        line += 'failed for user "replicator"'
+        line = f"2026-12-23 21:18:1{number}.808 UTC [1078{number}] FATAL:  could not write lock file: "
+        line += "No space left on device"
         problems.append(why_it_fails(NodeReport(name, "active", "enabled", (LogLine(LOG, 3, line),)), TOPOLOGY))
     assert len(listed(problem for problem in problems if problem)) == 1
 
 
 def test_report_has_the_age_of_the_last_start() -> None:
-    output = "unit failed enabled\nnow 1796126400.5 2026-12-01 12:00:00.000\nstarted @1796126390\n"
+    output = "unit failed enabled\nnow 1796126400.5 +0000\nstarted @1796126390\n"
     assert read("pg-1", output, TOPOLOGY).started_seconds == 10.5
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "2026-12-23 21:52:04,242 ERROR: Exception when working with leader",
+        'FATAL:  password authentication failed for user "app"',
+        "LOG:  could not accept SSL connection: tlsv1 alert unknown ca",
+        "2026-12-23 21:52:04,242 INFO: pre_promote script `/bin/true` exited with 0",
+    ],
+)
+def test_unrelated_error_of_a_running_member_is_not_a_cause(line: str) -> None:
+    assert why(line, active="active") is None
+
+
+@pytest.mark.parametrize("active", ["active", "failed", "inactive"])
+def test_client_refused_during_a_shutdown_is_not_why_the_former_leader_is_down(active: str) -> None:
+    problem = why("[412] app@app FATAL:  the database system is shutting down", active=active, log=LOG)
+    assert problem is None or not problem.line
+
+
+def test_earlier_error_is_not_why_patroni_exited() -> None:
+    earlier = why("psycopg2.OperationalError: server closed the connection", age=20)
+    killed = why("Main process exited, code=killed, status=9/KILL", "KeyError: 'scope'")
+    assert earlier and not earlier.line
+    assert killed and "KILL" in killed.line and killed.remedy == "systemctl start patroni@17-main"
+
+
+def test_error_of_the_previous_start_is_over_once_patroni_runs() -> None:
+    assert why('  in "/etc/patroni/17-main.yml", line 3', active="active", age=10, started=5) is None

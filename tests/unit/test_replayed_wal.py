@@ -58,6 +58,12 @@ def test_checkpoint_that_the_leader_never_made_is_a_proof() -> None:
     assert has_foreign_wal(Leader(NEXT_OID, INSERT.format(lsn="0/0545ED18")))
 
 
+@pytest.mark.parametrize(("switch", "is_proof"), [("0/0543DB58", True), ("0/0545ED18", False), ("0/05500000", False)])
+def test_replay_beyond_the_leaders_wal_switch_is_a_proof(switch: str, is_proof: bool) -> None:
+    record = f"switch rmgr: XLOG  len (rec/tot): 24/24, tx: 0, lsn: {switch}, prev 0/0543DB20, desc: SWITCH \n"
+    assert has_foreign_wal(Leader(SHUTDOWN, record)) == is_proof
+
+
 def test_replay_that_ended_within_one_of_the_leaders_records_is_a_proof() -> None:
     assert has_foreign_wal(Leader(SHUTDOWN, INSERT.format(lsn="0/0545F660")))
 

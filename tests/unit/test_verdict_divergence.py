@@ -1,4 +1,4 @@
-"""A member has diverged only if a log line, its position or the leader's WAL proves it: ``heal`` deletes its data.
+"""A member has diverged only if its position or the leader's WAL proves it: ``heal`` rebuilds it.
 
 Every other problem has its own kind, its own evidence and its own remedy.
 """
@@ -39,6 +39,7 @@ OTHER_SYSTEM = "CRITICAL: system ID mismatch, node pg-1 belongs to a different c
 DISK_FULL = 'FATAL:  could not write to file "pg_wal/xlogtemp.41": No space left on device'
 NO_MEMORY = "FATAL:  could not map anonymous shared memory: Cannot allocate memory"
 NO_CONNECTION = "FATAL:  could not connect to the primary server: "
+NO_SLOT = 'FATAL:  could not start WAL streaming: ERROR:  replication slot "alpha" does not exist'
 NO_ETCD = "ERROR: Failed to get list of machines from http://e1:2379/v3"
 
 
@@ -50,7 +51,7 @@ def report_with(line: str = "", system_id: str = SYSTEM_ID, **service: Any) -> N
 def diagnose(
     report: NodeReport | None, member: Member = REPLICA, status: Mapping[str, Any] | None = None, **options: bool
 ) -> Problem:
-    return why_not_following(member, "pg-1", LEADER, report, status or {}, HISTORY, "17-main", SYSTEM_ID, **options)
+    return why_not_following(member, "pg-1", LEADER, report, status or {}, HISTORY, TOPOLOGY, SYSTEM_ID, **options)
 
 
 def replayed(timeline: int | None, position: int) -> dict[str, Any]:
@@ -68,8 +69,8 @@ def replayed(timeline: int | None, position: int) -> dict[str, Any]:
         (replayed(1, 0x2000000), True, "timeline 1 at 0/2000000; {leader}, which left 1 at 0/1000000"),
         (replayed(3, 0x7000000), False, "timeline 3 at 0/7000000; {leader} too, at 0/7000000"),
         (replayed(3, 0x7000001), True, "timeline 3 at 0/7000001; {leader} too, at 0/7000000"),
-        (replayed(4, 0x9000000), False, "timeline 4 at 0/9000000; {leader}"),
-        (replayed(None, 0x9000000), False, "timeline 2 at 0/9000000; {leader}, which left 2 at 0/5000000"),
+        (replayed(4, 0x9000000), True, "timeline 4 at 0/9000000; {leader}"),
+        (replayed(None, 0x9000000), False, "timeline 2; {leader}, which left 2 at 0/5000000"),
         ({}, False, "timeline 2; {leader}, which left 2 at 0/5000000"),
     ],
 )
@@ -83,20 +84,20 @@ def test_member_beyond_the_end_of_its_timeline_has_diverged(
 
 def test_unknown_timelines_prove_nothing() -> None:
     member, leader = replace(REPLICA, timeline=None), replace(LEADER, timeline=None)
-    problem = why_not_following(member, "pg-1", leader, report_with(), {}, HISTORY, "17-main")
+    problem = why_not_following(member, "pg-1", leader, report_with(), {}, HISTORY, TOPOLOGY)
     assert not problem.diverged and problem.text.endswith("timeline ?; pg-2 leads on timeline ?")
 
 
 def test_position_of_a_stopped_member_comes_from_its_control_file() -> None:
-    control = {"Latest checkpoint's TimeLineID": "1", "Minimum recovery ending location": "0/2000000"}
+    control = {"Min recovery ending loc's timeline": "1", "Minimum recovery ending location": "0/2000000"}
     problem = diagnose(NodeReport("pg-1", control=control))
     assert problem.diverged and "timeline 1 at 0/2000000" in problem.text
 
 
 @pytest.mark.parametrize(
     ("line", "position", "has_foreign_wal"),
-    [(FORKED, 0x4000000, False), ("", 0x6000000, False), (END_OF_WAL, 0x4000000, True)],
-    ids=["log line", "position", "the leader's WAL"],
+    [(FORKED, 0x6000000, False), ("", 0x6000000, False), (END_OF_WAL, 0x4000000, True)],
+    ids=["position and log line", "position", "the leader's WAL"],
 )
 def test_each_proof_of_divergence_leads_to_a_reinit(line: str, position: int, has_foreign_wal: bool) -> None:
     problem = diagnose(report_with(line), status=replayed(2, position), has_foreign_wal=has_foreign_wal)
@@ -105,8 +106,34 @@ def test_each_proof_of_divergence_leads_to_a_reinit(line: str, position: int, ha
         f"it has diverged from the leader: timeline 2 at 0/{position:X}{difference}; "
         "pg-2 leads on timeline 3, which left 2 at 0/5000000"
     )
-    remedy = "patronictl reinit 17-main alpha"
+    remedy = "./workshop heal --lab test-unit keeps its old data and copies the leader; "
+    remedy += "patronictl reinit 17-main alpha deletes the old data"
     assert problem == Problem("diverged", "pg-1", text, LOG_FILE if line else "", line, remedy, diverged=True)
+
+
+def test_recovery_point_on_the_new_timeline_is_not_beyond_the_end_of_the_checkpoints_timeline() -> None:
+    """A replica that has followed a failover, and is stopped before its next restartpoint."""
+    control = {
+        "Latest checkpoint's TimeLineID": "2",
+        "Latest checkpoint location": "0/4000000",
+        "Min recovery ending loc's timeline": "3",
+        "Minimum recovery ending location": "0/6000000",
+    }
+    assert not diagnose(NodeReport("pg-1", control=control), replace(REPLICA, state="stopped")).diverged
+
+
+@pytest.mark.parametrize(("timelines", "has_diverged"), [((1, 3), True), ((3,), False), ((1,), False)])
+def test_timeline_that_the_leader_skipped_counts_only_with_its_whole_history(
+    timelines: tuple[int, ...], has_diverged: bool
+) -> None:
+    history = [line for line in HISTORY if line.timeline in timelines]
+    problem = why_not_following(REPLICA, "pg-1", LEADER, report_with(), replayed(2, 0x2000000), history, TOPOLOGY)
+    assert problem.diverged is has_diverged
+
+
+def test_latest_attempt_to_connect_outweighs_an_earlier_line_about_divergence() -> None:
+    lines = (LogLine(LOG_FILE, 20, FORKED), LogLine(LOG_FILE, 2, NO_CONNECTION + "password authentication failed"))
+    assert diagnose(NodeReport("pg-1", lines=lines)).kind == "cannot-connect"
 
 
 # Problems that are not divergence
@@ -128,7 +155,7 @@ def assert_problem(problem: Problem | None, kind: str, line: str, lasts: bool, t
         ("disk-full", DISK_FULL, "running", True, "its disk is full*", "free some room (df -h)*"),
         ("start-failed", NO_MEMORY, "stopped", True, "its PostgreSQL does not start*", "correct *config 17-main)*"),
         ("busy", "", "creating replica", False, "it is being copied*", ""),
-        ("not-following", NO_MEMORY, "running", False, "running, not streaming from pg-2; timeline 2*", ""),
+        ("not-following", NO_SLOT, "running", False, "running, not streaming from pg-2; timeline 2*", ""),
         ("not-following", "", "stopped", False, "stopped, not streaming from pg-2; timeline 2*", ""),
     ],
 )
@@ -142,10 +169,14 @@ def test_log_and_state_name_a_problem_that_is_not_divergence(
     ("reason", "remedy"),
     [
         ("Connection refused", f"on pg-2, compare postgresql.connect_address in {CONFIG_FILE} *ss -ltn"),
-        *(
-            (reason, f"compare *.replication in {CONFIG_FILE} with the role on pg-2*pg_hba in patronictl show-config")
-            for reason in ("no pg_hba.conf entry", "password authentication failed", "no password supplied")
-        ),
+        ("password authentication failed", f"compare *.replication in {CONFIG_FILE} with the role on pg-2*"),
+        ("no password supplied", f"compare *.replication in {CONFIG_FILE} with the role on pg-2*"),
+        ("no pg_hba.conf entry", "allow * in postgresql.pg_hba *"),
+        ("Connection timed out", "check the network and the firewall *"),
+        ("number of requested standby connections exceeds max_wal_senders", "*raise max_wal_senders *"),
+        ("permission denied to start WAL sender", "*LOGIN REPLICATION"),
+        ("SSL error: sslv3 alert certificate expired", "a certificate has expired*"),
+        ("a reason of another kind", ""),
     ],
 )
 def test_failed_connection_names_the_settings_to_compare(reason: str, remedy: str) -> None:
@@ -160,7 +191,7 @@ def test_silent_node_has_not_diverged_whatever_else_suggests_it() -> None:
 
 def test_nostream_tag_is_named_with_its_file() -> None:
     problem = diagnose(report_with(), replace(REPLICA, tags={"nostream": True}))
-    remedy = f"on pg-1, remove nostream from {CONFIG_FILE}*systemctl reload patroni@17-main"
+    remedy = f"on pg-1, remove this tag from {CONFIG_FILE}*systemctl reload patroni@17-main"
     assert_problem(problem, "nostream", "", True, "it does not stream *nostream*", remedy)
 
 
@@ -172,7 +203,7 @@ def test_only_a_running_primary_is_a_second_primary() -> None:
 
 
 def diagnose_unlisted(report: NodeReport, system_id: str = SYSTEM_ID) -> Problem | None:
-    return why_not_listed("pg-1", report, {}, system_id, "17-main")
+    return why_not_listed("pg-1", report, {}, system_id, TOPOLOGY)
 
 
 @pytest.mark.parametrize(
@@ -200,10 +231,37 @@ def test_system_identifier_outweighs_a_log_line(system_id: str, kind: str) -> No
     assert diagnose(report_with(OTHER_SYSTEM, system_id)).kind == kind
 
 
-@pytest.mark.parametrize("line", ["", NO_ETCD])
+@pytest.mark.parametrize("line", ["", "ERROR: Exception when working with leader"])
 def test_running_patroni_that_is_not_listed_points_to_its_journal(line: str) -> None:
     problem = diagnose_unlisted(report_with(line))
-    assert_problem(problem, "not-listed", line, False, "its Patroni runs, *etcd", "journalctl -u patroni@17-main *")
+    assert_problem(problem, "not-listed", "", False, "its Patroni runs, *etcd", "journalctl -u patroni@17-main *")
+
+
+@pytest.mark.parametrize("line", [NO_ETCD, NO_MEMORY, "ERROR: Exception when working with leader"])
+def test_unrelated_error_is_not_why_a_running_replica_does_not_stream(line: str) -> None:
+    problem = diagnose(report_with(line))
+    assert (problem.kind, problem.line) == ("not-following", "")
+
+
+@pytest.mark.parametrize("line", [NO_CONNECTION + "password authentication failed", NO_MEMORY, NO_SLOT, DISK_FULL])
+def test_error_from_before_patronis_restart_is_not_the_cause(line: str) -> None:
+    report = NodeReport("pg-1", lines=(LogLine(LOG_FILE, 10, line),), started_seconds=4)
+    problem = diagnose(report, replace(REPLICA, state="stopped"))
+    assert (problem.kind, problem.line) == ("not-following", "")
+
+
+def test_known_line_is_used_while_there_is_a_leader() -> None:
+    report = report_with(
+        "CRITICAL: Can't start; there is already a node named 'pg-2'", active="failed", enabled="enabled"
+    )
+    for problem in (diagnose(report), diagnose_unlisted(report), diagnose_unlisted(replace(report, control={}))):
+        assert problem and problem.kind == "name-taken"
+
+
+def test_unit_and_file_are_named_after_the_instance() -> None:
+    member, other = replace(REPLICA, tags={"nostream": True}), TOPOLOGY.for_instance("17-other", 5433)
+    problem = why_not_following(member, "pg-1", LEADER, report_with(), {}, HISTORY, other)
+    assert "/etc/patroni/17-other.yml" in problem.remedy and "patroni@17-other" in problem.remedy
 
 
 @pytest.mark.parametrize(("node_system_id", "leader_system_id"), [("", SYSTEM_ID), (SYSTEM_ID, ""), ("", "")])

@@ -44,7 +44,9 @@ TWO_PRIMARIES = RepairableFault(
                f"{BIN}/pg_ctl -D {DATA} reload\n{BIN}/pg_ctl -D {DATA} -w promote", "postgres"),
     ),
     repair=(
-        Script("node", f"{BIN}/pg_ctl -D {DATA} -w -m immediate stop\nrm -rf {DATA}", "postgres"),
+        # Not if its Patroni runs again: the trainee has repaired it, and the node may be the leader by now.
+        Script("node", f"! systemctl is-active -q {UNIT} || exit 0\n{BIN}/pg_ctl -D {DATA} -w -m immediate stop\n"
+               f"mv -T --backup=numbered {DATA} {DATA}.old", "postgres"),
         Script("node", f"systemctl start {UNIT}"),
     ),
 )  # fmt: skip

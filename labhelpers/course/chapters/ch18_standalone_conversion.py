@@ -19,7 +19,11 @@ FOREIGN_DATA = RepairableFault(
         Script("node", f"systemctl stop {UNIT}\nrm -rf {DATA}/*\nrunuser -u postgres -- {BIN}/initdb -N -D {DATA}\n"
                f"systemctl start {UNIT}"),
     ),
-    repair=(Script("node", f"systemctl stop {UNIT}\nrm -rf {DATA}/*\nsystemctl start {UNIT}"), run_sql("checkpoint")),
+    repair=(
+        Script("node", f"systemctl stop {UNIT}\n"
+               f"mv -T --backup=numbered {DATA} {DATA}.old\nsystemctl start {UNIT}"),
+        run_sql("checkpoint"),
+    ),
 )  # fmt: skip
 """A replica has the empty instance that Debian creates, with another system identifier."""
 

@@ -223,7 +223,7 @@ def no_answer(error: ServiceUnreachableError) -> Finding:
         observed = tr("Patroni refuses the request ({reason})", reason=error.reason)
         expected = tr("Patroni answers this machine")
         hint = tr("What does its file say below restapi?")
-        remedy = rest_api_access_hint()
+        remedy = rest_api_access_hint(error.reason)
         command = on_cell(error.node, "grep -A12 '^restapi:' /etc/patroni/*.yml")
         return Finding("rest-protected", error.node, observed, expected, hint, remedy, command)
     unit = {"etcd": "etcd", "Patroni": "'patroni@*'", "PostgreSQL": "'postgresql@*' 'patroni@*'"}[error.service]

@@ -14,10 +14,10 @@ from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.clients.etcd import EtcdMember
 from labhelpers.lab.diagnosis import Problem, rejoin
-from labhelpers.lab.diagnosis.etcd_members import DATA
+from labhelpers.lab.diagnosis.etcd_members import DATA, SET_DATA_ASIDE
 from labhelpers.lab.lab import Lab
 
-WIPE_AND_RESTART = f"systemctl stop etcd\nrm -rf {DATA}\nsystemctl start --no-block etcd"
+RESTART_WITHOUT_DATA = f"systemctl stop etcd\n{SET_DATA_ASIDE}\nsystemctl start --no-block etcd"
 RECLAIM_SPACE = """\
 revision=$(etcdctl endpoint status -w json | jq '.[0].Status.header.revision')
 etcdctl compact --physical $revision
@@ -50,8 +50,8 @@ def rejoin_instructions(lab: Lab, node: str) -> tuple[str, str]:
         )
         command = on_cell("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager")
         return text.translate(listed=", ".join(holders)), command
-    remedy = tr("Only with an empty data directory. Stop all three, wipe their data, then start them together.")
-    return remedy, on_cell("etcd", WIPE_AND_RESTART)
+    remedy = tr("Only with an empty data directory. Stop all three, move their data away, then start them together.")
+    return remedy, on_cell("etcd", RESTART_WITHOUT_DATA)
 
 
 def _nodes_with_keys(lab: Lab) -> list[str]:

@@ -3,9 +3,9 @@
 Start with ``health_problems``, which examines the whole cluster (``diagnose``) and tests it with a commit.
 
 **Invariant.** Nothing here changes the lab's data, and nothing is guessed: each ``Problem`` is proved by the member
-list, by a log line, or by WAL positions and timelines. ``diverged`` is set only because of a message of PostgreSQL or
-Patroni, a position beyond the end of its timeline in the leader's history, or different records at that position in the
-leader's WAL. Healing deletes data for no other reason.
+list, by a log line, or by WAL positions and timelines. ``diverged`` is never set because of a log line: only for a
+position that is not in the leader's history, or for different records at that position in the leader's WAL. Healing
+rebuilds a member for no other reason.
 """
 
 from __future__ import annotations

@@ -16,8 +16,8 @@ from labhelpers.lab.clients.patroni import TIMEOUT
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis.commit_failure_details import ServerState, read_server_state
 from labhelpers.lab.diagnosis.commit_failures import client_problem
+from labhelpers.lab.diagnosis.known_log_lines import patroni_stopped
 from labhelpers.lab.diagnosis.leader_commit import try_commit
-from labhelpers.lab.diagnosis.member_problems import patroni_stopped
 from labhelpers.lab.diagnosis.node_reports import reports
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.diagnosis.replay import Xlog, await_replay, why_replay_is_behind
@@ -89,7 +89,7 @@ def _silent_patronis(lab: Lab, silent: Sequence[str], nodes: Nodes) -> list[Prob
         unit=unit,
     )
     return [
-        patroni_stopped(node, node_reports[node], lab.topology.scope)
+        patroni_stopped(node_reports[node], lab.topology)
         if node in node_reports and not node_reports[node].patroni_runs
         else Problem("patroni-silent", node, text, remedy=remedy, endangers_failover=True)
         for node in silent

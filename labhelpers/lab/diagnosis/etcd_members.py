@@ -17,12 +17,16 @@ from dataclasses import dataclass
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError
 from labhelpers.common.i18n import tr
+from labhelpers.common.tls_errors import tls_remedy
 from labhelpers.lab.clients.etcd import Etcd, EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis.node_reports import Runs
 from labhelpers.lab.diagnosis.problem import Problem, joined
 from labhelpers.lab.nodes.topology import Topology
 
 DATA = "/var/lib/etcd/default/member"
+OLD_DATA = "/var/lib/etcd/member.old"
+SET_DATA_ASIDE = f"{{ [ ! -e {DATA} ] || mv -T --backup=numbered {DATA} {OLD_DATA}; }}"
+"""Leaves etcd without data, and deletes nothing: data that was set aside earlier gets a numbered name."""
 FILE = "/etc/default/etcd"
 SECONDS = 10.0
 """The time limit for a node's report on its service."""
@@ -162,7 +166,8 @@ def _refusal_problem(node: str | None, reason: str, topology: Topology) -> Probl
         tr("etcd runs, but refuses its clients"),
         "etcd",
         reason,
-        tr(
+        tls_remedy(reason)
+        or tr(
             "compare etcd3 in {file} on the PostgreSQL nodes (protocol, cert, username) with {etcd_file} on the etcd "
             "nodes",
             file=topology.patroni_config,
@@ -362,8 +367,8 @@ def _read_line(text: str) -> tuple[str, str]:
 def rejoin(node: str, members: Sequence[EtcdMember], others: Sequence[str], topology: Topology) -> str:
     """Return the shell commands that make a node an etcd member again.
 
-    The cluster keeps all its data. The node's data is removed only after the cluster has accepted the new member: by
-    then that data belongs to a member that no longer exists.
+    The cluster keeps all its data. The node's data is moved to ``OLD_DATA``, and only after the cluster has
+    accepted the new member.
 
     Args:
         node: The etcd node that rejoins.
@@ -382,7 +387,7 @@ def rejoin(node: str, members: Sequence[EtcdMember], others: Sequence[str], topo
     return (
         f"systemctl stop etcd\nexport ETCDCTL_ENDPOINTS={endpoints}\n{remove}"
         f"etcdctl member add {node} --peer-urls={own_url} &&\n"
-        f"rm -rf {DATA} &&\n"
+        f"{SET_DATA_ASIDE} &&\n"
         f"sed -i -E '/^ETCD_INITIAL_CLUSTER(_STATE)?=/d' {FILE} &&\n"
         f"cat >> {FILE} <<END &&\n"
         f"ETCD_INITIAL_CLUSTER='{cluster}'\n"

@@ -1,8 +1,8 @@
 """Finds the log line that explains why a member fails, and suggests a remedy.
 
 **Invariant.** The line itself is always quoted. ``LOG_PATTERNS`` only adds an explanation and a remedy; an error that
-is not in that table is quoted without them. If several patterns match, the first in the table decides, because the
-later errors follow from the earlier ones.
+is not in that table counts as a cause only if Patroni exited with it. If several patterns match, the first in the table
+decides, because the later errors follow from the earlier ones.
 
 The messages are those of Patroni 4.0, of Python 3.13, which Patroni runs on, and of PostgreSQL 17.
 """
@@ -11,11 +11,12 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Container
 from dataclasses import dataclass, replace
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.lab.diagnosis.member_problems import MAX_LINE_AGE_SECONDS, patroni_stopped
-from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
+from labhelpers.common.tls_errors import TLS_ERROR, tls_remedy
+from labhelpers.lab.diagnosis.node_reports import MAX_LINE_AGE_SECONDS, LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.nodes.topology import Topology
 
@@ -26,13 +27,13 @@ class LogPattern:
 
     Attributes:
         kind: The ``kind`` of the resulting problem.
-        words: The pattern that matches the log line.
+        regex: The pattern that matches the log line.
         text: The explanation.
-        remedy: The repair. Like ``text``, it may contain ``{file}``, ``{unit}`` and ``{scope}``.
+        remedy: The repair. It may contain ``{file}``, ``{unit}``, ``{scope}`` and ``{tls}``.
     """
 
     kind: str
-    words: re.Pattern[str]
+    regex: re.Pattern[str]
     text: LazyText
     remedy: LazyText
 
@@ -75,12 +76,11 @@ LOG_PATTERNS = (
         LazyText("compare listen: in {file} with ip address, then: systemctl restart {unit}"),
     ),
     LogPattern(
-        "certificate", re.compile("certificate verify failed|certificate has expired|tls: (bad|unknown) certificate"),
-        LazyText("a certificate is refused"),
-        LazyText(
-            "read its dates and names (openssl x509 -noout -dates -ext subjectAltName -in FILE), renew it or correct "
-            "{file}, then: systemctl restart {unit}"
-        ),
+        "certificate",
+        # Not a client's failure, which PostgreSQL logs too.
+        re.compile(rf"^(?!.*(LOG:  |FATAL:  c(onnection req|ertificate auth)|psycopg)).*(?i:{TLS_ERROR.pattern})"),
+        LazyText("TLS fails"),
+        LazyText("{tls}; then: systemctl restart {unit}"),
     ),
     LogPattern(
         "etcd-login", re.compile("Etcd3 authentication failed|Username or password not set|user name is empty"),
@@ -105,9 +105,17 @@ LOG_PATTERNS = (
         ),
     ),
     LogPattern(
-        "password", re.compile("password authentication failed for user|no password supplied"),
+        "password", re.compile("psycopg.*(password authentication failed for user|no password supplied)"),
         LazyText("PostgreSQL refuses a password of Patroni's"),
         LazyText("compare postgresql.authentication in {file} with the roles, then: systemctl restart {unit}"),
+    ),
+    LogPattern(
+        "pre-promote", re.compile(r"pre_promote script .* exited with -?[1-9]|the pre-promote script failed"),
+        LazyText("its pre_promote script fails, so Patroni cancels the promotion and releases the leader key"),
+        LazyText(
+            "run the script of postgresql.pre_promote in {file} as postgres, and correct what makes it fail. It may "
+            "be refusing because the former primary is not fenced"
+        ),
     ),
     LogPattern(
         "other-system", re.compile("system ID mismatch"),
@@ -123,14 +131,21 @@ LOG_PATTERNS = (
         "waits-for-bootstrap", re.compile("waiting for (standby_)?leader to bootstrap"),
         LazyText("it has no data, and waits for a leader that it can copy"),
         LazyText(
-            "start Patroni on the node that has the data. If none has it, forget the old cluster: patronictl remove "
-            "{scope}"
+            "start Patroni on the node that has the data. Only if no node and no backup has it: save patronictl "
+            "show-config, then forget the old cluster with patronictl remove {scope}"
         ),
     ),
 )  # fmt: skip
-ERROR = re.compile(r"\b(FATAL|PANIC|CRITICAL): |^\S+ \S+ ERROR: |^[\w.]+(Error|Exception|Exit)\b(?!.*HTTP_REQUEST)")
-"""Matches an error of Patroni or PostgreSQL (whose level ``ERROR`` concerns a client), or the last line of a Python
-traceback. It skips the traceback that our own first request causes by using plain HTTP."""
+WHILE_RUNNING = frozenset(
+    {"etcd-unreached", "own-login", "password", "pre-promote", "no-valid-data", "waits-for-bootstrap"}
+)
+"""The kinds of problem that do not make Patroni exit."""
+LAST_MOMENT_SECONDS = 5.0
+"""The longest time between the error with which Patroni exits and systemd's message about the exit."""
+_FATAL = re.compile(r"\b(FATAL|CRITICAL): (?! )|^[\w.]+(Error|Exception|Exit)\b(?!.*HTTP_REQUEST)")
+"""Matches a fatal message of Patroni, or the last line of a Python traceback. It skips the traceback that our own first
+request causes by using plain HTTP."""
+_KILLED = re.compile(r"Main process exited, code=(killed|dumped)")
 _LEVEL = re.compile(r"^.*?(?=\b(FATAL|PANIC|CRITICAL|ERROR|WARNING|INFO|LOG): )")
 
 
@@ -142,49 +157,89 @@ def why_it_fails(report: NodeReport, topology: Topology) -> Problem | None:
         topology: The lab's topology, which names Patroni's file, unit and scope.
 
     Returns:
-        The problem, or None if Patroni runs and the logs show no error, or if Patroni has never been set up on the
-        node.
+        The problem, or None if Patroni runs and the logs show no known error, or if Patroni has never been set up on
+        the node.
     """
     if not report.is_set_up:
         return None
-    stopped = None if report.patroni_runs else patroni_stopped(report.node, report, topology.scope)
-    if report.active == "inactive":
-        return stopped  # stopped on purpose, not by an error
-    names = {"file": topology.patroni_config, "unit": topology.patroni_unit, "scope": topology.scope}
-    max_age_seconds = _max_line_age_seconds(report)
-    for pattern in LOG_PATTERNS:
-        if line := report.find(pattern.words, max_age_seconds):
-            return Problem(
-                pattern.kind,
-                report.node,
-                pattern.text.translate(**names),
-                line.log,
-                _message_of(line),
-                pattern.remedy.translate(**names),
-                is_permanent=True,
-            )
-    line = report.find(ERROR, max_age_seconds)
-    if line is None:
-        return stopped
-    return replace(
-        stopped or Problem("log", report.node, tr("its log has an error")), log=line.log, line=_message_of(line)
-    )
+    return known_problem(report, topology) if report.patroni_runs else patroni_stopped(report, topology)
 
 
-def _max_line_age_seconds(report: NodeReport) -> float:
-    """Return the age of the oldest log line that is still relevant.
+def known_problem(report: NodeReport, topology: Topology, ignored: Container[str] = ()) -> Problem | None:
+    """Look for the messages of ``LOG_PATTERNS`` in the logs since Patroni's last start.
 
-    Running services repeat an error while it persists. A service that has failed logged the error shortly before it
-    exited, and after its last start.
+    Running services repeat an error while it persists. A service that has failed logged it shortly before it exited.
+
+    Args:
+        report: The report of the member's node.
+        topology: The lab's topology, which names Patroni's file, unit and scope.
+        ignored: The kinds of problem that can't be the cause in the caller's situation.
+
+    Returns:
+        The problem, or None if there is no such message.
     """
-    if report.patroni_runs:
-        return MAX_LINE_AGE_SECONDS
-    last_line_age = min(
-        (line.age_seconds for line in report.lines if line.log.startswith("journalctl")), default=math.inf
-    )
-    return min(report.started_seconds, last_line_age + MAX_LINE_AGE_SECONDS)
+    names = {"file": topology.patroni_config, "unit": topology.patroni_unit, "scope": topology.scope}
+    max_age_seconds = _max_age_seconds(report, MAX_LINE_AGE_SECONDS)
+    for pattern in LOG_PATTERNS:
+        if pattern.kind not in ignored and (line := report.find(pattern.regex, max_age_seconds)):
+            text, remedy = str(pattern.text), pattern.remedy.translate(**names, tls=tls_remedy(line.text))
+            return Problem(pattern.kind, report.node, text, line.log, _message_of(line), remedy, is_permanent=True)
+    return None
+
+
+def patroni_stopped(report: NodeReport, topology: Topology) -> Problem:
+    """Describe a Patroni service that does not run.
+
+    Args:
+        report: The node's report, which has the state of the systemd unit.
+        topology: The lab's topology, which names Patroni's file, unit and scope.
+
+    Returns:
+        The problem, with the error with which Patroni exited. A mere start is advised only if there is no such error.
+    """
+    unit, text = topology.patroni_unit, tr("Patroni does not run ({active})", active=report.active)
+    stopped = Problem("patroni-stopped", report.node, text, remedy=f"systemctl start {unit}", is_permanent=True)
+    if report.enabled == "masked":
+        text = tr("Patroni does not run and can't be started: systemd has it masked")
+        return replace(stopped, text=text, remedy=f"systemctl unmask {unit}; systemctl enable --now {unit}")
+    if report.active == "inactive":
+        return stopped  # on purpose, not by an error
+    last_moment = _max_age_seconds(report, LAST_MOMENT_SECONDS)
+    if line := report.find(_KILLED, last_moment):
+        return replace(stopped, log=line.log, line=line.quote)
+    if problem := known_problem(report, topology, WHILE_RUNNING):
+        return problem
+    if line := report.find(_FATAL, last_moment):
+        remedy = tr("correct what this line names, then: systemctl restart {unit}", unit=unit)
+        return replace(stopped, log=line.log, line=_message_of(line), remedy=remedy)
+    return with_unreadable_logs(stopped, report)
+
+
+def with_unreadable_logs(problem: Problem, report: NodeReport) -> Problem:
+    """Add to a problem without a known cause that the node's logs could not be read.
+
+    Args:
+        problem: The problem of the report's node.
+        report: The node's report.
+
+    Returns:
+        The problem, unchanged if all logs were read.
+    """
+    if not report.unreadable:
+        return problem
+    reasons = "; ".join(report.unreadable)
+    return replace(problem, text=tr("{text}. Its logs can't be read: {reasons}", text=problem.text, reasons=reasons))
+
+
+def _max_age_seconds(report: NodeReport, seconds: float) -> float:
+    """Return the age of a line from ``seconds`` ago, or before Patroni's exit, but not from before its last start."""
+    if not report.patroni_runs:
+        seconds += min(
+            (line.age_seconds for line in report.lines if line.log.startswith("journalctl")), default=math.inf
+        )
+    return min(report.started_seconds, seconds)
 
 
 def _message_of(line: LogLine) -> str:
     """Return the line without its time and process id, so that the same message is equal on all nodes."""
-    return _LEVEL.sub("", line.text).strip()
+    return _LEVEL.sub("", line.quote).strip()

@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import bytes_text, tr
 from labhelpers.lab.cluster_state import Cluster, Member
-from labhelpers.lab.diagnosis.member_problems import MAX_LINE_AGE_SECONDS, MAX_START_AGE_SECONDS, NOT_STARTED, NOT_UP
+from labhelpers.lab.diagnosis.member_problems import NOT_UP, failed_start_line
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, joined
 from labhelpers.lab.nodes.topology import Topology
@@ -107,9 +107,9 @@ def _obstacles(
     if report is None:
         return reasons
     if member is not None and member.state in NOT_UP:
-        reasons.append(("postgres", report.find(NOT_STARTED, MAX_START_AGE_SECONDS)))
+        reasons.append(("postgres", failed_start_line(report)))
     for reason, pattern in (("lag", _TOO_FAR_BEHIND), ("timeline", _OLD_TIMELINE), ("watchdog", _WATCHDOG)):
-        line = report.find(pattern, MAX_LINE_AGE_SECONDS)
+        line = report.find_current(pattern)
         if line:
             reasons = [entry for entry in reasons if entry[0] != reason]
             reasons.append((reason, line))
@@ -164,7 +164,7 @@ def _problem_for(
         "sync": tr("bring {may} back; patronictl failover to another may lose commits", may=candidate_list),
         "lag": tr("bring the former leader back, or accept the loss: patronictl failover"),
     }.get(reason, "")
-    log, line = (f"{proof[0]}, {proof[1].log}", proof[1].text) if proof else ("", "")
+    log, line = (f"{proof[0]}, {proof[1].log}", proof[1].quote) if proof else ("", "")
     return Problem(
         f"no-leader-{reason}",
         None,

@@ -2,24 +2,31 @@
 
 PostgreSQL writes to its own log only once it runs; its messages during the start are in Patroni's log, because Patroni
 starts it.
+
+**Invariant.** A line whose time is unknown, or lies in the future, is left out. The report says which logs it
+can't read.
 """
 
 from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime
 from typing import Protocol
 
+from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult
+from labhelpers.lab.diagnosis.log_formats import Entry, patroni_entries, patroni_lines, postgres_entries, server_message
 from labhelpers.lab.nodes.topology import Topology
 
 LINES = 200
 SECONDS = 10.0
 """The time limit for a node's report."""
 LONGEST_LINE = 300
+MAX_LINE_AGE_SECONDS = 25.0
+"""The age at which a log line is out of date. While an error persists, PostgreSQL repeats it every 5 s
+(wal_retrieve_retry_interval), and Patroni in each HA loop cycle (10 s)."""
 
 
 class Runs(Protocol):
@@ -46,12 +53,18 @@ class LogLine:
     Attributes:
         log: The log's path, or the ``journalctl`` command that shows it.
         age_seconds: The time between the writing of the line and the report.
-        text: The line, shortened if it is long.
+        text: The whole line.
     """
 
     log: str
     age_seconds: float
     text: str
+
+    @property
+    def quote(self) -> str:
+        """The line, a long one without its middle, because a Python error ends with its cause."""
+        half = LONGEST_LINE // 2
+        return self.text if len(self.text) <= LONGEST_LINE else f"{self.text[:half]}…{self.text[-half:]}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,9 +75,10 @@ class NodeReport:
         node: The node's name.
         active: The output of ``systemctl is-active`` for Patroni's unit.
         enabled: The output of ``systemctl is-enabled`` for that unit.
-        lines: The last lines of Patroni's journal and of PostgreSQL's log.
+        lines: The last lines of the logs of Patroni and PostgreSQL.
         control: The values that ``pg_controldata`` prints, by label.
         started_seconds: Seconds since the unit was last started; infinite if unknown.
+        unreadable: The reasons why messages may be missing from ``lines``, in the user's language.
     """
 
     node: str
@@ -73,6 +87,7 @@ class NodeReport:
     lines: tuple[LogLine, ...] = ()
     control: Mapping[str, str] = field(default_factory=dict)
     started_seconds: float = math.inf
+    unreadable: tuple[str, ...] = ()
 
     def find(self, pattern: re.Pattern[str], max_age_seconds: float) -> LogLine | None:
         """Search the log lines.
@@ -85,7 +100,19 @@ class NodeReport:
             The latest line that matches, or None.
         """
         matches = [line for line in self.lines if line.age_seconds <= max_age_seconds and pattern.search(line.text)]
-        return min(matches, key=lambda line: line.age_seconds, default=None)
+        return min(reversed(matches), key=lambda line: line.age_seconds, default=None)
+
+    def find_current(self, pattern: re.Pattern[str], max_age_seconds: float = MAX_LINE_AGE_SECONDS) -> LogLine | None:
+        """Search the lines since Patroni's last start, because a restart may have ended an earlier error.
+
+        Args:
+            pattern: The pattern to search for in each line.
+            max_age_seconds: Older lines are ignored too.
+
+        Returns:
+            The latest line that matches, or None.
+        """
+        return self.find(pattern, min(max_age_seconds, self.started_seconds))
 
     @property
     def patroni_runs(self) -> bool:
@@ -103,20 +130,19 @@ class NodeReport:
         return self.control.get("Database system identifier", "")
 
     @property
-    def control_timeline(self) -> int | None:
-        """The timeline of the latest checkpoint, or None if unknown."""
-        timeline = self.control.get("Latest checkpoint's TimeLineID", "")
-        return int(timeline) if timeline.isdigit() else None
+    def control_positions(self) -> list[tuple[int, int]]:
+        """The timelines and WAL positions (bytes) of the latest checkpoint and of the minimum recovery point.
 
-    @property
-    def control_position(self) -> int | None:
-        """The WAL position, in bytes, that the data has certainly reached; None if unknown.
-
-        This is the latest checkpoint or the minimum recovery point, whichever is later.
+        The data has certainly reached both. After a failover they may be on different timelines.
         """
-        labels = ("Latest checkpoint location", "Minimum recovery ending location")
-        positions = [lsn(self.control.get(label, "")) for label in labels]
-        return max((position for position in positions if position), default=None)
+        labels = {
+            "Latest checkpoint's TimeLineID": "Latest checkpoint location",
+            "Min recovery ending loc's timeline": "Minimum recovery ending location",
+        }
+        pairs = (
+            (self.control.get(timeline, ""), lsn(self.control.get(place, ""))) for timeline, place in labels.items()
+        )
+        return [(int(timeline), position) for timeline, position in pairs if timeline.isdigit() and position]
 
 
 def lsn(text: str) -> int | None:
@@ -133,7 +159,7 @@ def lsn(text: str) -> int | None:
 
 
 def log_path(topology: Topology) -> str:
-    """Return the path of PostgreSQL's own log on a node.
+    """Return the path of PostgreSQL's own log on a node, as the course configures it.
 
     Args:
         topology: The topology that names the instance.
@@ -142,6 +168,41 @@ def log_path(topology: Topology) -> str:
         An absolute path.
     """
     return f"/var/log/postgresql/postgresql-{topology.instance}.log"
+
+
+_SCRIPT = """\
+export LC_ALL=C
+echo "unit $(systemctl is-active $unit) $(systemctl is-enabled $unit 2>/dev/null)"
+echo "started $(systemctl show --timestamp=unix -P ExecMainStartTimestamp $unit)"
+timeout 5 $bin/pg_controldata -D $data 2>/dev/null | sed 's/^/control /'
+journalctl -qu $unit -n $lines -o short-unix | sed 's/^/journal /'
+setting() { timeout 2 $bin/postgres -C $1 -D $data --config-file=$configuration 2>/dev/null; }
+file() { echo "file $1 $2"; if [ -f "$2" ]; then tail -n $lines "$2" | sed 's/^/log /'; echo; else echo missing; fi; }
+for name in lc_messages log_min_messages; do echo "setting $name $(setting $name)"; done
+zone=$(setting log_timezone) && TZ=$zone date '+zone %Z %z'
+case $(setting log_destination) in *[Ss][Yy][Ss]*)
+  journalctl -qt "$(setting syslog_ident)" -n $lines -o short-unix | sed 's/^/syslog /' ;;
+esac
+if [ -e $data/current_logfiles ]; then
+  while read -r format path; do
+    case $path in /*) file $format "$path" ;; *) file $format "$data/$path" ;; esac
+  done <$data/current_logfiles
+elif [ -e $default_log ]; then
+  file stderr $default_log
+fi
+if grep -qsE "^[\\"']?log\\W" $patroni_file; then
+  { read -r level; read -r directory; } < <(python3 -c 'import sys, yaml
+log = yaml.safe_load(open(sys.argv[1]))["log"]
+print(log.get("level") or "", log.get("dir") or "", sep="\\n")' $patroni_file 2>/dev/null)
+fi
+from_environment=$(sed -n 's/^PATRONI_LOG_DIR=//p' /etc/patroni/env.conf 2>/dev/null | tr -d \\"\\')
+directory=${from_environment:-$directory}
+echo "setting log.level $level"
+[ -z "$directory" ] || file patroni "$directory/patroni.log"
+date '+now %s.%N %z'
+exit 0
+"""
+"""``current_logfiles`` names the files of the logging collector. Without the collector, the journal has the lines."""
 
 
 def script(topology: Topology) -> str:
@@ -153,24 +214,19 @@ def script(topology: Topology) -> str:
     Returns:
         A bash script, whose output ``read`` parses.
     """
-    version, unit = topology.postgres_version, topology.patroni_unit
-    data = f"/var/lib/postgresql/{version}/main"
+    version = topology.postgres_version
     return (
-        "export LC_ALL=C\n"
-        f'echo "unit $(systemctl is-active {unit}) $(systemctl is-enabled {unit} 2>/dev/null)"\n'
-        "echo \"now $(date '+%s.%N') $(date '+%F %T.%3N')\"\n"
-        f'echo "started $(systemctl show --timestamp=unix -P ExecMainStartTimestamp {unit})"\n'
-        f"timeout 5 /usr/lib/postgresql/{version}/bin/pg_controldata -D {data} 2>/dev/null | sed 's/^/control /'\n"
-        f"journalctl -qu {unit} -n {LINES} -o short-unix | sed 's/^/journal /'\n"
-        f"tail -n {LINES} {log_path(topology)} 2>/dev/null | sed 's/^/log /'\n"
-        "exit 0\n"
+        f"unit={topology.patroni_unit} patroni_file={topology.patroni_config} data={topology.data_directory}\n"
+        f"bin=/usr/lib/postgresql/{version}/bin default_log={log_path(topology)} lines={LINES}\n"
+        f"configuration=/etc/postgresql/{version}/{topology.instance_name}/postgresql.conf\n{_SCRIPT}"
     )
 
 
-_NOW = re.compile(r"(\d+\.\d+) (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3})")
+_NOW = re.compile(r"^now (\d+\.\d+) (\S+)", re.MULTILINE)
 _STARTED = re.compile(r"@(\d+)")
-_JOURNAL = re.compile(r"(\d+\.\d+) \S+ \S+: (.*)")
-_LOG = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3}) (.*)")
+_JOURNAL = re.compile(r"(\d+\.\d+) \S+ \S+: (?:\[\d+(?:-1)?\] )?(.*)")
+"""A line of the journal. Through syslog, PostgreSQL numbers its messages."""
+_ENGLISH = re.compile(r"(C|POSIX|en(_\w+)?)?([.@].*)?")
 
 
 def read(node: str, output: str, topology: Topology) -> NodeReport:
@@ -182,34 +238,64 @@ def read(node: str, output: str, topology: Topology) -> NodeReport:
         topology: The topology that names the logs.
 
     Returns:
-        The report. Log lines without a time stamp are left out, because their age is unknown.
+        The report.
     """
-    active, enabled, control, lines = "", "", {}, []
-    started_seconds = math.inf
-    epoch, local_time = math.inf, datetime.max  # until the node's time is known, every line counts as old
-    for line in output.splitlines():
+    clock = _NOW.search(output)
+    now, local_offset = (float(clock[1]), clock[2]) if clock else (math.inf, "")  # without it, every line is old
+    active, enabled, started_seconds = "", "", math.inf
+    control: dict[str, str] = {}
+    settings: dict[str, str] = {}
+    zones = {"UTC": "+00", "GMT": "+00"}
+    entries: dict[str, list[Entry]] = {}
+    files: dict[tuple[str, str], list[str]] = {}
+    file, unreadable = ("stderr", log_path(topology)), []
+    for line in output.split("\n"):
         kind, _, rest = line.partition(" ")
+        name, _, value = rest.partition(" ")
         if kind == "unit":
-            active, _, enabled = rest.partition(" ")
-        elif kind == "now" and (match := _NOW.fullmatch(rest)):
-            epoch, local_time = float(match[1]), datetime.fromisoformat(match[2])
+            active, enabled = name, value
         elif kind == "started" and (match := _STARTED.fullmatch(rest)):
-            started_seconds = epoch - float(match[1])
+            started_seconds = now - float(match[1])
         elif kind == "control":
             label, _, value = rest.partition(":")
             control[label] = value.strip()
-        elif kind == "journal" and (match := _JOURNAL.fullmatch(rest)):
-            lines.append(LogLine(f"journalctl -u {topology.patroni_unit}", epoch - float(match[1]), _short(match[2])))
-        elif kind == "log" and (match := _LOG.fullmatch(rest)):
-            age = (local_time - datetime.fromisoformat(match[1])).total_seconds()
-            lines.append(LogLine(log_path(topology), age, _short(rest)))
-    return NodeReport(node, active, enabled, tuple(lines), control, started_seconds)
+        elif kind in ("setting", "zone"):
+            (settings if kind == "setting" else zones)[name] = value
+        elif kind in ("journal", "syslog") and (match := _JOURNAL.fullmatch(rest)):
+            log = f"journalctl -u {topology.patroni_unit}" if kind == "journal" else "syslog"
+            entries.setdefault(log, []).extend((float(match[1]), text) for text in patroni_lines(match[2]))
+        elif kind == "file":
+            file = name, value
+        elif kind == "missing":
+            unreadable.append(tr("{path} does not exist", path=file[1]))
+        elif kind == "log":
+            files.setdefault(file, []).append(rest)
+    for (destination, path), texts in files.items():
+        is_patronis = destination == "patroni"
+        entries[path] = list(
+            patroni_entries(texts, local_offset) if is_patronis else postgres_entries(destination, texts, zones)
+        )
+        if not entries[path] or entries[path][-1][0] is None:
+            names = "log.format, log.dateformat" if is_patronis else "log_line_prefix, log_timezone"
+            unreadable.append(tr("the lines of {path} have no readable time (see {names})", path=path, names=names))
+    lines = tuple(
+        LogLine(log, now - written_at, message)
+        for log, log_entries in entries.items()
+        for written_at, text in log_entries
+        if written_at is not None and written_at <= now + 1 and (message := server_message(text))
+    )
+    return NodeReport(
+        node, active, enabled, lines, control, started_seconds, (*unreadable, *_hiding_settings(settings))
+    )
 
 
-def _short(text: str) -> str:
-    """Return the line, a long one without its middle, because a Python error ends with its cause."""
-    half = LONGEST_LINE // 2
-    return text if len(text) <= LONGEST_LINE else f"{text[:half]}…{text[-half:]}"
+def _hiding_settings(settings: Mapping[str, str]) -> Iterator[str]:
+    """Yield a reason for each setting that keeps the known messages out of the logs."""
+    if not _ENGLISH.fullmatch(language := settings.get("lc_messages", "")):
+        yield tr("only English messages are understood, and lc_messages is {value}", value=language)
+    for name, levels in (("log_min_messages", ("PANIC",)), ("log.level", ("WARNING", "ERROR", "CRITICAL"))):
+        if settings.get(name, "").upper() in levels:
+            yield tr("{name} is {value}, which leaves messages out", name=name, value=settings[name])
 
 
 def reports(nodes: Runs, names: Sequence[str], topology: Topology) -> dict[str, NodeReport]:

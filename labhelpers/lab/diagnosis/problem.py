@@ -19,7 +19,7 @@ class Problem:
         log: The log that ``line`` comes from.
         line: The log line that proves the problem; may be empty.
         remedy: The command to type, or other advice; may be empty.
-        diverged: PostgreSQL, Patroni or the WAL positions show that the member has diverged, so that only a copy of the
+        diverged: Timelines and WAL positions prove that the member has diverged, so that only a rewind or a copy of the
             leader repairs it.
         is_permanent: Waiting does not repair the problem.
         endangers_failover: The members may look healthy, but the next failover may fail.

@@ -5,8 +5,8 @@ timeline, streams, and has a lag of 0.
 
 **Invariant.** WAL only grows. So the order of reading is part of a proof: a replica is ahead only if it is beyond the
 position that the leader has *afterwards*. Where the leader is already further, its WAL is read: it must have the
-replica's last checkpoint, and a record must begin where the replica's replay has ended. WAL that the leader has removed
-proves nothing.
+replica's last checkpoint, and a record must begin where the replica's replay has ended. No record lies between a WAL
+switch and the end of its segment. WAL that the leader has removed proves nothing.
 """
 
 from __future__ import annotations
@@ -38,6 +38,23 @@ def present_end(leader: Mapping[str, Any]) -> list[HistoryLine]:
     """
     timeline, location = integer(leader.get("timeline")), integer(_xlog(leader).get("location"))
     return [] if timeline is None or location is None else [HistoryLine(timeline, location, "", None, None)]
+
+
+def leader_history(nodes: Runs, leader: str, timeline: int, topology: Topology) -> list[HistoryLine]:
+    """Read the leader's timeline history file. The history in the DCS may be late, shortened or from before a restore.
+
+    Args:
+        nodes: Reads the file on the leader.
+        leader: The name of the leader's node.
+        timeline: The leader's timeline.
+        topology: The lab's topology.
+
+    Returns:
+        The earlier timelines with their ends; empty if there is none, or the file can't be read.
+    """
+    [result] = nodes.try_run([leader], f"cat {topology.data_directory}/pg_wal/{timeline:08X}.history", timeout=SECONDS)
+    lines = re.findall(r"^(\d+)\t(\S+)\t", result.stdout if result.ok else "", re.MULTILINE)
+    return [HistoryLine(int(parent), end, "", None, None) for parent, text in lines if (end := lsn(text))]
 
 
 def is_in_doubt(replica: Mapping[str, Any], before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
@@ -78,7 +95,8 @@ class ReplayedPosition:
         """Compare this position with the leader's WAL.
 
         Args:
-            dump: The output of ``pg_waldump`` on the leader, from this position on.
+            dump: The output of ``pg_waldump`` on the leader, from this position on; if there is none, the WAL switch
+                that ends the segment.
 
         Returns:
             True if the leader's WAL provably has something else there.
@@ -87,6 +105,8 @@ class ReplayedPosition:
         record_start = lsn(match[1]) if match else None
         if match is None or record_start is None or "OVERWRITE_CONTRECORD" in match[0]:
             return False  # OVERWRITE_CONTRECORD replaces a record that a leader's crash left incomplete
+        if dump.startswith(_SWITCH):
+            return record_start < self.position
         if self.redo is not None:
             return record_start != self.position or f" redo {lsn_text(self.redo)};" not in match[0]
         return record_start - self.position > (0 if self.position % PAGE else LONGEST_PAGE_HEADER)
@@ -140,21 +160,23 @@ def _replayed_positions(node: str, report: NodeReport, status: Mapping[str, Any]
 
 
 _MARK = "=====wal\n"
+_SWITCH = "switch "
 
 
 def _script(positions: Sequence[ReplayedPosition], timeline: int, topology: Topology) -> str:
-    """Return a script that prints, for each position, the next record in the leader's WAL.
+    """Return a script that prints, for each position, the leader's next WAL record, or its segment's switch.
 
     A new timeline begins with a copy of the segment where it forked off, so its file is the one to read.
     """
     lines = [f"export LC_ALL=C; cd {topology.data_directory}/pg_wal || exit"]
+    waldump = f"timeout 5 /usr/lib/postgresql/{topology.postgres_version}/bin/pg_waldump"
     for replayed in positions:
         high, low = replayed.position >> 32, (replayed.position & 0xFFFFFFFF) // replayed.segment_bytes
         lines.append(
             f"echo '{_MARK.strip()}'\n"
             f"file=$(printf '%s\\n' ????????{high:08X}{low:08X} | awk '$0 < \"{timeline + 1:08X}\"' | tail -n 1)\n"
-            f'[ "$file" ] && timeout 5 /usr/lib/postgresql/{topology.postgres_version}/bin/pg_waldump'
-            f' -s {lsn_text(replayed.position)} -n 1 "$file" 2>/dev/null'
+            f'[ "$file" ] && {{ {waldump} -s {lsn_text(replayed.position)} -n 1 "$file" | grep . ||\n'
+            f'  {waldump} -r XLOG "$file" | sed -n "/desc: SWITCH/s/^/{_SWITCH}/p"; }} 2>/dev/null'
         )
     return "\n".join((*lines, "exit 0"))
 

@@ -17,13 +17,13 @@ from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.clients.patroni_responses import HistoryLine, streamed_to
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.lab.diagnosis.etcd_members import why_etcd_fails
-from labhelpers.lab.diagnosis.known_log_lines import why_it_fails
+from labhelpers.lab.diagnosis.known_log_lines import why_it_fails, with_unreadable_logs
 from labhelpers.lab.diagnosis.member_problems import why_not_following, why_not_listed
 from labhelpers.lab.diagnosis.no_leader import paused, why_nobody_leads
-from labhelpers.lab.diagnosis.node_reports import Runs, reports
+from labhelpers.lab.diagnosis.node_reports import NodeReport, Runs, reports
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.diagnosis.unresponsive_postgres import without_answer
-from labhelpers.lab.diagnosis.wal_divergence import is_in_doubt, present_end, with_foreign_wal
+from labhelpers.lab.diagnosis.wal_divergence import is_in_doubt, leader_history, present_end, with_foreign_wal
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.patroni_settings import TIMES, Settings, unreadable_times
 
@@ -65,14 +65,33 @@ def diagnose(
             failing = [
                 problem for problem in (why_it_fails(report, topology) for report in node_reports.values()) if problem
             ]
-            repairable = [replace(problem, prevents_leader=True) for problem in failing if problem.remedy]
-            problems += repairable
-            if len(repairable) < len(running):
-                problems += (
-                    why_nobody_leads(cluster, by_node, states, node_reports, settings, sync, topology) or failing
-                )
+            problems += [replace(problem, prevents_leader=True) for problem in failing]
+            if len(failing) < len(running):
+                problems += why_nobody_leads(cluster, by_node, states, node_reports, settings, sync, topology)
+            if not any(problem.is_permanent for problem in problems):
+                problems += _unreadable_logs(node_reports)
         return problems
+    problems += _why_leader_fails(leader, running, patroni, nodes, topology)
     return problems + _why_not_all_follow(cluster, leader, by_node, running, patroni, nodes, topology)
+
+
+def _why_leader_fails(
+    leader: Member, running: list[str], patroni: Patroni, nodes: Runs, topology: Topology
+) -> list[Problem]:
+    """Return what the logs say about a member that holds the leader key but does not run as a primary."""
+    if leader.node not in running or leader.role == "standby_leader" or present_end(_status(patroni, leader, topology)):
+        return []
+    failures = (why_it_fails(report, topology) for report in reports(nodes, [leader.node], topology).values())
+    return [problem for problem in failures if problem]
+
+
+def _unreadable_logs(node_reports: Mapping[str, NodeReport]) -> list[Problem]:
+    """Return a problem for each running Patroni whose logs may have the cause but can't be read."""
+    return [
+        with_unreadable_logs(Problem("log-unreadable", node, tr("the cause may be on this node")), report)
+        for node, report in node_reports.items()
+        if report.unreadable and report.patroni_runs
+    ]
 
 
 def _why_not_all_follow(
@@ -102,14 +121,18 @@ def _why_not_all_follow(
         return []
     node_reports = reports(nodes, [node for node in running if node in suspects or node in unlisted], topology)
     history: list[HistoryLine] = []
-    with suppress_and_log(LabError):
-        history = patroni.history(*running)
     leader_status = _status(patroni, leader, topology)  # after the reports, which have positions too
     system = str(leader_status.get("database_system_identifier", ""))
     present, foreign_wal_nodes = present_end(leader_status), set[str]()
     if present:
         leader = replace(leader, timeline=present[0].timeline)  # the DCS may be one HA loop cycle behind
         foreign_wal_nodes = with_foreign_wal(nodes, leader.node, present[0].timeline, node_reports, statuses, topology)
+        history = leader_history(nodes, leader.node, present[0].timeline, topology)
+    elif (
+        leader.role == "standby_leader"
+    ):  # it has no position of its own, and Patroni copies its history file to the DCS
+        with suppress_and_log(LabError):
+            history = patroni.history(*running)
     reasons = (
         why_not_following(
             member,
@@ -118,21 +141,23 @@ def _why_not_all_follow(
             node_reports.get(node),
             statuses.get(node, {}),
             [*history, *present],
-            cluster.scope,
+            topology,
             system,
             has_foreign_wal=node in foreign_wal_nodes,
         )
         for node, member in suspects.items()
     )
     missing = (
-        why_not_listed(node, node_reports[node], patroni.node_status(node) or {}, system, cluster.scope)
+        why_not_listed(node, node_reports[node], patroni.node_status(node) or {}, system, topology)
         for node in unlisted
         if node in node_reports
     )
 
     def is_relevant(reason: Problem) -> bool:
         lacks_wal = reason.node in without_sender and reason.kind == "wal-removed"
-        return reason.node in not_streaming or (reason.node in doubted and reason.diverged) or lacks_wal
+        # The DCS lists a member as it last was, until its key expires.
+        has_exited = reason.node in node_reports and not node_reports[reason.node].patroni_runs
+        return reason.node in not_streaming or (reason.node in doubted and reason.diverged) or lacks_wal or has_exited
 
     return [*filter(is_relevant, reasons), *(problem for problem in missing if problem)]
 
@@ -154,7 +179,7 @@ def _why_no_cluster(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology
     if any(problem.halts_patroni for problem in etcd_problems):
         return etcd_problems
     failing = (why_it_fails(report, topology) for report in node_reports.values())
-    return [*etcd_problems, *(problem for problem in failing if problem)]
+    return [*etcd_problems, *([problem for problem in failing if problem] or _unreadable_logs(node_reports))]
 
 
 def _misnamed_members(cluster: Cluster, topology: Topology) -> list[Problem]:
@@ -189,7 +214,7 @@ def _rest_refusals(patroni: Patroni, running: list[str]) -> list[Problem]:
             "rest-protected",
             node,
             tr("the REST API refuses what the other nodes send ({why})", why=reason),
-            remedy=rest_api_access_hint(),
+            remedy=rest_api_access_hint(reason),
             is_permanent=True,
         )
         for node, reason in refusals

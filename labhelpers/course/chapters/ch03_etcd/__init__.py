@@ -294,7 +294,8 @@ done
 export ETCDCTL_ENDPOINTS=${{others#,}}
 etcdctl member remove $(etcdctl member list | grep "$own:" | cut -d , -f 1)
 until etcdctl member add $(hostname) --peer-urls=http://$own:2380; do sleep 1; done
-rm -rf {ETCD_DATA}
+mv -T --backup=numbered {ETCD_DATA} {ETCD_DATA}.old
+install -d -o etcd -g etcd -m 700 {ETCD_DATA}
 sed -i -E -e "s#^(ETCD_INITIAL_CLUSTER)=.*#\\1='${{all#,}}'#" -e "s#^(ETCD_INITIAL_CLUSTER_STATE)=.*#\\1='existing'#" \\
   -e "s#^(ETCD_INITIAL_CLUSTER_TOKEN)=.*#\\1='etcd-cluster'#" {ETCD}
 systemctl start etcd"""),

@@ -128,7 +128,7 @@ def _member_findings(lab: Lab, cluster: Cluster, facts: dict[str, Facts], proble
         expected_state = "running" if member is leader else "streaming"
         problem = problem_by_node.get(node)
         if problem is not None and problem.diverged:
-            yield _diverged(problem, leader_node)
+            yield _diverged(lab, problem)
         elif member.state != expected_state or (problem is not None and problem.kind == "wal-removed"):
             explanation = f" — {problem.text_with_proof}" if problem else ""
             remedy = problem.remedy if problem else ""
@@ -150,10 +150,10 @@ def divergence_remedy() -> str:
     )
 
 
-def _diverged(problem: Problem, leader_node: str) -> Finding:
+def _diverged(lab: Lab, problem: Problem) -> Finding:
     hint = tr("Where did the leader's timeline fork from its own?")
     remedy = tr("It has diverged from the leader; rebuild it from the leader.")
-    command = postgres_cell(leader_node, f"{problem.remedy} --force")
+    command = command_hint("heal", lab.topology.lab)
     return Finding(
         "diverged", problem.node or "", problem.text_with_proof, tr("the leader's history"), hint, remedy, command
     )
