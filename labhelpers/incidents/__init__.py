@@ -20,8 +20,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from labhelpers.common.errors import BusyError
-from labhelpers.common.i18n import tr
 from labhelpers.common.process_identity import Owner
 from labhelpers.incidents import auto_undo
 from labhelpers.incidents.catalogue import CATALOGUE, IncidentSpec, kind_of, label_of
@@ -31,6 +29,7 @@ from labhelpers.incidents.errors import (
     HealIncompleteError,
     IncidentNotPossibleError,
     JournalUnwritableError,
+    LabBusyError,
 )
 from labhelpers.incidents.heal import HealReport, Leftover, survey
 from labhelpers.incidents.heal import heal as _heal_everything
@@ -90,11 +89,7 @@ def inject(lab: Lab, kind: str, *nodes: str | Group, minutes: float = DEFAULT_MI
 def _refuse_while_busy(lab: Lab) -> None:
     """Raise ``BusyError`` while the lab's nodes are being replaced."""
     if is_held(lab.name):
-        message = tr(
-            "The lab {lab!r} is being built, restored or destroyed right now. Wait for its end, then try again.",
-            lab=lab.name,
-        )
-        raise BusyError(message)
+        raise LabBusyError(lab.name)
 
 
 @contextmanager
@@ -172,7 +167,7 @@ def heal(
     _refuse_while_busy(lab)
     refuse_in_exam(lab.paths)
     if incident is None:
-        return _heal_everything(engine(lab), wait=wait, progress=progress)
+        return _heal_everything(engine(lab), wait=wait, progress=progress, lab_is_busy=lambda: is_held(lab.name))
     entry = engine(lab).undo(_id_of(incident))
     return HealReport(undone=[label_of(entry)] if entry else [])
 

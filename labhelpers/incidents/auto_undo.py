@@ -36,7 +36,7 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.engine import Engine
-from labhelpers.incidents.errors import AutoUndoNotRunningError, HealIncompleteError
+from labhelpers.incidents.errors import AutoUndoNotRunningError, HealIncompleteError, LabBusyError
 from labhelpers.incidents.heal import heal
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.lab_driver import driver_of
@@ -74,14 +74,14 @@ class AutoUndo:
         lab_exists: Returns whether the lab still exists.
         lab_is_busy: Returns whether the lab's nodes are being replaced; nothing is done meanwhile.
         clock: Returns monotonic seconds, for the pause between retries.
-        heal: Heals the lab after its last incident.
+        heal: Heals the lab after its last incident; it is called like ``heal.heal``.
     """
 
     engine: Engine
     lab_exists: Callable[[], bool]
     lab_is_busy: Callable[[], bool] = lambda: False
     clock: Callable[[], float] = time.monotonic
-    heal: Callable[[Engine], object] = heal
+    heal: Callable[..., object] = heal
     _not_before: dict[str, float] = field(default_factory=dict)
     _needs_heal: bool = False
 
@@ -96,6 +96,7 @@ class AutoUndo:
         if not self.lab_exists():
             return False
         if self.lab_is_busy():
+            self._needs_heal = False  # the next state may be stopped or broken on purpose
             return True
         for entry in self.engine.active():
             self._undo_or_close(entry)
@@ -123,7 +124,8 @@ class AutoUndo:
                 self.engine.say(tr("The automatic undo tries again in {again}: {reason}", again=delay, reason=reason))
 
     def _heal(self) -> None:
-        self.heal(self.engine)
+        with suppress_and_log(LabBusyError):
+            self.heal(self.engine, lab_is_busy=self.lab_is_busy)
         self._needs_heal = False
 
     def _adopt(self, notebook: Owner) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labhelpers.common.command_hints import command_hint
-from labhelpers.common.errors import LabError
+from labhelpers.common.errors import BusyError, LabError
 from labhelpers.common.i18n import LazyText, tr
 
 
@@ -19,6 +19,16 @@ class IncidentNotPossibleError(LabError):
     def __init__(self, kind: str, why: str, remedy: str) -> None:
         self.kind, self.why, self.reason = kind, why, f"{why}. {remedy}"
         super().__init__(tr("Not now ({kind}): {reason}", kind=kind, reason=self.reason))
+
+
+class LabBusyError(BusyError):
+    """Another command is starting, stopping or replacing the lab's nodes."""
+
+    def __init__(self, lab: str) -> None:
+        message = LazyText(
+            "The lab {lab!r} is being built, restored or destroyed right now. Wait for its end, then try again."
+        )
+        super().__init__(message.translate(lab=lab))
 
 
 class JournalUnwritableError(LabError):

@@ -23,7 +23,7 @@ from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents import actions
 from labhelpers.incidents.catalogue import label_of
 from labhelpers.incidents.engine import Engine
-from labhelpers.incidents.errors import HealIncompleteError
+from labhelpers.incidents.errors import HealIncompleteError, LabBusyError
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.wait_healthy import Recovery, wait_for_health
 from labhelpers.lab.clients.endpoint_discovery import yaml_document
@@ -296,6 +296,7 @@ def heal(
     timeout: float = HEALTHY_TIMEOUT_SECONDS,
     wait: bool = True,
     progress: Callable[[str], None] = lambda _: None,
+    lab_is_busy: Callable[[], bool] = lambda: False,
 ) -> HealReport:
     """Undo all incidents, repair all leftovers, and wait until the lab is healthy.
 
@@ -304,28 +305,39 @@ def heal(
         timeout: Seconds to wait for a healthy cluster.
         wait: False to return without waiting for a healthy cluster.
         progress: Called with a line of text at each step.
+        lab_is_busy: Returns whether another command, such as ``goto`` or ``stop``, has locked the lab.
 
     Returns:
         The report. It includes failures on single nodes, and a lab that is not healthy in time.
 
     Raises:
         BusyError: Another process holds the journal's lock for too long.
+        LabBusyError: Such a command began. Healing ends, because it would start the nodes that this command stops.
     """
+
+    def end_if_busy() -> None:
+        if lab_is_busy():
+            raise LabBusyError(engine.driver.topology.lab)
+
     started = time.monotonic()
     report, deadline = HealReport(), started + REPAIRING_SECONDS * timeout_factor()
     repairs: dict[Leftover, str] = {}
     for _ in range(UNDO_ATTEMPTS):
         stuck = _undo_all(engine, report, progress)
-        latest = _repair_all(engine, repairs, progress, stuck, deadline)
+        latest = _repair_all(engine, repairs, progress, stuck, deadline, end_if_busy)
         if not stuck:
             break  # otherwise the obstacle may be repaired by now
 
     def new_incidents() -> list[str]:
         return [label_of(entry) for entry in engine.active() if entry.id not in stuck]
 
+    def is_interrupted() -> bool:
+        return lab_is_busy() or bool(new_incidents())
+
     outcome = None
     if wait and latest.members:
-        outcome = wait_for_health(engine.driver, latest.members, lambda: bool(new_incidents()), timeout, progress)
+        outcome = wait_for_health(engine.driver, latest.members, is_interrupted, timeout, progress)
+        end_if_busy()
         if repairs and outcome.healthy is not None:
             latest = survey(engine.driver)  # a service that was started may have failed again, or come up
     report.unresolved += stuck.values()
@@ -364,6 +376,7 @@ def _repair_all(
     progress: Callable[[str], None],
     stuck: Container[str],
     deadline: float,
+    end_if_busy: Callable[[], None],
 ) -> Survey:
     """Repair the leftovers, note each attempt in ``repairs`` with its error if any, and return the last survey.
 
@@ -377,6 +390,7 @@ def _repair_all(
         if not latest.leftovers or time.monotonic() > deadline:
             break
         with engine.journal.locked(tr("healing")):
+            end_if_busy()  # under this lock, which such a command takes before it stops a node (``Engine.forget``)
             if any(entry.id not in stuck for entry in engine.active()):
                 break
             latest = survey(driver)  # another healing may have repaired it meanwhile

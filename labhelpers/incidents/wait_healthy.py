@@ -29,7 +29,7 @@ class Recovery:
     """The result of waiting for a healthy cluster.
 
     Attributes:
-        healthy: Whether the cluster became healthy; None if an incident began meanwhile.
+        healthy: Whether the cluster became healthy; None if the wait was interrupted.
         cluster: The last observed state; None if no Patroni reported one.
         rebuilt: The members that were reinitialized, each with the problem that showed its divergence.
         old_data: The path of the old data of each such member, on its node.
@@ -48,7 +48,7 @@ class Recovery:
 def wait_for_health(
     driver: LabDriver,
     expected: Sequence[str],
-    broken_again: Callable[[], bool],
+    is_interrupted: Callable[[], bool],
     timeout: float,
     progress: Callable[[str], None],
 ) -> Recovery:
@@ -59,7 +59,7 @@ def wait_for_health(
     Args:
         driver: The driver of the lab.
         expected: The nodes that should be members.
-        broken_again: Returns whether a new incident has begun, which ends the wait.
+        is_interrupted: Returns whether a new incident or another command has begun, which ends the wait.
         timeout: Seconds to wait.
         progress: Called with a line of text when a member is rebuilt.
 
@@ -67,7 +67,7 @@ def wait_for_health(
         The result, also after a timeout.
     """
     rebuilder = Rebuilder(driver, expected, progress)
-    wait = _Wait(driver, expected, broken_again, rebuilder)
+    wait = _Wait(driver, expected, is_interrupted, rebuilder)
     try:
         wait_until(wait.is_over, goal="cluster", timeout=timeout, every=0.5)
     except LabError:
@@ -88,10 +88,15 @@ def _problems_of(driver: LabDriver) -> list[Problem]:
 
 class _Wait:
     def __init__(
-        self, driver: LabDriver, expected: Sequence[str], broken_again: Callable[[], bool], rebuilder: Rebuilder
+        self, driver: LabDriver, expected: Sequence[str], is_interrupted: Callable[[], bool], rebuilder: Rebuilder
     ) -> None:
         self.outcome = Recovery(rebuilt=rebuilder.rebuilt, old_data=rebuilder.old_data)
-        self._driver, self._expected, self._broken_again, self._rebuilder = driver, expected, broken_again, rebuilder
+        self._driver, self._expected, self._is_interrupted, self._rebuilder = (
+            driver,
+            expected,
+            is_interrupted,
+            rebuilder,
+        )
         self._behind_since: float | None = None
         self._lasting_since: float | None = None
         self._lasting_at = 0.0
@@ -101,7 +106,7 @@ class _Wait:
     def is_over(self) -> bool:
         """Return whether the wait has ended, after polling the cluster once and repairing what is due."""
         outcome = self.outcome
-        if self._broken_again():
+        if self._is_interrupted():
             outcome.healthy = None  # there is no healthy state to wait for
             return True
         outcome.cluster = cluster = self._driver.cluster.look()

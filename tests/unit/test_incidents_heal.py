@@ -671,7 +671,7 @@ def test_auto_undo_outlives_a_journal_that_is_busy(engine: Engine, driver: Scrip
 def test_auto_undo_heals_again_where_the_healing_failed(engine: Engine, driver: ScriptedDriver) -> None:
     now, problems = [100.0], [OSError("Input/output error")]
 
-    def fail_at_first(engine: Engine) -> None:
+    def fail_at_first(engine: Engine, **_: object) -> None:
         if problems:
             raise problems.pop()
         heal(engine)
@@ -716,6 +716,44 @@ def test_auto_undo_keeps_away_while_the_lab_is_rebuilt(engine: Engine, driver: S
     orphan(engine, "primary-frozen")
     assert auto_undo.look()
     assert driver.containers.states()["pg-1"] == "frozen"
+
+
+def test_auto_undo_does_not_start_the_nodes_that_a_goto_stops_during_its_healing(
+    engine: Engine, driver: ScriptedDriver
+) -> None:
+    goto_began = threading.Event()
+
+    def heal_beside_goto(engine: Engine, **options: Any) -> None:
+        goto_began.set()
+        driver.containers["pg-2"] = "stopped"
+        heal(engine, **options)
+
+    auto_undo = AutoUndo(engine, lab_exists=lambda: True, lab_is_busy=goto_began.is_set, heal=heal_beside_goto)
+    orphan(engine, "primary-frozen")
+    assert not auto_undo.look()
+    assert driver.containers.states()["pg-2"] == "stopped"
+
+
+def test_auto_undo_does_not_heal_a_lab_that_was_stopped_since(engine: Engine, driver: ScriptedDriver) -> None:
+    stopping = threading.Event()
+    auto_undo = AutoUndo(engine, lab_exists=lambda: True, lab_is_busy=stopping.is_set)
+    engine.inject("etcd-node-lost")
+    orphan(engine, "primary-frozen")
+    assert auto_undo.look()  # healing waits for the other incident
+    stopping.set()
+    engine.forget(keep_data=True)
+    driver.containers["pg-2"] = "stopped"
+    assert auto_undo.look()
+    stopping.clear()
+    assert not auto_undo.look()
+    assert driver.containers.states()["pg-2"] == "stopped"
+
+
+def test_healing_rebuilds_nothing_once_a_goto_has_begun(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
+    driver.cluster.with_foreign_wal = {"pg-3"}
+    with pytest.raises(BusyError, match="restored"):
+        heal(engine, lab_is_busy=lambda: True)
+    assert driver.cluster.kept == []
 
 
 def test_auto_undo_goes_with_the_lab(engine: Engine) -> None:
