@@ -19,6 +19,7 @@ from tests.support import cluster_lab
 pytestmark = pytest.mark.live
 
 UNIT = "patroni@17-main"
+PATRONICTL = "patronictl -c /etc/patroni/17-main.yml"
 DATA = "/var/lib/postgresql/17/main"
 TEST_BACKENDS = "select count(*) from pg_stat_activity where application_name = 'workshop-test-commit'"
 WRITTEN_ROWS = "select sum(n_tup_ins + n_tup_upd + n_tup_del) from pg_stat_all_tables"
@@ -64,11 +65,17 @@ def problems(lab: Lab) -> dict[str, Problem]:
 
 
 @contextmanager
-def fault(lab: Lab, node: str, script: str, undo: str, kind: str) -> Iterator[Problem]:
+def fault(lab: Lab, node: str, script: str, undo: str, kind: str, timeout: float = 30) -> Iterator[Problem]:
     """Yield the problem that ``status`` reports after the script, and wait until the undo has ended it."""
     lab.nodes[node].run(script)
     try:
-        yield wait_until(lambda: problems(lab).get(kind), goal=kind, timeout=30, last_state=lambda: str(problems(lab)))
+        yield wait_until(
+            lambda: problems(lab).get(kind),
+            goal=kind,
+            timeout=timeout,
+            every=0.5,
+            last_state=lambda: str(problems(lab)),
+        )
     finally:
         lab.nodes[node].run(undo)
     wait_until(lambda: kind not in problems(lab), goal=f"the end of {kind}", timeout=60)
@@ -138,7 +145,7 @@ def test_replica_that_streams_without_replaying_is_not_healthy(lab: Lab, replica
 
 def test_delayed_replica_is_reported_but_healthy(lab: Lab, replica: str) -> None:
     delay = "postgresql.recovery_conf.recovery_min_apply_delay"
-    edit = f"patronictl -c /etc/patroni/17-main.yml edit-config --force -s {delay}="
+    edit = f"{PATRONICTL} edit-config --force -s {delay}="
     with fault(lab, replica, f"{edit}1h", f"{edit}null", "replay-delayed") as problem:
         assert "1h" in problem.text and failed_keys(lab) == []
 
@@ -150,7 +157,7 @@ def test_frozen_patroni_is_named_while_the_dcs_still_lists_it(lab: Lab, replica:
 
 
 def test_pending_restart_is_shown_with_its_reason(lab: Lab, leader: str) -> None:
-    edit = "patronictl -c /etc/patroni/17-main.yml edit-config --force -p max_locks_per_transaction="
+    edit = f"{PATRONICTL} edit-config --force -p max_locks_per_transaction="
     with fault(lab, leader, f"{edit}65", f"{edit}null", "pending-restart") as problem:
         assert "max_locks_per_transaction" in problem.text and failed_keys(lab) == []
 
@@ -161,6 +168,45 @@ def test_pending_restart_that_patroni_does_not_know_of_is_shown(lab: Lab, replic
     undo = f"{alter_system(change(1000))}; {psql('alter system reset max_files_per_process')}"
     with fault(lab, replica, alter_system(change(999)), undo, "pending-restart") as problem:
         assert problem.node == replica and "max_files_per_process" in problem.text
+
+
+def test_missing_leader_is_named_where_no_member_is_at_fault(lab: Lab, leader: str) -> None:
+    """In maintenance mode, Patroni releases the leader key of a stopped PostgreSQL, and promotes no replica."""
+    script = f"{PATRONICTL} pause --wait; pg_ctlcluster 17 main stop -m fast"
+    with fault(lab, leader, script, f"{PATRONICTL} resume", "no-leader") as problem:
+        assert problem.affects_clients and "paused" in problems(lab)
+    assert incidents.heal(lab).ok
+
+
+@contextmanager
+def archiving(lab: Lab, leader: str) -> Iterator[None]:
+    """Restart the leader with ``archive_mode`` on, and afterwards with its former settings."""
+    restart = f"{PATRONICTL} restart --force 17-main {leader}"
+    lab.nodes[leader].run(f"{alter_system('set archive_mode = on')}; {restart}")
+    try:
+        yield
+    finally:
+        lab.nodes[leader].run(
+            f"{psql('alter system reset archive_command', 'alter system reset archive_mode')}; {restart}"
+        )
+        assert incidents.heal(lab).ok
+
+
+@pytest.mark.parametrize(
+    ("command", "text"),
+    [("cp %p /nowhere/%f", "fails at"), ("no-such-program %p", "has stalled")],
+    ids=["no directory", "no program, which pg_stat_archiver does not count"],
+)
+def test_failing_wal_archiving_is_a_warning_until_it_works_again(
+    lab: Lab, leader: str, command: str, text: str
+) -> None:
+    switch = psql("select pg_create_restore_point('test')", "select pg_switch_wal()")
+    archive_with = (alter_system("set archive_command = '{}'") + f"; {switch}").format
+    with (
+        archiving(lab, leader),
+        fault(lab, leader, archive_with(command), archive_with("true"), "archiving-fails", timeout=90) as problem,
+    ):
+        assert problem.node == leader and text in problem.text and problem.is_warning
 
 
 def test_test_commit_is_no_change_of_the_lab_but_a_clients_commit_is(lab: Lab, leader: str) -> None:
