@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Container, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
@@ -31,15 +33,26 @@ def pending_restarts(lab: Lab, cluster: Cluster, problems: Sequence[Problem], ru
         A warning for each member that needs a restart.
     """
     failing = {problem.node for problem in problems if not problem.is_warning}
+    queried = [
+        member.node
+        for member in cluster.members
+        if not member.pending_restart and member.node in running and member.node not in failing
+    ]
+    with ThreadPoolExecutor() as pool:  # each login takes a TLS handshake and a SCRAM exchange
+        parameters = dict(zip(queried, pool.map(partial(_pending_parameters, lab), queried), strict=True))
     warnings = []
     for member in cluster.members:
         changes, remedy = ", ".join(member.restart_reasons), f"patronictl restart {cluster.scope} --pending"
-        if not member.pending_restart and member.node in running and member.node not in failing:
-            with suppress_and_log(LabError, OSError):  # the test commit reports what keeps a client out
-                _, rows = lab.postgres.query(member.node, _PENDING, timeout=CONNECT_TIMEOUT)
-                changes = ", ".join(name for (name,) in rows)
-                remedy = f"patronictl restart {cluster.scope} {member.name}"
+        if names := parameters.get(member.node):
+            changes, remedy = ", ".join(names), f"patronictl restart {cluster.scope} {member.name}"
         if changes or member.pending_restart:
             text = tr("a restart is pending ({changes})", changes=changes or "?")
             warnings.append(Problem("pending-restart", member.node, text, remedy=remedy, is_warning=True))
     return warnings
+
+
+def _pending_parameters(lab: Lab, node: str) -> list[str]:
+    with suppress_and_log(LabError, OSError):  # the test commit reports what keeps a client out
+        _, rows = lab.postgres.query(node, _PENDING, timeout=CONNECT_TIMEOUT)
+        return [name for (name,) in rows]
+    return []
