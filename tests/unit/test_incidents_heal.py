@@ -29,6 +29,7 @@ from labhelpers.incidents.errors import AutoUndoNotRunningError, JournalUnwritab
 from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.heal import HealReport, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
+from labhelpers.incidents.safe_reinit import CopyImpossibleError
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.lab.diagnosis import Problem
 from tests.support.clock import Clock
@@ -422,6 +423,39 @@ def test_member_that_refuses_to_be_made_again_is_asked_again(
     assert driver.cluster.reinitialised == ["pg-1"] * 3
 
 
+def test_diverged_member_that_cannot_be_copied_is_left_as_it_is(
+    engine: Engine, driver: ScriptedDriver, clock: Clock
+) -> None:
+    driver.cluster.with_foreign_wal = {"pg-3"}
+    driver.cluster.obstacle = CopyImpossibleError("password authentication failed", "compare the passwords")
+    report = heal(engine)
+    assert driver.cluster.reinitialised == [] and not report.ok and report.repaired == []
+    [message] = report.unresolved
+    assert "password authentication failed" in message and "compare the passwords" in message
+
+
+def test_report_says_where_the_old_data_is(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
+    driver.cluster.with_foreign_wal = {"pg-3"}
+    assert "pg-3: its old data is kept in /old/data" in str(heal(engine))
+
+
+@pytest.mark.parametrize("state_after_start", ["starting", "has"])
+@pytest.mark.parametrize("wait", [True, False])
+def test_service_that_fails_again_is_not_called_repaired(
+    engine: Engine, driver: ScriptedDriver, clock: Clock, state_after_start: str, wait: bool
+) -> None:
+    """systemd calls the unit active until Patroni has read its file."""
+    unit = driver.topology.patroni_unit
+    driver.nodes.answers["pg-3"] = f"has {unit}\ndown {unit}\n"
+    driver.cluster.seen = replace(HEALTHY, members=HEALTHY.members[:2])
+    driver.cluster.ails = [Problem("not-yaml", "pg-3", "no YAML", is_permanent=True)]
+
+    def start(_: str) -> None:
+        driver.nodes.answers["pg-3"] = f"has {unit}\n{state_after_start} {unit}\n"
+
+    assert heal(engine, wait=wait, progress=start).repaired == []
+
+
 def test_member_that_is_slow_to_follow_is_left_in_peace(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
     """On a busy machine it comes to the new timeline late; made again it would come much later."""
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "running", 2), *led_by_pg_2()))
@@ -637,7 +671,7 @@ def test_auto_undo_outlives_a_journal_that_is_busy(engine: Engine, driver: Scrip
 def test_auto_undo_heals_again_where_the_healing_failed(engine: Engine, driver: ScriptedDriver) -> None:
     now, problems = [100.0], [OSError("Input/output error")]
 
-    def fail_at_first(engine: Engine) -> None:
+    def fail_at_first(engine: Engine, **_: object) -> None:
         if problems:
             raise problems.pop()
         heal(engine)
@@ -682,6 +716,44 @@ def test_auto_undo_keeps_away_while_the_lab_is_rebuilt(engine: Engine, driver: S
     orphan(engine, "primary-frozen")
     assert auto_undo.look()
     assert driver.containers.states()["pg-1"] == "frozen"
+
+
+def test_auto_undo_does_not_start_the_nodes_that_a_goto_stops_during_its_healing(
+    engine: Engine, driver: ScriptedDriver
+) -> None:
+    goto_began = threading.Event()
+
+    def heal_beside_goto(engine: Engine, **options: Any) -> None:
+        goto_began.set()
+        driver.containers["pg-2"] = "stopped"
+        heal(engine, **options)
+
+    auto_undo = AutoUndo(engine, lab_exists=lambda: True, lab_is_busy=goto_began.is_set, heal=heal_beside_goto)
+    orphan(engine, "primary-frozen")
+    assert not auto_undo.look()
+    assert driver.containers.states()["pg-2"] == "stopped"
+
+
+def test_auto_undo_does_not_heal_a_lab_that_was_stopped_since(engine: Engine, driver: ScriptedDriver) -> None:
+    stopping = threading.Event()
+    auto_undo = AutoUndo(engine, lab_exists=lambda: True, lab_is_busy=stopping.is_set)
+    engine.inject("etcd-node-lost")
+    orphan(engine, "primary-frozen")
+    assert auto_undo.look()  # healing waits for the other incident
+    stopping.set()
+    engine.forget(keep_data=True)
+    driver.containers["pg-2"] = "stopped"
+    assert auto_undo.look()
+    stopping.clear()
+    assert not auto_undo.look()
+    assert driver.containers.states()["pg-2"] == "stopped"
+
+
+def test_healing_rebuilds_nothing_once_a_goto_has_begun(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
+    driver.cluster.with_foreign_wal = {"pg-3"}
+    with pytest.raises(BusyError, match="restored"):
+        heal(engine, lab_is_busy=lambda: True)
+    assert driver.cluster.kept == []
 
 
 def test_auto_undo_goes_with_the_lab(engine: Engine) -> None:
