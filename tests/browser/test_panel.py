@@ -32,7 +32,7 @@ from tests.support.jupyterlab import (
 
 pytestmark = [pytest.mark.browser, pytest.mark.live]
 
-CHAPTER = "en/07_loss_of_the_primary.ipynb"
+CHAPTER = "en/07_failover.ipynb"
 OPENING = "%chapter 07"
 LEAD = "patronictl switchover --candidate pg-1"
 PANEL = "panel.open(lab)"

@@ -65,7 +65,7 @@ def test_too_long_a_text_is_found(browser: Browser, decks: Decks) -> None:
 
 
 def test_speaker_turns_the_pages_and_reads_the_prose(browser: Browser, decks: Decks) -> None:
-    with reading(browser, address(decks, "en", "07_loss_of_the_primary"), viewport=SLIDE) as page:
+    with reading(browser, address(decks, "en", "07_failover"), viewport=SLIDE) as page:
         expect(page.get_by_role("heading", name="07 · Loss of the primary")).to_be_in_viewport()
         page.keyboard.press("ArrowRight")
         expect(page.locator(".question p").first).to_be_in_viewport()
@@ -76,6 +76,6 @@ def test_speaker_turns_the_pages_and_reads_the_prose(browser: Browser, decks: De
 
 @pytest.mark.parametrize("slide", [0, 1, 5, 7, 10])
 def test_no_serious_barrier(browser: Browser, decks: Decks, slide: int) -> None:
-    with reading(browser, f"{address(decks, 'fr', '07_loss_of_the_primary')}#/{slide}", viewport=SLIDE) as page:
+    with reading(browser, f"{address(decks, 'fr', '07_failover')}#/{slide}", viewport=SLIDE) as page:
         page.locator(".reveal.ready").wait_for()
         assert serious_findings(page) == []

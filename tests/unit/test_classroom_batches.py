@@ -40,7 +40,7 @@ def report(seconds: float, reason: str | None = None) -> dict[str, Any]:
     """A run of chapter 07 that measured an outage of so many seconds; with a reason, it failed."""
     chapter = {
         "number": "07",
-        "name": "07_loss_of_the_primary",
+        "name": "07_failover",
         "title": "Loss of the primary",
         "language": "en",
         "outcome": "failed" if reason else "passed",
@@ -142,7 +142,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     directory = tmp_path / "batch"
     for number in (1, 2):
         (directory / f"run-{number}").mkdir(parents=True)
-    begin(RunRequest("main", "en", ("07_loss_of_the_primary",), repeat=2), directory)
+    begin(RunRequest("main", "en", ("07_failover",), repeat=2), directory)
     return directory
 
 

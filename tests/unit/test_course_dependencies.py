@@ -91,7 +91,7 @@ def test_what_does_not_build_is_no_part_of_the_state(course: Path) -> None:
 
 def test_a_chapter_that_builds_nothing_leaves_the_state_of_those_before_it(course: Path) -> None:
     write(course, "05_switchover", tags="solution")
-    write(course, "06_loss_of_the_dcs")
+    write(course, "06_dcs_loss")
     assert numbers(course, "06") == ["03", "04"]
     assert state_of(course, "06") == state_of(course, "05")
 

@@ -160,4 +160,4 @@ def test_command_says_what_is_left_out_and_what_lacks(tmp_path: Path, capsys: py
     assert output.out == f"2 decks in {(tmp_path / 'out').as_uri()}\n"
     assert "left out: 99." in output.err
     assert "run 06 --language en" in output.err
-    assert (tmp_path / "out" / "fr" / "06_loss_of_the_dcs.html").is_file()
+    assert (tmp_path / "out" / "fr" / "06_dcs_loss.html").is_file()
