@@ -79,18 +79,18 @@ def test_click_leads_to_the_same_place_in_the_other_language(page: Page) -> None
     page.locator(".jp-DirListing-item", has_text="01_principles").dblclick()
     expect(heading(page, "01 · Principles")).to_be_visible()
     follow_to_french(page)
-    if not comes_into_view(heading(page, "Trois métiers")):
+    if not comes_into_view(heading(page, "Trois composants")):
         # JupyterLab may go back to the top while it still draws a notebook that it has just opened
         # (github.com/jupyterlab/jupyterlab/issues/14106). On one that is open the link leads there for sure.
         command(page, "application:activate-previous-tab")
         follow_to_french(page)
-        expect(heading(page, "Trois métiers")).to_be_in_viewport()
+        expect(heading(page, "Trois composants")).to_be_in_viewport()
     expect(page.locator(f"{FRONT} .jp-cell-toolbar")).to_have_count(0)
     await_kernel(page)
 
 
 def follow_to_french(page: Page) -> None:
-    cell = page.locator(f"{FRONT} .jp-MarkdownCell", has=page.locator("h2", has_text="Three jobs"))
+    cell = page.locator(f"{FRONT} .jp-MarkdownCell", has=page.locator("h2", has_text="Three components"))
     link = cell.get_by_role("link", name="Français")
     # JupyterLab makes the link its own, and then writes where the file lies; before, the browser would leave the page.
     expect(link).to_have_attribute("href", re.compile("/files/"))
