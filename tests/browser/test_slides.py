@@ -66,7 +66,7 @@ def test_too_long_a_text_is_found(browser: Browser, decks: Decks) -> None:
 
 def test_speaker_turns_the_pages_and_reads_the_prose(browser: Browser, decks: Decks) -> None:
     with reading(browser, address(decks, "en", "07_failover"), viewport=SLIDE) as page:
-        expect(page.get_by_role("heading", name="07 · Loss of the primary")).to_be_in_viewport()
+        expect(page.get_by_role("heading", name="07 · Failover: loss of the primary")).to_be_in_viewport()
         page.keyboard.press("ArrowRight")
         expect(page.locator(".question p").first).to_be_in_viewport()
         with page.expect_popup() as popup:
