@@ -44,7 +44,7 @@ SAME_AGAIN = re.compile(r"<details><summary>(?:(?:In|Dans) \w+ termina\w+|Soluti
 QUESTION = re.compile(r"<details><summary>\d+\. ")
 """One of those at the end, with its answer folded."""
 SUMMARY = re.compile("^## (What you saw|Ce que vous avez vu)$", re.M)
-CASE_STUDY = re.compile("## A commission|## Une mission|%case_study|<details><summary>(Afterwards|Après coup)")
+CASE_STUDY = re.compile("## Case study|## Étude de cas|%case_study|<details><summary>(Afterwards|Après coup)")
 WORD = re.compile(r"\w[\w'’.-]*")
 
 
