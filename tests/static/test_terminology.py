@@ -1,5 +1,6 @@
-"""No retired word is left in messages, documents or code. CONTRIBUTING.md, "The words to use", has the replacements.
+"""No retired word is left in messages, documents, chapters or code.
 
+CONTRIBUTING.md, "The words to use", has the replacements.
 Only unambiguous words are searched for. "Round", "cut", "key" and "alarm" also have correct uses, and need a reader.
 """
 
@@ -11,9 +12,12 @@ from pathlib import Path
 import pytest
 from babel.messages.pofile import read_po
 
+from labhelpers.course.authoring.start_state_cells import BUILDS, CODE_CELL
+
 ROOT = Path(__file__).parents[2]
 CATALOGUE = ROOT / "labhelpers/locale/fr/LC_MESSAGES/labhelpers.po"
 DOCUMENTS = sorted(str(path.relative_to(ROOT)) for path in (*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")))
+CHAPTERS = sorted(path.name for path in ROOT.glob("notebooks/src/*.md"))
 
 SOURCE_FOLDERS = ("labhelpers", "benchmarks", "tests", "container")
 SOURCE_SUFFIXES = {".py", ".j2", ".js", ".css", ".yml", ".sh"}
@@ -38,7 +42,6 @@ ALLOWED_USES = (
     r"\{arbiter\}",  # a key in the state file of a running challenge
     r"(?:deaf|reinstalled|busy)-arbiters?|06\.arbiters",  # names of challenges and checks, stored in progress logs
     r"^Le jeton fait partie .*|JupyterLab [^.]* un jeton",  # the tokens of etcd and of JupyterLab
-    r"^\| \d\d [^|]+ \| \d+ \| .*",  # the README's table, which quotes the chapters' titles and questions
     r"^## The words to use\n(?s:.*?)(?=^## )",  # the list of retired words in CONTRIBUTING.md
     r"^## 0\.2\.0 (?s:.*)",  # the released versions in CHANGELOG.md
 )
@@ -47,7 +50,6 @@ ALLOWED = re.compile("|".join(ALLOWED_USES), re.MULTILINE)
 
 ALIASES_IN_SOURCES = (
     r"""["'](?:commission|rehearse) ?["']|simulate \| rehearse\)""",  # the former commands; a recording's name
-    r"## A commission",  # a heading of the chapters
 )
 STORED_NAMES_IN_SOURCES = (
     r'"arbiter"|[{$]arbiter\b|\barbiter=',  # a key in the state file of a running challenge
@@ -55,6 +57,11 @@ STORED_NAMES_IN_SOURCES = (
     r"06\\?\.arbiters|(?:first|deaf|reinstalled|busy)-arbiters?|arbiters?-(?:run|frozen|replaced)|no_arbiter",
 )
 ALLOWED_IN_SOURCES = re.compile("|".join((*ALIASES_IN_SOURCES, *STORED_NAMES_IN_SOURCES)))
+
+WORDS_IN_CHAPTERS = (
+    r"(?:calls it|l'appelle) \*agrégat\*",  # the glossary's note on Dalibo's handout
+)
+ALLOWED_IN_CHAPTERS = re.compile("|".join((*WORDS_IN_CHAPTERS, *STORED_NAMES_IN_SOURCES)))
 
 
 def retired_words(text: str, allowed: re.Pattern[str] = ALLOWED) -> list[str]:
@@ -68,6 +75,19 @@ def retired_words(text: str, allowed: re.Pattern[str] = ALLOWED) -> list[str]:
         Each occurrence outside the allowed uses, in order.
     """
     return RETIRED.findall(allowed.sub("", text))
+
+
+def retired_words_in_chapter(source: str) -> list[str]:
+    """Find the retired words in a chapter, except in cells tagged ``builds``, whose hash identifies a start state.
+
+    Args:
+        source: The content of a file in ``notebooks/src``.
+
+    Returns:
+        Each occurrence outside the allowed uses, in order.
+    """
+    text = CODE_CELL.sub(lambda cell: "" if BUILDS.search(cell["options"]) else cell[0], source)
+    return retired_words(text, ALLOWED_IN_CHAPTERS)
 
 
 @pytest.mark.parametrize(
@@ -95,6 +115,17 @@ def test_messages_have_no_retired_word() -> None:
 @pytest.mark.parametrize("document", DOCUMENTS)
 def test_document_has_no_retired_word(document: str) -> None:
     assert retired_words((ROOT / document).read_text(encoding="utf-8")) == []
+
+
+@pytest.mark.parametrize("chapter", CHAPTERS)
+def test_chapter_has_no_retired_word(chapter: str) -> None:
+    assert retired_words_in_chapter((ROOT / "notebooks/src" / chapter).read_text(encoding="utf-8")) == []
+
+
+def test_only_cells_that_build_a_start_state_are_exempt() -> None:
+    building_cell = "```{code-cell} ipython3\n:tags: [builds]\n\n# the referee\n```\n"
+    other_cell = "```{code-cell} ipython3\n%check 06.arbiters  # a rehearsal\n```\n"
+    assert retired_words_in_chapter(f"{building_cell}Un agrégat.\n{other_cell}") == ["agrégat", "rehearsal"]
 
 
 def test_a_stored_name_does_not_excuse_the_word_beside_it() -> None:
