@@ -58,10 +58,11 @@ STORED_NAMES_IN_SOURCES = (
 )
 ALLOWED_IN_SOURCES = re.compile("|".join((*ALIASES_IN_SOURCES, *STORED_NAMES_IN_SOURCES)))
 
-WORDS_IN_CHAPTERS = (
+EXCEPTIONS_IN_CHAPTERS = (
     r"(?:calls it|l'appelle) \*agrégat\*",  # the glossary's note on Dalibo's handout
+    r'"14-arbiters"',  # the name of a stored recording
 )
-ALLOWED_IN_CHAPTERS = re.compile("|".join((*WORDS_IN_CHAPTERS, *STORED_NAMES_IN_SOURCES)))
+ALLOWED_IN_CHAPTERS = re.compile("|".join((*EXCEPTIONS_IN_CHAPTERS, *STORED_NAMES_IN_SOURCES)))
 
 
 def retired_words(text: str, allowed: re.Pattern[str] = ALLOWED) -> list[str]:
