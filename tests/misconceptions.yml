@@ -134,4 +134,4 @@
 - issue: 3572
   belief: with failsafe mode, the leader stays whatever etcd answers
   chapter: "14"
-  cell: ["## At work", "patroni#3572", it has no leader]
+  cell: ["## In production", "patroni#3572", it has no leader]
