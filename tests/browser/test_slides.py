@@ -71,7 +71,7 @@ def test_speaker_turns_the_pages_and_reads_the_prose(browser: Browser, decks: De
         expect(page.locator(".question p").first).to_be_in_viewport()
         with page.expect_popup() as popup:
             page.keyboard.press("s")
-        expect(popup.value.locator(".speaker-controls-notes")).to_contain_text("That is the nastiest way to fail")
+        expect(popup.value.locator(".speaker-controls-notes")).to_contain_text("is the hardest to detect")
 
 
 @pytest.mark.parametrize("slide", [0, 1, 5, 7, 10])

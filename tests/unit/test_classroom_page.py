@@ -146,7 +146,7 @@ def test_questions_have_their_text_and_the_answers_of_the_whole_class() -> None:
         ]
 
     how_long, gone = questions(standings(said(True, 0.0), said(False, 12.0), said(False, 20.0)), titles("en"))
-    assert how_long.text == "And for how long can nobody write?" and gone.text == "gone"
+    assert how_long.text == titles("en").questions["07", "how_long"] and gone.text == "gone"
     assert (how_long.answers.right, how_long.answers.answers, how_long.answers.off_seconds) == (1, 3, 16)
 
 
@@ -190,7 +190,7 @@ def test_what_comes_from_a_trainees_machine_is_text() -> None:
 def test_page_is_in_the_trainers_language(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
     page = class_page(example_class(4), NOW)
-    assert '<html lang="fr">' in page and "Perte du primaire" in page and "Geler le primaire" in page
+    assert '<html lang="fr">' in page and titles("fr").chapters["07"] in page and "Geler le primaire" in page
 
 
 def test_each_card_is_in_the_trainees_language() -> None:
