@@ -65,17 +65,17 @@ def test_too_long_a_text_is_found(browser: Browser, decks: Decks) -> None:
 
 
 def test_speaker_turns_the_pages_and_reads_the_prose(browser: Browser, decks: Decks) -> None:
-    with reading(browser, address(decks, "en", "07_loss_of_the_primary"), viewport=SLIDE) as page:
-        expect(page.get_by_role("heading", name="07 · Loss of the primary")).to_be_in_viewport()
+    with reading(browser, address(decks, "en", "07_failover"), viewport=SLIDE) as page:
+        expect(page.get_by_role("heading", name="07 · Failover: loss of the primary")).to_be_in_viewport()
         page.keyboard.press("ArrowRight")
         expect(page.locator(".question p").first).to_be_in_viewport()
         with page.expect_popup() as popup:
             page.keyboard.press("s")
-        expect(popup.value.locator(".speaker-controls-notes")).to_contain_text("That is the nastiest way to fail")
+        expect(popup.value.locator(".speaker-controls-notes")).to_contain_text("is the hardest to detect")
 
 
 @pytest.mark.parametrize("slide", [0, 1, 5, 7, 10])
 def test_no_serious_barrier(browser: Browser, decks: Decks, slide: int) -> None:
-    with reading(browser, f"{address(decks, 'fr', '07_loss_of_the_primary')}#/{slide}", viewport=SLIDE) as page:
+    with reading(browser, f"{address(decks, 'fr', '07_failover')}#/{slide}", viewport=SLIDE) as page:
         page.locator(".reveal.ready").wait_for()
         assert serious_findings(page) == []
