@@ -1,13 +1,11 @@
-"""Runs trials against a real DCS: ``sudo python -m benchmarks.dcs_trials [--logs FOLDER] PATTERN…``.
+"""Runs trials against a real DCS: ``python -m benchmarks.dcs_trials [--logs FOLDER] PATTERN…``, as root.
 
 A pattern, such as ``'consul-*'``, selects trials of ``tests/simulation/dcs_trials.py``. Each takes one or two minutes,
 and prints one line for ``tests/simulation/dcs_trials.jsonl``. It runs in private network, mount and PID namespaces, so
 no packet leaves it and no process outlives it.
 
-The programs are taken from PATH, and the user ``nobody`` must be able to run them. Besides ``patroni``, ``ip``, ``nft``
-and ``openssl``, they can be installed with:
-
-    micromamba create -p /tmp/dcs -c conda-forge consul=1.7.3 kubernetes-server=1.34 etcd postgresql
+The programs are taken from PATH, and the user ``nobody`` must be able to run them. If one is missing, the error says
+how to install it.
 """
 
 from __future__ import annotations
@@ -30,6 +28,10 @@ from benchmarks.progress import say
 from tests.simulation.dcs_trials import TRIALS
 
 PROGRAMS = ("patroni", "initdb", "postgres", "consul", "kube-apiserver", "etcd", "ip", "nft", "openssl", "setpriv")
+INSTALLATION = """\
+apt-get install iproute2 nftables openssl util-linux
+micromamba create -p /tmp/dcs -c conda-forge consul=1.7.3 kubernetes-server=1.34 etcd postgresql
+export PATH=$PWD/.venv/bin:/tmp/dcs/bin:$PATH"""
 PRIVATE_NAMESPACES = ("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
 
 
@@ -63,7 +65,9 @@ def main() -> int:
     if not names:
         parser.error(f"no trial matches; they are: {', '.join(TRIALS)}")
     if missing_programs := [program for program in PROGRAMS if not shutil.which(program)]:
-        parser.error(f"not in PATH: {', '.join(missing_programs)}; --help says how to get them")
+        parser.error(f"not in PATH: {', '.join(missing_programs)}. As root, run:\n{INSTALLATION}")
+    if os.geteuid():
+        parser.error("the network namespaces need root")
     failures = 0
     with tempfile.TemporaryDirectory() as workspace:
         shutil.chown(workspace, "nobody")
