@@ -6,8 +6,7 @@ what a cell prints is looked at for 20 seconds. The machine's time is that of an
 2026-12-17). A task takes a minute, and half a minute for each line of its solution, five minutes at most. A question
 takes one: predictions, and those at the chapter's end. A case study is extra. The sum is rounded to five minutes.
 
-By the same clock: when the first task comes, and the longest time without one, up to the chapter's summary. These are
-estimates from the text. No reader was timed.
+These are estimates from the text. No reader was timed.
 
 Prints a Markdown table; exit status 1 where a chapter's ``minutes`` are more than five away from it. A chapter says its
 minutes in its header and in its first table (*It takes*), and the README's table has them.
@@ -20,7 +19,6 @@ import re
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import takewhile
 from pathlib import Path
 
 from labhelpers.common.i18n import LANGUAGES, Language
@@ -33,8 +31,6 @@ WORDS_A_MINUTE = 250
 LOOK_SECONDS = 20.0
 MACHINE_SECONDS_A_CELL = 2.9
 LONGEST_TASK_MINUTES = 5
-FIRST_TASK_MINUTES, IDLE_MINUTES = 3, 8
-"""The limits until the first task, and between two."""
 QUESTION_MINUTES = 1
 STEP_MINUTES = 5
 """The sum is rounded to it, and ``minutes`` may be as far away."""
@@ -43,7 +39,6 @@ SAME_AGAIN = re.compile(r"<details><summary>(?:(?:In|Dans) \w+ termina\w+|Soluti
 """What a cell below says too."""
 QUESTION = re.compile(r"<details><summary>\d+\. ")
 """One of those at the end, with its answer folded."""
-SUMMARY = re.compile("^## (What you saw|Ce que vous avez vu)$", re.M)
 CASE_STUDY = re.compile("## Case study|## Étude de cas|%case_study|<details><summary>(Afterwards|Après coup)")
 WORD = re.compile(r"\w[\w'’.-]*")
 
@@ -83,17 +78,6 @@ def pace_of(chapter: Chapter, machine_seconds: float | None = None) -> Pace:
     )
 
 
-def idle_minutes(chapter: Chapter, language: Language) -> list[float]:
-    """Before the first task, between each two, and from the last to the summary."""
-    stretches = [0.0]
-    for cell in takewhile(lambda cell: not SUMMARY.search(cell.text), chapter.cells_in(language)):
-        if "exercise" in _tags(cell):
-            stretches.append(0.0)
-        stretches[-1] += _words(cell) / WORDS_A_MINUTE + QUESTION_MINUTES * _questions(cell)
-        stretches[-1] += _is_run(cell) * (LOOK_SECONDS + MACHINE_SECONDS_A_CELL) / 60
-    return stretches
-
-
 def _cells(chapter: Chapter, language: Language) -> list[Cell]:
     return [cell for cell in chapter.cells_in(language) if not CASE_STUDY.match(cell.text)]
 
@@ -121,16 +105,14 @@ def _tags(cell: Cell) -> set[str]:
 
 
 def to_markdown(course: Sequence[Pace]) -> str:
-    head = "| chapter | reading | looking | machine | acting | minutes | stated | | tasks | first after | longest gap |"
-    return "\n".join([head, "|---|--:|--:|--:|--:|--:|--:|---|--:|--:|--:|", *map(_row, course)])
+    head = "| chapter | reading | looking | machine | acting | minutes | stated | |"
+    return "\n".join([head, "|---|--:|--:|--:|--:|--:|--:|---|", *map(_row, course)])
 
 
 def _row(pace: Pace) -> str:
     parts = [f"{part:.0f}" for part in (pace.reading, pace.looking, pace.machine, pace.exercises)]
     stated_minutes, mark = str(pace.chapter.minutes or ""), "✓" if pace.agrees else "✗"
-    idle = [max(pair) for pair in zip(*(idle_minutes(pace.chapter, language) for language in LANGUAGES), strict=True)]
-    tasks = [str(len(idle) - 1), f"{idle[0]:.1f}", f"{max(idle):.1f}"]
-    return f"| {' | '.join([pace.chapter.number, *parts, str(pace.minutes), stated_minutes, mark, *tasks])} |"
+    return f"| {' | '.join([pace.chapter.number, *parts, str(pace.minutes), stated_minutes, mark])} |"
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -7,8 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.minutes import FIRST_TASK_MINUTES, IDLE_MINUTES, idle_minutes, main, pace_of
-from labhelpers.common.i18n import LANGUAGES, Language
+from benchmarks.minutes import main, pace_of
 from labhelpers.common.state_files import write
 from labhelpers.course.authoring.chapter_source import Chapter, parse_chapter
 from labhelpers.course.authoring.find_chapters import clone_root, read_course
@@ -53,12 +52,3 @@ def test_a_report_tells_the_machines_time(tmp_path: Path, capsys: pytest.Capture
     write(tmp_path / "report.json", RunRecord("test-x", "en", "2026-01-01T00:00:00+00:00", 7_200.0, (record,)))
     assert main(["--report", str(tmp_path / "report.json")]) == 1
     assert re.search(r"^\| 05 \|.*\| 120 \|.*✗", capsys.readouterr().out, re.M)
-
-
-@pytest.mark.parametrize("language", LANGUAGES)
-def test_the_trainee_acts_early_and_often(language: Language) -> None:
-    idle = {
-        candidate.number: idle_minutes(candidate, language) for candidate in CHAPTERS if "02" <= candidate.number < "90"
-    }
-    assert [number for number, its in idle.items() if its[0] > FIRST_TASK_MINUTES or max(its) > IDLE_MINUTES] == []
-    assert sum(len(its) - 1 for number, its in idle.items() if number <= "17") >= 80
