@@ -1,4 +1,4 @@
-"""Builds the JSON document of ``workshop simulate``, whose schema is ``json_schemas.SimulateJson``."""
+"""Builds the JSON document of ``workshop simulate``, whose schema is ``json_output_schemas.SimulateJson``."""
 
 from __future__ import annotations
 
