@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterable, Sequence
+from itertools import zip_longest
 
 from rich.console import Console
 from rich.text import Text
@@ -11,12 +12,14 @@ from rich.text import Text
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.report import formatting, preamble
+from labhelpers.simulation.report.advice import Paragraph
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.scenario_results import ScenarioResult
 
 NAME_WIDTH, OUTAGE_WIDTH = 25, 8
-"""Column widths of the fault and the outage, in characters. A row fits into 80."""
+"""Column widths of the fault and the outage, in characters."""
+NARROWEST_COLUMN = 12
 BAD_STYLE = "bold red"
 
 
@@ -31,11 +34,10 @@ class Sheet:
     """
 
     def __init__(self, spec: ClusterSpec) -> None:
-        nobody = tr("nobody, after {span}", span="10–24 s")
-        self._writers_width = max(len(nobody), 2 * max(map(len, spec.cluster.members)) + len(tr(" and ")))
         self._console = Console(highlight=False, soft_wrap=True, emoji=False)
         self.width = self._console.width
-        self._outage_width = OUTAGE_WIDTH
+        nobody = tr("nobody, after {span}", span="10–24 s")
+        self._writers_width = max(len(nobody), 2 * max(map(len, spec.cluster.members)) + len(tr(" and ")))
 
     def line(self, *parts: str | tuple[str, str]) -> None:
         """Print one line. Control characters are escaped, because the text may come from a configuration file.
@@ -62,6 +64,24 @@ class Sheet:
         for number, line in enumerate(lines):
             self.line((" " * len(mark) if number else mark, mark_style), (line, style))
 
+    def advice(self, paragraph: Paragraph) -> None:
+        """Print a paragraph of the verdict or of the recommendation.
+
+        Args:
+            paragraph: The paragraph.
+        """
+        kind, text = paragraph
+        if kind == "title":
+            self.line()
+        if kind == "command":
+            self.line(f"  {text}")  # on one line, so that it can be copied
+        elif kind in ("title", "heading"):
+            self.paragraph(text, "", "bold")
+        elif kind == "item":
+            self.paragraph(text, "  - ", mark_style="")
+        else:
+            self.paragraph(text, "! " if kind == "warning" else "  ", "dim" if kind == "note" else "")
+
     def heading(self, prefix: str = "  ") -> None:
         """Print the table's column headings.
 
@@ -69,9 +89,15 @@ class Sheet:
             prefix: The indentation that aligns the headings with the rows.
         """
         fault, writers, outage = tr("Fault"), tr("Who writes then"), tr("Outage")
-        self._outage_width = max(OUTAGE_WIDTH, len(outage))
-        columns = f"{fault:{NAME_WIDTH}}  {writers:{self._writers_width}}  {outage:{self._outage_width}}"
+        writers_width, outage_width = self._column_widths(len(prefix))
+        columns = f"{fault:{NAME_WIDTH}}  {writers:{writers_width}}  {outage:{outage_width}}"
         self.line((f"{prefix}{columns}  {tr('Lost commits')}", "bold"))
+
+    def _column_widths(self, indent: int) -> list[int]:
+        """Return the widths for the writers and for the outage, which leave room for the lost commits."""
+        outage_width = max(OUTAGE_WIDTH, len(tr("Outage")))
+        free_width = self.width - indent - NAME_WIDTH - outage_width - NARROWEST_COLUMN - 3 * len("  ")
+        return [max(min(self._writers_width, free_width), len(tr("Who writes then"))), outage_width]
 
     def row(
         self, result: ScenarioResult, leader: str, synchronous: bool, prefix: str = "", show_name: bool = True
@@ -85,30 +111,33 @@ class Sheet:
             prefix: The text that begins each line, such as the ``-`` or ``+`` of a comparison.
             show_name: Print the scenario's name on the first line.
         """
+        name = result.scenario.name if show_name else ""
         if result.limit:
-            name = result.scenario.name if show_name else ""
-            self.line(prefix, f"  {name:{NAME_WIDTH}}  ", formatting.limit_text(result.limit))
+            self._cells(prefix, "", name, [formatting.limit_text(result.limit)])
         elif not result.effects:
-            self.line(prefix, ("? ", BAD_STYLE), f"{result.scenario.name:{NAME_WIDTH}}  ", tr("not known"))
+            self._cells(prefix, "?", name, [tr("not known")])
         for number, effect in enumerate(result.effects):
-            style = BAD_STYLE if effect.is_bad(synchronous) else ""
-            fault = result.scenario.name if show_name and not number else ""
-            writers = f"{formatting.who_writes(effect, leader):{self._writers_width}}  "
-            outage = f"{formatting.outage_text(effect):{self._outage_width}}  "
-            loss, share = formatting.loss_text(effect), formatting.share_text(effect, result)
-            indent = len(prefix) + NAME_WIDTH + 4
-            is_too_long = indent + len(writers + outage + loss + share) > self.width
-            self.line(
-                prefix,
-                ("! " if style else "  ", style),
-                f"{fault:{NAME_WIDTH}}  ",
-                (writers, style),
-                outage,
-                loss,
-                "" if is_too_long else share,
-            )
-            if is_too_long and share:
-                self.line(f"{prefix:{indent}}", share.strip())
+            writers = formatting.who_writes(effect, leader) + formatting.share_text(effect, result)
+            cells = [writers, formatting.outage_text(effect), formatting.loss_text(effect)]
+            self._cells(prefix, "!" if effect.is_bad(synchronous) else "", "" if number else name, cells)
+
+    def _cells(self, prefix: str, mark: str, name: str, texts: Sequence[str]) -> None:
+        """Print a row whose cells wrap within their columns. The last cell with a text takes the rest of the line."""
+        if len(name) > NAME_WIDTH:  # it stays whole, since --tell and --scenario need it
+            self.line(prefix, (f"{mark:2}", BAD_STYLE), name)
+            mark = name = ""
+        texts = texts if texts[-1] else texts[:-1]
+        widths = self._column_widths(len(prefix) + 2)[: len(texts) - 1]
+        widths.append(max(self.width - len(prefix) - NAME_WIDTH - 4 - sum(widths) - 2 * len(widths), NARROWEST_COLUMN))
+        columns = (
+            textwrap.wrap(printable(text), width, break_on_hyphens=False)
+            for text, width in zip(texts, widths, strict=True)
+        )
+        style = BAD_STYLE if mark == "!" else ""
+        for cells in zip_longest(*columns, fillvalue=""):
+            writers, *others = (f"{cell:{width}}  " for cell, width in zip(cells, widths, strict=True))
+            self.line(prefix, (f"{mark:2}", BAD_STYLE), f"{name:{NAME_WIDTH}}  ", (writers, style), *others)
+            mark = name = ""
 
 
 def print_preamble(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings) -> None:

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from rich.console import Console
 from rich.markup import escape
 
-from labhelpers.cli import simulate_advice, simulate_json, simulate_output
+from labhelpers.cli import simulate_json, simulate_output
 from labhelpers.common import json_output_schemas
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report import formatting
+from labhelpers.simulation.report.advice import Paragraph, recommendation_paragraphs, verdict_paragraphs
 from labhelpers.simulation.report.changes import Change, assignments
 from labhelpers.simulation.report.clamped_settings import effective_settings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
@@ -53,6 +54,7 @@ class Report:
         self._results: list[ScenarioResult] = []
         self._compared: list[ScenarioResult] = []
         self._remedies: dict[Surprise, Remedy] = {}
+        self._advice: list[Paragraph] = []
         self._document = simulate_json.document(spec, self._settings, simulator.seeds, [])
 
     def table(self, scenarios: Sequence[Scenario], objectives: Objectives | None, recommends: bool) -> None:
@@ -77,8 +79,7 @@ class Report:
                 sheet.paragraph(formatting.remedy_text(spec, remedy))
         if objectives:
             self._document["gate"] = simulate_json.gate_document(objectives, list(objectives.misses(*self._results)))
-            if sheet:
-                simulate_advice.print_verdict(sheet, objectives, self._results)
+            self._advise(verdict_paragraphs(objectives, self._results))
             if recommends and not any(result.failure for result in self._results):
                 self._recommend(objectives)
 
@@ -97,8 +98,13 @@ class Report:
 
             recommendation = recommend(self._simulator, self._spec, objectives, self._results, show_progress)
         self._document["recommendation"] = simulate_json.recommendation_document(self._spec, recommendation)
-        if self._sheet:
-            simulate_advice.print_recommendation(self._sheet, self._spec, self._results, recommendation)
+        self._advise(recommendation_paragraphs(self._spec, self._results, recommendation))
+
+    def _advise(self, paragraphs: Iterable[Paragraph]) -> None:
+        for paragraph in paragraphs:
+            self._advice.append(paragraph)
+            if self._sheet:
+                self._sheet.advice(paragraph)
 
     def compare(self, other: ClusterSpec, source: str, scenarios: Sequence[Scenario]) -> None:
         """Report the scenarios that end differently with another configuration.
@@ -138,8 +144,16 @@ class Report:
         if self._page:
             from labhelpers.recording.charts.simulation_page import write_page
 
-            seeds = self._simulator.seeds
-            write_page(self._page, self._spec, self._settings, self._results, self._remedies, self._sources, seeds)
+            write_page(
+                self._page,
+                self._spec,
+                self._settings,
+                self._results,
+                remedies=self._remedies,
+                advice=self._advice,
+                sources=self._sources,
+                seeds=self._simulator.seeds,
+            )
             if self._sheet:
                 self._sheet.line(tr("The page: {address}", address=self._page.absolute().as_uri()))
         results = [*self._results, *self._compared]

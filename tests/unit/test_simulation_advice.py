@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from labhelpers.cli.main import main
+from labhelpers.cli.simulate_output import Sheet
 from labhelpers.common import json_output_schemas
 from labhelpers.common.errors import UsageError
 from labhelpers.simulation import Outcome, SimulatedCluster
@@ -20,6 +21,7 @@ from labhelpers.simulation.report.objectives import Miss, Objectives, objectives
 from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.summary import effects
+from labhelpers.simulation.survival import SurvivalLimit
 from tests.support.documents import read_document
 
 SPEC = ClusterSpec(SimulatedCluster({"a": {}, "b": {}, "c": {}}), "a", {"eu-1": ("a", "e1")})
@@ -83,6 +85,31 @@ def test_a_local_parameter_is_not_changed_with_patronictl() -> None:
     assert (cluster.settings, cluster.watchdogs) == ({"ttl": 25}, frozenset("a"))
 
 
+@pytest.mark.parametrize("language", ["en", "fr"])
+@pytest.mark.parametrize("prefix", ["", "+ "])
+@pytest.mark.parametrize("member", ["db", "shop-production-postgres-"])
+def test_the_table_fits_into_80_columns(
+    member: str, prefix: str, language: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("WORKSHOP_LANGUAGE", language)
+    leader, replica = names = f"{member}1", f"{member}2"
+    outcomes = (
+        Outcome("both", names, 20, 0.25, 9, 30),
+        Outcome("read-only", (), 14, None, 0, 0),
+        Outcome("another", (replica,), 302, 302, 400, 0),
+        Outcome("another", (replica,), 310, 310, 400, 0),
+    )
+    scenario = Scenario("frankfurt-cut-from-amsterdam", "", ())
+    sheet = Sheet(ClusterSpec(SimulatedCluster({name: {} for name in names}), leader))
+    sheet.heading(prefix + "  ")
+    sheet.row(ScenarioResult(scenario, outcomes, effects(outcomes), None), leader, False, prefix)
+    sheet.row(ScenarioResult(scenario, (), (), None, limit=SurvivalLimit(21)), leader, False, prefix)
+    output = capsys.readouterr().out
+    assert max(map(len, output.splitlines())) <= 80
+    assert all(text in output for text in (scenario.name, "302–311", "100", "21"))
+
+
 @pytest.mark.slow
 def test_an_endless_outage_fails_the_gate_and_has_a_simulated_remedy(simulate: Simulate) -> None:
     status, output = simulate("ttl: 30", "--rto 30 --scenario dcs-lost --runs 2 --seed 5 --json")
@@ -104,9 +131,13 @@ def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simul
 
 
 @pytest.mark.slow
-def test_a_recommendation_names_its_price_even_after_one_run(simulate: Simulate) -> None:
-    _, output = simulate("ttl: 30", "--rpo 0 --scenario primary-frozen --scenario replica-frozen --runs 1 --recommend")
-    assert "patronictl edit-config -s synchronous_mode=true" in output and "replica-frozen" in output.split("Price")[1]
+def test_a_recommendation_names_its_price_even_after_one_run(simulate: Simulate, tmp_path: Path) -> None:
+    page = tmp_path / "page.html"
+    options = f"--rpo 0 --scenario primary-frozen --scenario replica-frozen --runs 1 --recommend --html {page}"
+    _, output = simulate("ttl: 30", options)
+    for text in (output, page.read_text(encoding="utf-8")):
+        assert "Objectives missed: RPO 0 s" in text and "patronictl edit-config -s synchronous_mode=true" in text
+        assert "→" in next(line for line in text.split("Price")[1].splitlines() if "replica-frozen" in line)
 
 
 @pytest.mark.slow

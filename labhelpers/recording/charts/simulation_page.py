@@ -17,6 +17,7 @@ from labhelpers.common.i18n import language, tr
 from labhelpers.recording.record_types import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
 from labhelpers.simulation import Trace
 from labhelpers.simulation.report import formatting, preamble
+from labhelpers.simulation.report.advice import Paragraph
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.remedies import Remedy
@@ -58,7 +59,9 @@ def write_page(
     spec: ClusterSpec,
     settings: EffectiveSettings,
     results: Sequence[ScenarioResult],
+    *,
     remedies: Mapping[Surprise, Remedy],
+    advice: Sequence[Paragraph],
     sources: Sequence[str],
     seeds: range,
 ) -> None:
@@ -70,6 +73,7 @@ def write_page(
         settings: The settings that Patroni effectively applies.
         results: The result of each scenario.
         remedies: The findings, each with its remedy.
+        advice: The verdict and the recommendation; empty if the user has given no objectives.
         sources: The names of the input, without passwords.
         seeds: The seeds of each scenario's runs.
     """
@@ -86,6 +90,7 @@ def write_page(
         preamble=preamble,
         strip_width=STRIP_WIDTH,
         remedies=remedies,
+        advice=advice,
         sources=sources,
         seeds=seeds,
         date=datetime.now().astimezone().strftime("%Y-%m-%d %H:%M %Z"),

@@ -1,12 +1,12 @@
-"""Prints the advice of ``workshop simulate``: findings with their remedies, the verdict, and the recommendation."""
+"""Words the verdict and the recommendation of ``workshop simulate``, for the terminal and for the HTML page."""
 
 from __future__ import annotations
 
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from typing import Literal, NamedTuple
 
-from labhelpers.cli.simulate_output import Sheet
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.changes import assignments, edit_config_command, is_local
@@ -20,31 +20,41 @@ CHANGE_SECONDS = 2.0
 price is worse than a doubtful one."""
 
 
-def print_verdict(sheet: Sheet, objectives: Objectives, results: Sequence[ScenarioResult]) -> None:
-    """Print whether the objectives are met, and which scenarios do not count.
+class Paragraph(NamedTuple):
+    """One paragraph of the advice.
+
+    Attributes:
+        kind: How it is shown. A ``title`` begins a section, and a ``heading`` a list of ``item`` paragraphs.
+        text: The translated text.
+    """
+
+    kind: Literal["title", "heading", "text", "warning", "note", "command", "item"]
+    text: str
+
+
+def verdict_paragraphs(objectives: Objectives, results: Sequence[ScenarioResult]) -> Iterator[Paragraph]:
+    """Yield whether the objectives are met, and which scenarios do not count.
 
     Args:
-        sheet: The printer.
         objectives: The user's objectives.
         results: The result of each scenario.
     """
     misses = list(objectives.misses(*results))
     goals = {"RTO": objectives.rto_seconds, "RPO": objectives.rpo_seconds}
     listed = ", ".join(f"{name} {formatting.time_text(value)}" for name, value in goals.items() if value < math.inf)
-    sheet.line()
     verdict = (
         tr("Objectives missed: {listed}", listed=listed) if misses else tr("Objectives met: {listed}", listed=listed)
     )
-    sheet.line((verdict, "bold"))
+    yield Paragraph("title", verdict)
     for sentence in _miss_sentences(misses):
-        sheet.paragraph(sentence, "! ")
+        yield Paragraph("warning", sentence)
     if objectives.rpo_seconds < math.inf:
         text = tr("The RPO is for replicas without lag, and leaves out what a manual failover would lose.")
-        sheet.paragraph(text, style="dim")
+        yield Paragraph("note", text)
     names = (result.scenario.name for result in results if not result.scenario.finds_limit)
     if others := [name for name in names if name not in objectives.scenarios]:
         text = tr("Not counted, since more than one thing fails (--scenario): {listed}.", listed=", ".join(others))
-        sheet.paragraph(text, style="dim")
+        yield Paragraph("note", text)
 
 
 def _miss_sentences(misses: Sequence[Miss]) -> Iterator[str]:
@@ -61,58 +71,58 @@ def _miss_sentences(misses: Sequence[Miss]) -> Iterator[str]:
     return (f"{labels[kind]}{tr(':')} {', '.join(entries)}" for kind, entries in groups.items())
 
 
-def print_recommendation(
-    sheet: Sheet, spec: ClusterSpec, results: Sequence[ScenarioResult], recommendation: Recommendation
-) -> None:
-    """Print the change to make with its gain and its price, or why there is none.
+def recommendation_paragraphs(
+    spec: ClusterSpec, results: Sequence[ScenarioResult], recommendation: Recommendation
+) -> Iterator[Paragraph]:
+    """Yield the change to make with its gain and its price, or why there is none.
 
     Args:
-        sheet: The printer.
         spec: The cluster before the change.
         results: The result of each scenario before the change.
         recommendation: The result of the search.
     """
     change = recommendation.change
-    sheet.line()
     if change is None:
-        sheet.line((tr("No setting meets these objectives."), "bold"))
+        yield Paragraph("title", tr("No setting meets these objectives."))
         text = tr(
             "The replication modes, failsafe mode and the watchdog were tried, with times down to {times}. The best "
             "combination still misses at least these:",
             times=", ".join(assignments(SHORTEST_TIMES)),
         )
-        sheet.paragraph(text)
+        yield Paragraph("text", text)
         for sentence in _miss_sentences(recommendation.obstacles):
-            sheet.paragraph(sentence, "! ")
+            yield Paragraph("warning", sentence)
         return
     if not change:
-        sheet.line(tr("No change is needed."))
+        yield Paragraph("title", tr("No change is needed."))
         return
-    sheet.line((tr("This change meets the objectives in every simulated run:"), "bold"))
+    yield Paragraph("title", tr("This change meets the objectives in every simulated run:"))
     if command := edit_config_command(spec, change):
-        sheet.line(f"  {command}")
+        yield Paragraph("command", command)
     if local := assignments({path: value for path, value in change.items() if is_local(spec, path)}):
-        sheet.paragraph(tr("In each member's file: {listed}", listed=", ".join(local)))
+        yield Paragraph("text", tr("In each member's file: {listed}", listed=", ".join(local)))
     if "watchdog.mode" in change:
-        sheet.paragraph(tr("Each member needs a watchdog device that Patroni can open, or it cannot become leader."))
+        yield Paragraph(
+            "text", tr("Each member needs a watchdog device that Patroni can open, or it cannot become leader.")
+        )
     effects = [effect for pair in zip(results, recommendation.results, strict=True) for effect in _effects(*pair)]
     for heading, is_gain in ((tr("Gain"), True), (tr("Price"), False)):
-        sheet.line((heading, "bold"))
+        yield Paragraph("heading", heading)
         scenarios_by_text = defaultdict(list)
         for name, text, is_better in effects:
             if is_better == is_gain:
                 scenarios_by_text[text].append(name)
         for text, names in scenarios_by_text.items():
-            sheet.paragraph(f"{text}{tr(':')} {', '.join(names)}", "  - ", mark_style="")
+            yield Paragraph("item", f"{text}{tr(':')} {', '.join(names)}")
         if not is_gain and not scenarios_by_text:
-            sheet.paragraph(tr("No simulated scenario ends worse."), "  - ", mark_style="")
+            yield Paragraph("item", tr("No simulated scenario ends worse."))
     if any(change.get(path) for path in ("synchronous_mode", "postgresql.parameters.synchronous_commit")):
-        sheet.paragraph(tr("Each commit waits for a standby; that delay is not simulated."), "  - ", mark_style="")
+        yield Paragraph("item", tr("Each commit waits for a standby; that delay is not simulated."))
     if "primary_start_timeout" in change:
         text = tr(
             "A crash recovery of more than {seconds} s causes a failover.", seconds=change["primary_start_timeout"]
         )
-        sheet.paragraph(text, "  - ", mark_style="")
+        yield Paragraph("item", text)
 
 
 def _effects(before: ScenarioResult, after: ScenarioResult) -> Iterator[tuple[str, str, bool]]:
