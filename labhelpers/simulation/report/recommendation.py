@@ -14,7 +14,7 @@ from __future__ import annotations
 import itertools
 import math
 from bisect import bisect_left
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.simulation.patroni_settings import Settings
@@ -31,6 +31,8 @@ SHORTEST_TIMES = {"ttl": 20, "retry_timeout": 3, "loop_wait": 2, SENDER_TIMEOUT:
 """The lowest values that are tried, in seconds and in the order in which they are raised again. Patroni accepts no
 lower ``ttl`` or ``retry_timeout``."""
 _STEP_SECONDS = {SENDER_TIMEOUT: 5, "primary_start_timeout": 5}
+_Run = tuple[str, int]
+"""A scenario's name and a seed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +101,9 @@ class _Search:
         from patroni.utils import parse_int
 
         self._simulator, self._spec, self._objectives, self._on_candidate = simulator, spec, objectives, on_candidate
-        self._failed_runs: list[tuple[str, int]] = []
+        self._failed_runs: list[_Run] = []
+        self._rejections: dict[object, _Run] = {}
+        """The run that each rejected change has failed."""
         settings, parameters = Settings.from_config(spec.cluster.settings), changes.leader_parameters(spec)
         sender_milliseconds = parse_int(parameters.get("wal_sender_timeout", "60s"), "ms")
         self._current = {
@@ -141,7 +145,8 @@ class _Search:
     def obstacles(self) -> tuple[Miss, ...]:
         """Return the misses of the modes that miss the fewest of the latest failed runs, with the shortest times."""
         runs = self._failed_runs[:4]
-        attempts = (self._misses(self._change(modes, self._shortest), runs) for modes in self._modes)
+        results = (self._results(self._change(modes, self._shortest), runs) for modes in self._modes)
+        attempts = (list(self._objectives.misses(*stream)) for stream in results)
         best = min(filter(None, attempts), key=len, default=[])
         return tuple({(miss.scenario, miss.kind): miss for miss in best}.values())
 
@@ -159,9 +164,28 @@ class _Search:
         return times
 
     def _longest(self, modes: Change, times: dict[str, int], name: str) -> int:
-        values = range(times[name], self._current[name], _STEP_SECONDS.get(name, 1))[1:]
-        passing = bisect_left(values, True, key=lambda seconds: not self._passes(modes, times | {name: seconds}))
-        return values[passing - 1] if passing else times[name]
+        """Bisect on the scenario that limits a time, then confirm the result with all seeds of that scenario."""
+        steps = range(times[name], self._current[name], _STEP_SECONDS.get(name, 1))[1:]
+        values = [seconds for seconds in steps if _is_consistent(times | {name: seconds})]
+        limiting_scenario = ""
+
+        def fails(seconds: int, runs: Sequence[_Run] = ()) -> bool:
+            nonlocal limiting_scenario
+            runs = runs or [run for run in self._failed_runs if run[0] == limiting_scenario]
+            if self._passes(modes, times | {name: seconds}, runs):
+                return False
+            limiting_scenario = self._failed_runs[0][0]
+            return True
+
+        while values := values[: bisect_left(values, True, key=fails)]:
+            seconds = values.pop()
+            if fails(seconds, self._failed_runs):
+                continue
+            results = self._results(self._change(modes, times | {name: seconds}), self._failed_runs)
+            scenario = limiting_scenario or max(results, key=lambda result: result.worst_outage_seconds).scenario.name
+            if not fails(seconds, [(scenario, seed) for seed in self._simulator.seeds]):
+                return seconds
+        return times[name]
 
     def _change(self, modes: Change, times: dict[str, int]) -> Change:
         new_times = {name: seconds for name, seconds in times.items() if seconds != self._current[name]}
@@ -170,21 +194,35 @@ class _Search:
             **{name: f"{value}s" if name == SENDER_TIMEOUT else value for name, value in new_times.items()},
         }
 
-    def _passes(self, modes: Change, times: dict[str, int]) -> bool:
-        if times["loop_wait"] + 2 * times["retry_timeout"] > times["ttl"]:  # Patroni would shorten them
+    def _passes(self, modes: Change, times: dict[str, int], runs: Sequence[_Run] = ()) -> bool:
+        """Test a change on some runs, by default the failed ones. A run that it fails becomes the first of those."""
+        if not _is_consistent(times):
             return False
         change = self._change(modes, times)
         self._on_candidate(change)
-        for runs in (self._failed_runs[:2], self._failed_runs[2:]):
-            if misses := self._misses(change, runs):
-                self._failed_runs.sort(key=lambda run: run[0] != misses[0].scenario)
-                return False
-        return True
+        key = tuple(change.items())
+        if run := self._rejections.get(key) or self._first_failure(change, runs or self._failed_runs):
+            self._rejections[key] = run
+            self._failed_runs = sorted(dict.fromkeys([run, *self._failed_runs]), key=lambda other: other[0] != run[0])
+        return run is None
 
-    def _misses(self, change: Change, runs: Sequence[tuple[str, int]]) -> list[Miss]:
+    def _first_failure(self, change: Change, runs: Sequence[_Run]) -> _Run | None:
+        for batch in (runs[:2], runs[2:]):
+            for run, result in zip(batch, self._results(change, batch), strict=True):
+                if any(self._objectives.misses(result)):
+                    self._simulator.cancel()
+                    return run
+        return None
+
+    def _results(self, change: Change, runs: Sequence[_Run]) -> Iterator[ScenarioResult]:
         spec = apply_change(self._spec, change)
         streams = [self._simulator.results(spec, [scenario_named(spec, name)], [seed]) for name, seed in runs]
-        return list(self._objectives.misses(*itertools.chain(*streams)))
+        return itertools.chain(*streams)
+
+
+def _is_consistent(times: dict[str, int]) -> bool:
+    """Return whether Patroni uses the times as they are, instead of shortening them."""
+    return times["loop_wait"] + 2 * times["retry_timeout"] <= times["ttl"]
 
 
 def _mode_changes(spec: ClusterSpec, settings: Settings) -> list[Change]:
