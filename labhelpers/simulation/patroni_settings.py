@@ -18,7 +18,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from copy import deepcopy
 from dataclasses import dataclass, field
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Literal
 
 if TYPE_CHECKING:
@@ -327,7 +327,8 @@ def _config_class() -> type[Config]:
     from patroni.file_perm import pg_perm
 
     os.umask(pg_perm.orig_umask)  # the import has changed it for this whole process
-    from patroni.config import Config
+    with _fast_yaml():
+        from patroni.config import Config
 
     class WithoutEnvironment(Config):
         """A ``Config`` that ignores the environment, from which Patroni's class would remove its variables."""
@@ -339,6 +340,19 @@ def _config_class() -> type[Config]:
             return {}
 
     return WithoutEnvironment
+
+
+@contextmanager
+def _fast_yaml() -> Iterator[None]:
+    """Let ``yaml.safe_load`` use libyaml. At its import, Patroni parses 2,000 lines on PostgreSQL's parameters."""
+    import yaml
+
+    safe_load = yaml.safe_load
+    yaml.safe_load = partial(yaml.load, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))
+    try:
+        yield
+    finally:
+        yaml.safe_load = safe_load
 
 
 @contextmanager

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Literal, TypeVar
@@ -10,6 +11,7 @@ from typing import Literal, TypeVar
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.engine.faults import Faults
 from labhelpers.simulation.engine.world import World
+from labhelpers.simulation.engine.world_cache import WorldCache
 from labhelpers.simulation.model import (
     RUNS,
     STANDBY,
@@ -55,6 +57,8 @@ def simulate(
     initial_state: InitialState,
     seed: int = 0,
     watch_seconds: float | None = None,
+    *,
+    worlds: WorldCache | None = None,
 ) -> Trace:
     """Simulate one run, including the faults that are already present. The same seed gives the same trace.
 
@@ -64,6 +68,7 @@ def simulate(
         initial_state: The state of the cluster now.
         seed: The seed for all random choices.
         watch_seconds: The virtual time to simulate from now on, or None to continue until the outcome is certain.
+        worlds: A cache that makes many runs faster. It does not change their results.
 
     Returns:
         The trace of the run.
@@ -74,10 +79,17 @@ def simulate(
         ImpossibleStateError: No run reaches the given state.
         SimulationError: The simulation itself has a bug.
     """
-    return _with_run(cluster, faults, initial_state, seed, lambda run: run.trace(seed, watch_seconds))
+    return _with_run(cluster, faults, initial_state, seed, lambda run: run.trace(seed, watch_seconds), worlds)
 
 
-def survives(cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: InitialState, seed: int) -> bool:
+def survives(
+    cluster: SimulatedCluster,
+    faults: Sequence[Fault],
+    initial_state: InitialState,
+    seed: int,
+    *,
+    worlds: WorldCache | None = None,
+) -> bool:
     """Return whether the leader stays the only primary through one run, without a demotion, a restart or a reset.
 
     It raises the same errors as ``simulate``.
@@ -87,8 +99,9 @@ def survives(cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: 
         faults: The faults, with times in seconds from now.
         initial_state: The state of the cluster now, with a leader.
         seed: The seed for all random choices.
+        worlds: See ``simulate``.
     """
-    return _with_run(cluster, faults, initial_state, seed, _Run.leader_survives)
+    return _with_run(cluster, faults, initial_state, seed, _Run.leader_survives, worlds)
 
 
 def _with_run(
@@ -97,17 +110,16 @@ def _with_run(
     initial_state: InitialState,
     seed: int,
     observe: Callable[[_Run], _Result],
+    worlds: WorldCache | None,
 ) -> _Result:
     """Bring a cluster to the initial state, and return what ``observe`` makes of the run from there on."""
     validate(cluster, initial_state, faults)
+    worlds = worlds or WorldCache()
     for attempt in range(ATTEMPTS):
-        world = World(cluster, initial_state, seed + attempt * 1_000_003)
-        try:
-            return observe(_Run(world, faults))
-        except _UnexpectedLeaderError:
-            continue
-        finally:
-            world.close()
+        with suppress(_UnexpectedLeaderError):
+            return worlds.use(
+                cluster, initial_state, seed + attempt * 1_000_003, lambda world: observe(_Run(world, faults))
+            )
     raise ImpossibleStateError(
         tr("In the simulation, {leader} never leads after these faults.", leader=initial_state.leader or "—")
     )
@@ -262,13 +274,14 @@ class _Run:
     def _record_states(self) -> None:
         """Record the state of each member whose state has changed."""
         world = self._world
-        highest_lsn = max((server.lsn for server in world.servers.values() if server.writable), default=0)
+        running = [server for server in world.servers.values() if server.up]
+        highest_lsn = max([0] + [server.lsn for server in running if not server.standby and server.writable])
         for name, server in world.servers.items():
             role: Literal["primary", "replica"] | None = None
-            if server.up:
+            if server in running:
                 role = "replica" if server.standby else "primary"
-            lag_bytes, last = max(highest_lsn - server.lsn, 0), self._states.get(name)
-            if not last or (last.role, last.timeline) != (role, server.timeline) or _differ(last.lag_bytes, lag_bytes):
+            lag_bytes, last = highest_lsn - server.lsn if highest_lsn > server.lsn else 0, self._states.get(name)
+            if not last or last.role != role or last.timeline != server.timeline or _differ(last.lag_bytes, lag_bytes):
                 self._states[name] = MemberState(world.seconds, name, role, server.timeline, lag_bytes)
                 self._state_changes.append(self._states[name])
 

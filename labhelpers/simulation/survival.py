@@ -6,10 +6,14 @@ import math
 from bisect import bisect_left
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
 from labhelpers.simulation.model import Fault, InitialState, SimulatedCluster
 from labhelpers.simulation.patroni_settings import Timing
 from labhelpers.simulation.trace import Trace
+
+if TYPE_CHECKING:
+    from labhelpers.simulation.engine.world_cache import WorldCache
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,40 +32,46 @@ class SurvivalLimit:
 
 
 def survival_limit(
-    cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: InitialState, runs: int, first_seed: int = 0
+    cluster: SimulatedCluster,
+    faults: Sequence[Fault],
+    initial_state: InitialState,
+    seeds: Sequence[int],
+    timing: Timing,
+    worlds: WorldCache,
 ) -> tuple[SurvivalLimit, Trace]:
     """Search the limit by bisection, assuming that a run that survives a fault also survives a shorter one.
 
-    Each seed is first tried at the limit so far, so most seeds need one run. It raises the errors of ``simulate``.
+    Each seed is first tried at the limit so far. Those whose fault begins latest in the leader's HA loop cycle come
+    first, since they usually set the limit; so most seeds need one run. It raises the errors of ``simulate``.
 
     Args:
         cluster: The members, the etcd members and the settings.
         faults: The faults, which all begin now and are healed together.
         initial_state: The state of the cluster now, with a leader.
-        runs: The number of seeds.
-        first_seed: The first of these consecutive seeds.
+        seeds: The seeds of the runs.
+        timing: The times that Patroni uses with the cluster's settings.
+        worlds: See ``simulate``.
 
     Returns:
         The limit, and the trace of a run that exceeds it by a second; for a lower bound, of one that reaches it.
     """
-    from labhelpers.simulation.run import simulate, survives  # imports Patroni
-
-    timing = Timing.from_config(cluster.settings)
+    from labhelpers.simulation.engine.world import cycle_position  # imports Patroni
+    from labhelpers.simulation.run import simulate, survives
 
     def lasting(seconds: int) -> list[Fault]:
         # The seeds try only some moments of the HA loop cycle, so the time between two of them is added.
-        return [replace(fault, until=seconds + timing.loop_wait_seconds / runs) for fault in faults]
+        return [replace(fault, until=seconds + timing.loop_wait_seconds / len(seeds)) for fault in faults]
 
     def longest_survived(seed: int, most: int) -> int:
         def fails(seconds: int) -> bool:
-            return not survives(cluster, lasting(seconds), initial_state, seed)
+            return not survives(cluster, lasting(seconds), initial_state, seed, worlds=worlds)
 
         return bisect_left(range(1, most), True, key=fails) if most and fails(most) else most
 
     seconds = longest = math.ceil(timing.ttl_seconds + timing.given_up_seconds)
-    worst_seed = first_seed
-    for seed in range(first_seed, first_seed + runs):
+    worst_seed = seeds[0]
+    for seed in sorted(seeds, key=lambda seed: -cycle_position(seed, timing.loop_wait_seconds)):
         if (survived := longest_survived(seed, seconds)) < seconds:
             seconds, worst_seed = survived, seed
-    trace = simulate(cluster, lasting(min(seconds + 1, longest)), initial_state, worst_seed)
+    trace = simulate(cluster, lasting(min(seconds + 1, longest)), initial_state, worst_seed, worlds=worlds)
     return SurvivalLimit(seconds, is_lower_bound=seconds == longest), trace

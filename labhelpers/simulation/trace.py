@@ -266,28 +266,32 @@ def source_of(text: str) -> str | None:
         text: The result of an HA loop cycle, which Patroni logs from another module.
     """
     message = text.removeprefix("PAUSE: ")
-    matches = [(length, -line) for pattern, length, line in _message_patterns() if pattern.fullmatch(message)]
+    matches = [
+        (sum(map(len, fixed_texts)), -line)
+        for fixed_texts, line in _messages()
+        if message.startswith(fixed_texts[0])
+        and (fixed_texts == [message] or re.fullmatch(".*".join(map(re.escape, fixed_texts)), message))
+    ]
     return f"ha.py:{-max(matches)[1]}" if matches else None
 
 
 @cache
-def _message_patterns() -> tuple[tuple[re.Pattern[str], int, int], ...]:
-    """Return a pattern, the length of the fixed text and the line number for each message in ``ha.py``."""
+def _messages() -> tuple[tuple[list[str], int], ...]:
+    """Return the texts between the placeholders, and the line number, for each message in ``ha.py``."""
     patroni = find_spec("patroni")
     assert patroni is not None and patroni.origin is not None
     nodes = list(ast.walk(ast.parse(Path(patroni.origin).with_name("ha.py").read_text(encoding="utf-8"))))
     ignored = {part for node in nodes if isinstance(node, ast.JoinedStr) for part in node.values}
     ignored |= {node.value for node in nodes if isinstance(node, ast.Expr)}  # docstrings
-    patterns = []
+    messages = []
     for node in nodes:
         if isinstance(node, ast.Constant | ast.JoinedStr) and node not in ignored:
             parts = node.values if isinstance(node, ast.JoinedStr) else [node]
             template = "".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in parts)
             fixed_texts = re.split(r"%[sdr]|\{\d?\}", template)
             if re.search(r"\w \w", "".join(fixed_texts)):
-                pattern = re.compile(".*".join(map(re.escape, fixed_texts)))
-                patterns.append((pattern, sum(map(len, fixed_texts)), node.lineno))
-    return tuple(patterns)
+                messages.append((fixed_texts, node.lineno))
+    return tuple(messages)
 
 
 def outcome_of(

@@ -7,13 +7,14 @@ from it, and blocks all other requests.
 from __future__ import annotations
 
 import base64
+import binascii
 import copy
 import json
 from collections import deque
 from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
-from urllib.parse import urlparse
+from urllib.parse import urlsplit
 
 import urllib3
 
@@ -35,7 +36,7 @@ WATCH_SECONDS = 0.002
 
 
 def _bytes(text: str) -> bytes:
-    return base64.b64decode(text)
+    return binascii.a2b_base64(text)
 
 
 def decoded(text: str) -> str:
@@ -267,8 +268,12 @@ class SimulatedEtcd(Dcs):
 
     def _publish(self, event: dict[str, Any]) -> None:
         self.events.append((self.scheduler.now, event))
+        chunk = self._chunk(event)
         for stream in self._streams:
-            stream.send(event)
+            stream.send(chunk)
+
+    def _chunk(self, event: dict[str, Any]) -> bytes:
+        return json.dumps({"result": self._reply(events=[event])}).encode()
 
     def watch(self, client: str, node: str, since: int) -> WatchStream:
         """Open a watch on all keys.
@@ -285,7 +290,7 @@ class SimulatedEtcd(Dcs):
         self._streams.append(stream)
         for _, event in self.events[self._forgotten :]:
             if int(event["kv"]["mod_revision"]) >= since:
-                stream.send(event)
+                stream.send(self._chunk(event))
         return stream
 
     def forget(self, stream: WatchStream) -> None:
@@ -344,13 +349,13 @@ class WatchStream(urllib3.response.HTTPResponse):
         self._new_chunks = Event(etcd.scheduler)
         self._broken = False
 
-    def send(self, event: dict[str, Any]) -> None:
+    def send(self, chunk: bytes) -> None:
         """Queue an event, and deliver it if possible.
 
         Args:
-            event: The change of one key, in etcd's JSON format.
+            chunk: The change of one key, in etcd's JSON format.
         """
-        self._sent.append(json.dumps({"result": self._etcd._reply(events=[event])}).encode())
+        self._sent.append(chunk)
         self.deliver()
 
     def deliver(self) -> None:
@@ -406,7 +411,7 @@ class Http:
 
     def urlopen(self, method: str, url: str, body: str = "{}", timeout: Any = None, retries: int = 0, **_: Any) -> Any:
         """Stand in for ``PoolManager.urlopen``; raise ``urllib3.exceptions.HTTPError`` after the last retry."""
-        address = urlparse(url)
+        address = urlsplit(url)
         node, path = self.etcd.network.names[address.hostname or ""], address.path
         connect, total = timeout_seconds(timeout)
         if path.endswith("/watch"):

@@ -90,7 +90,7 @@ class _Thread:
         self._work()
 
     def start(self) -> None:
-        current_process().spawn(self.run)
+        current_process().spawn_pooled(self.run)
 
 
 class _Future:

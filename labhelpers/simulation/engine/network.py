@@ -57,7 +57,7 @@ class Network:
             destination: The receiving node.
         """
         return source == destination or not (
-            {source, destination} & self.off or (source, destination) in self.blocked_pairs
+            source in self.off or destination in self.off or (source, destination) in self.blocked_pairs
         )
 
     def only_arrives(self, source: str, destination: str) -> bool:
@@ -76,7 +76,9 @@ class Network:
             node: One end of the link.
             peer: The other end.
         """
-        return not (self.off or self.blocked_pairs) or (self.arrives(node, peer) and self.arrives(peer, node))
+        if node in self.off or peer in self.off:
+            return node == peer
+        return not self.blocked_pairs or (self.arrives(node, peer) and self.arrives(peer, node))
 
     def request(
         self,
@@ -126,7 +128,7 @@ class Network:
             if self.connects(source, node):
                 response_event.set()
 
-        server.spawn(serve)
+        server.spawn_pooled(serve)
         if not response_event.wait(total - (self.scheduler.now - started_at)):
             raise TimeoutError("no answer")
         is_success, value = result[0]

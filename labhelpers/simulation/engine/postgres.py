@@ -10,9 +10,10 @@ import itertools
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from functools import cache, cached_property
 from types import SimpleNamespace
-from typing import Any, NamedTuple
+from typing import Any
 
 from labhelpers.simulation.engine.network import Network
 from labhelpers.simulation.engine.replication_settings import ReplicationSettings, parse_standby_names, sync_states
@@ -51,7 +52,8 @@ class ConnectionLostError(Exception):
     diag = SimpleNamespace(sqlstate="08006")
 
 
-class WalSender(NamedTuple):
+@dataclass(slots=True)
+class WalSender:
     """A primary's knowledge of one connected standby.
 
     Attributes:
@@ -157,7 +159,7 @@ class Server:
             if self.runs and self.starts == start:
                 call()
 
-        self.process.spawn(work)
+        self.process.spawn_pooled(work)
 
     def start(self) -> None:
         """Start the postmaster, which accepts connections after a delay that includes any crash recovery."""
@@ -380,8 +382,9 @@ class Server:
             slot = next(slot for slot in itertools.count() if slot not in used_slots)
             senders = {**self.senders, standby.name: WalSender(slot, 0, 0, 0.0)}
             self.senders = dict(sorted(senders.items(), key=lambda item: item[1].slot))
-        slot, replayed = self.senders[standby.name].slot, standby.lsn - standby.replay_backlog
-        self.senders[standby.name] = WalSender(slot, standby.lsn, replayed, self.scheduler.now)
+        sender = self.senders[standby.name]
+        sender.received, sender.replayed = standby.lsn, standby.lsn - standby.replay_backlog
+        sender.confirmed_at = self.scheduler.now
 
     def _replay(self) -> None:
         """Replay as much WAL as the time since the last call allows."""
@@ -396,7 +399,8 @@ class Server:
         Args:
             source: The server to follow.
         """
-        return self.lsn > source.timeline_ends.get(self.timeline, 0)
+        end = source.lsn if self.timeline == source.timeline else source.timeline_ends.get(self.timeline, 0)
+        return self.lsn > end
 
     @property
     def timeline_ends(self) -> dict[int, int]:
@@ -483,8 +487,10 @@ class Server:
         if self.scheduler.now < self._releases_commits_at:
             return False
         needs_replay = self.settings.synchronous_commit == "remote_apply"
-        senders = (self.senders[name] for name, state in self.sync_states.items() if state != "potential")
-        confirmations = sum((sender.replayed if needs_replay else sender.received) >= self.lsn for sender in senders)
+        confirmations = 0
+        for name, state in self.sync_states.items():
+            sender = self.senders[name]
+            confirmations += state != "potential" and (sender.replayed if needs_replay else sender.received) >= self.lsn
         return confirmations >= parse_standby_names(self.standby_names).num
 
     # Connections

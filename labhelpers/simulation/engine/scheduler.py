@@ -79,6 +79,21 @@ class Process:
         self.scheduler.push(self.scheduler.now, fiber, fiber.ticket)
         return fiber
 
+    def spawn_pooled(self, work: Callable[[], Any]) -> None:
+        """Like ``spawn``, but in a fiber that is used again afterwards, which is faster than a new one.
+
+        Args:
+            work: The function, such as the handler of a request.
+        """
+        scheduler = self.scheduler
+        if scheduler.idle_fibers:
+            fiber = scheduler.idle_fibers.pop()
+            fiber.process, fiber.work = self, work
+        else:
+            fiber = _PooledFiber(self, work)
+            scheduler.fibers.append(fiber)
+        scheduler.push(scheduler.now, fiber, fiber.ticket)
+
     def park(self, fiber: Fiber, ticket: int) -> None:
         """Postpone a fiber that became due while the process is frozen.
 
@@ -119,6 +134,17 @@ class Fiber(greenlet):
         self.done.set()
 
 
+class _PooledFiber(Fiber):
+    """A fiber that waits for the next function when one has ended."""
+
+    def _run(self) -> None:
+        scheduler = self.process.scheduler
+        while not scheduler.closed:
+            super()._run()
+            scheduler.idle_fibers.append(self)
+            scheduler.block()
+
+
 Waiter = tuple[Any, int]
 """A fiber, and the ticket with which it waits."""
 
@@ -139,12 +165,14 @@ class Scheduler:
         self.random = random.Random(seed)
         self.hub = getcurrent()
         self.fibers: list[Fiber] = []
+        self.idle_fibers: list[Fiber] = []
         self.errors: list[str] = []
         """The errors of the simulation itself, which must not be mistaken for an outcome."""
         self.log_lines: list[LogRecord] = []
         self.closed = False
         self._queue: list[tuple[float, int, Any, int]] = []
         self._order = itertools.count()
+        self._runs_until = START
 
     def record_error(self, error: BaseException) -> None:
         """Record an error of the simulation itself, which Patroni might otherwise hide.
@@ -181,9 +209,11 @@ class Scheduler:
         Args:
             until: The virtual time in seconds at which to stop.
         """
-        while self._queue and self._queue[0][0] <= until:
-            at, _, task, ticket = heapq.heappop(self._queue)
-            self.now = max(self.now, at)
+        queue, self._runs_until = self._queue, until
+        while queue and queue[0][0] <= until:
+            at, _, task, ticket = heapq.heappop(queue)
+            if at > self.now:
+                self.now = at
             if not isinstance(task, Fiber):
                 task()
             elif ticket == task.ticket and not task.process.dead and not task.dead:
@@ -201,6 +231,7 @@ class Scheduler:
                 fiber.throw(GreenletExit)
             fiber.__dict__.clear()
         self.fibers.clear()
+        self.idle_fibers.clear()
         self._queue.clear()
 
     # For fibers
@@ -218,9 +249,13 @@ class Scheduler:
         if self.closed or not isinstance(fiber, Fiber):
             raise GreenletExit
         fiber.ticket += 1
-        if until is not None:
+        if until is None:
+            self.hub.switch()
+        elif self._queue and self.now <= until < self._queue[0][0] and until <= self._runs_until and fiber.process.runs:
+            self.now = until  # this fiber would be the next to run
+        else:
             self.push(until, fiber, fiber.ticket)
-        self.hub.switch()
+            self.hub.switch()
         if self.closed:
             raise GreenletExit
         if fiber.interrupt:
@@ -260,7 +295,7 @@ class Event:
 
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler, self._set = scheduler, False
-        self._waiting: deque[Waiter] = deque()
+        self._waiting: list[Waiter] = []
 
     def is_set(self) -> bool:
         """Stand in for ``threading.Event.is_set``."""
@@ -270,7 +305,7 @@ class Event:
         """Stand in for ``threading.Event.set``."""
         self._set = True
         while self._waiting:
-            self._scheduler.wake(self._waiting.popleft())
+            self._scheduler.wake(self._waiting.pop(0))
 
     def clear(self) -> None:
         """Stand in for ``threading.Event.clear``."""
@@ -306,7 +341,7 @@ class Lock:
         self._depth += 1
         return True
 
-    def release(self) -> None:
+    def release(self, *_: object) -> None:
         """Stand in for ``threading.Lock.release``."""
         self._depth -= 1
         if not self._depth:
@@ -314,11 +349,7 @@ class Lock:
             if self._waiting:
                 self._scheduler.wake(self._waiting.popleft())
 
-    def __enter__(self) -> bool:
-        return self.acquire()
-
-    def __exit__(self, *_: object) -> None:
-        self.release()
+    __enter__, __exit__ = acquire, release
 
 
 class Condition:

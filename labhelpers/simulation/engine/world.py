@@ -32,8 +32,20 @@ QUIET_SECONDS = 3.0
 """A cluster has settled if nothing has changed for an HA loop cycle, and for this long: Patroni itself waits 2 s for a
 new synchronous standby."""
 MOST_CYCLES_TO_SETTLE = 10
+LEADER_ALONE_SECONDS = 1.0
+"""The time from the start of the leader's Patroni until the others may start."""
 GOLDEN = 0.618033988749895
 """The inverse golden ratio. The fractional parts of its multiples spread evenly, however many there are."""
+
+
+def cycle_position(seed: int, loop_wait: float) -> float:
+    """Return about how many seconds after the start of the leader's HA loop cycle a settled ``World`` is.
+
+    Args:
+        seed: The world's seed.
+        loop_wait: The length of a cycle, in seconds.
+    """
+    return (LEADER_ALONE_SECONDS + seed * GOLDEN * loop_wait) % loop_wait
 
 
 class SimulationError(Exception):
@@ -114,7 +126,7 @@ class World:
         )
         self.nodes[first_leader].start()
         self._write()
-        self.run(1)
+        self.run(LEADER_ALONE_SECONDS)
         for node in self.nodes.values():
             if node.name != first_leader:
                 self.scheduler.later(self.scheduler.random.uniform(0, self.loop_wait), node.start)

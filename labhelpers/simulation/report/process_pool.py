@@ -5,21 +5,29 @@ from __future__ import annotations
 import gc
 import os
 import signal
+import sys
+import threading
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import Future, ProcessPoolExecutor
-from importlib import import_module
+from functools import cache
 from multiprocessing import get_context
-from typing import Self
+from typing import TYPE_CHECKING, Self
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import InitialState, SimulatedCluster, SimulationSummary
+from labhelpers.simulation.patroni_settings import Timing
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.survival import survival_limit
 
+if TYPE_CHECKING:
+    from labhelpers.simulation.engine.world_cache import WorldCache
+
 MOST_PROCESSES = 8
+CACHED_WORLDS = 64
+"""The number of settled clusters that a worker keeps, at about 1 MB each."""
 ALLOCATIONS_PER_COLLECTION = 100_000
 """A run keeps most of its objects until it ends, so Python's default of 700 only costs time."""
 
@@ -35,8 +43,8 @@ class Simulator:
         self.seeds = seeds
         self._futures: dict[str, Future[ScenarioResult]] = {}
         processes = min(os.cpu_count() or 1, MOST_PROCESSES)
-        # "spawn" works on every system, and the workers inherit no state from this process.
-        self._pool = ProcessPoolExecutor(processes, get_context("spawn"), _prepare_worker)
+        can_fork = sys.platform == "linux" and threading.active_count() == 1  # saves the imports so far
+        self._pool = ProcessPoolExecutor(processes, get_context("fork" if can_fork else "spawn"), _prepare_worker)
         for _ in range(processes):  # they import Patroni while this process reads the configuration
             self._pool.submit(int)
 
@@ -60,12 +68,15 @@ class Simulator:
             An iterator over the results, in the order of the scenarios. It raises ``LabError`` if a scenario cannot be
             simulated on this cluster; an unexpected exception is reported in a result's ``failure``.
         """
-        seeds = seeds or self.seeds
-        futures = [
-            [self._submit(spec, scenario, part) for part in ([seeds] if scenario.finds_limit else zip(seeds))]
-            for scenario in scenarios
-        ]
-        return (_merge([future.result() for future in parts]) for parts in futures)
+        seeds, scenarios = seeds or self.seeds, list(scenarios)
+        # A search for a limit is one long task. Short tasks must follow it, or the other workers would be idle.
+        split = len(scenarios) * 2 // 3
+        order = [*scenarios[:split], *sorted(scenarios[split:], key=lambda scenario: not scenario.finds_limit)]
+        futures = {
+            scenario: [self._submit(spec, scenario, part) for part in ([seeds] if scenario.finds_limit else zip(seeds))]
+            for scenario in order
+        }
+        return (_merge([future.result() for future in futures[scenario]]) for scenario in scenarios)
 
     def cancel(self) -> None:
         """Cancel the runs that have not started."""
@@ -75,21 +86,24 @@ class Simulator:
         arguments = spec.cluster, InitialState(spec.leader), scenario, seeds
         key = repr(arguments)
         if key not in self._futures:
-            self._futures[key] = self._pool.submit(_simulate, *arguments)
+            # Only this process has imported the real Patroni, which reads the times.
+            timing = Timing.from_config(spec.cluster.settings) if scenario.finds_limit else None
+            self._futures[key] = self._pool.submit(_simulate, *arguments, timing)
         return self._futures[key]
 
 
 def _simulate(
-    cluster: SimulatedCluster, state: InitialState, scenario: Scenario, seeds: Sequence[int]
+    cluster: SimulatedCluster, state: InitialState, scenario: Scenario, seeds: Sequence[int], timing: Timing | None
 ) -> ScenarioResult:
-    """Search a limit, or simulate the run of a single seed."""
+    """Search a limit if ``timing`` is given, or else simulate the run of a single seed."""
     from labhelpers.simulation import simulate
 
     try:
-        if scenario.finds_limit:
-            limit, trace = survival_limit(cluster, scenario.faults, state, len(seeds), seeds[0])
+        if timing:
+            limit, trace = survival_limit(cluster, scenario.faults, state, seeds, timing, _worlds())
             return ScenarioResult(scenario, (), (), trace, limit=limit)
-        return ScenarioResult.of(scenario, SimulationSummary.of([simulate(cluster, scenario.faults, state, seeds[0])]))
+        trace = simulate(cluster, scenario.faults, state, seeds[0], worlds=_worlds())
+        return ScenarioResult.of(scenario, SimulationSummary.of([trace]))
     except LabError:
         raise
     except Exception as error:  # from Patroni or a stub; the other scenarios are still reported
@@ -125,4 +139,13 @@ def require_all(results: Iterable[ScenarioResult]) -> None:
 def _prepare_worker() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent handles Ctrl-C
     gc.set_threshold(ALLOCATIONS_PER_COLLECTION)
-    import_module("labhelpers.simulation.run")
+    _worlds()
+    gc.freeze()
+
+
+@cache
+def _worlds() -> WorldCache:
+    """Import Patroni, and return this worker's cache."""
+    from labhelpers.simulation.engine.world_cache import WorldCache
+
+    return WorldCache(CACHED_WORLDS)
