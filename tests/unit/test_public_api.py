@@ -30,7 +30,7 @@ PUBLIC_NAMES = {
         leftovers AutoUndoNotRunningError HealIncompleteError IncidentNotPossibleError JournalUnwritableError
     """,
     "labhelpers:simulation": """
-        CLIENT Durations Fault HealthCheck InitialState Outcome SimulatedCluster SimulationSummary Trace
+        CLIENT DcsSettings Durations Fault HealthCheck InitialState Outcome SimulatedCluster SimulationSummary Trace
         predict simulate ImpossibleStateError NotSimulatedError
     """,
     "labhelpers:widgets": "nodemap panel partition quorum",
