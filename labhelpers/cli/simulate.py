@@ -116,6 +116,9 @@ def simulate(
     as_json: bool,
     **option_values: Any,
 ) -> None:
+    from labhelpers.simulation.report.fork_server import start_fork_server
+
+    start_fork_server()  # first, so that its imports and those below run side by side
     from labhelpers.simulation.report.process_pool import Simulator
 
     has_objectives = rto is not None or rpo is not None

@@ -5,12 +5,9 @@ from __future__ import annotations
 import gc
 import os
 import signal
-import sys
-import threading
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import Future, ProcessPoolExecutor
 from functools import cache
-from multiprocessing import get_context
 from typing import TYPE_CHECKING, Self
 
 from labhelpers.common.errors import LabError
@@ -18,6 +15,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.simulation import InitialState, SimulatedCluster, SimulationSummary
 from labhelpers.simulation.patroni_settings import Timing
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.fork_server import start_fork_server
 from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.survival import survival_limit
@@ -43,10 +41,7 @@ class Simulator:
         self.seeds = seeds
         self._futures: dict[str, Future[ScenarioResult]] = {}
         processes = min(os.cpu_count() or 1, MOST_PROCESSES)
-        can_fork = sys.platform == "linux" and threading.active_count() == 1  # saves the imports so far
-        self._pool = ProcessPoolExecutor(processes, get_context("fork" if can_fork else "spawn"), _prepare_worker)
-        for _ in range(processes):  # they import Patroni while this process reads the configuration
-            self._pool.submit(int)
+        self._pool = ProcessPoolExecutor(processes, start_fork_server(), _prepare_worker)
 
     def __enter__(self) -> Self:
         return self
