@@ -378,7 +378,7 @@ class SurpriseJson(TypedDict):
         kind: See ``labhelpers.simulation.report.scenario_results.Surprise``.
         text: The translated explanation.
         faults: The scenarios that show it.
-        remedy: The change with which they no longer do.
+        remedy: The change with which they no longer do. Its ``faults`` are the scenarios in which it helps.
     """
 
     kind: str

@@ -234,3 +234,11 @@ def test_it_needs_neither_linux_nor_a_lab(tmp_path: Path) -> None:
     environ = {**os.environ, "PYTHONPATH": str(tmp_path), "PATH": "/nonexistent"}
     run = subprocess.run([sys.executable, *command], env=environ, capture_output=True, text=True, timeout=300)
     assert (run.returncode, run.stderr) == (0, "") and "promoted self to leader" in run.stdout
+
+
+@pytest.mark.slow
+def test_a_remedy_that_helps_in_some_scenarios_is_named(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    options = ["--dcs-placement", "shared", "--scenario", "dcs-lost", "--scenario", "dcs-majority-lost", "--runs", "1"]
+    _, output = answer(capfd, written(tmp_path, "ttl: 30"), *options)
+    assert "Remedy: failsafe_mode=true." in output
+    assert "It does not help in: dcs-majority-lost." in " ".join(output.split())

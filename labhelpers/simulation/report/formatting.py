@@ -147,6 +147,8 @@ def remedy_text(spec: ClusterSpec, remedy: Remedy) -> str:
     if "maximum_lag_on_failover" in remedy.change or any(result.worst_lost_seconds for result in remedy.results):
         lost = time_text(max(result.worst_lost_seconds for result in remedy.results))
         text += f" {tr('Lost commits')}{tr(':')} {lost}."
+    if remedy.remaining:
+        text += " " + tr("It does not help in: {listed}.", listed=", ".join(remedy.remaining))
     if local := [path for path in remedy.change if is_local(spec, path)]:
         text += " " + tr("In each member's file: {listed}", listed=", ".join(local)) + "."
     return text

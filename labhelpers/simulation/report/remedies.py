@@ -30,14 +30,17 @@ class Remedy:
     """What the simulation of the usual remedies for a finding has shown.
 
     Attributes:
-        change: The first change with which the finding no longer occurs, or None if none helps.
+        change: The first change with which the finding no longer occurs, or else the first that helps in some of its
+            scenarios; None if none helps.
         results: The results of the finding's scenarios with that change. Other scenarios were not simulated.
         rejected: The changes that were simulated and did not help.
+        remaining: The names of the finding's scenarios in which the change does not help; ``results`` omits them.
     """
 
     change: Change | None
     results: tuple[ScenarioResult, ...]
     rejected: tuple[Change, ...]
+    remaining: tuple[str, ...] = ()
 
 
 def find_remedy(simulator: Simulator, spec: ClusterSpec, finding: Surprise) -> Remedy:
@@ -49,6 +52,7 @@ def find_remedy(simulator: Simulator, spec: ClusterSpec, finding: Surprise) -> R
         finding: The finding, with the scenarios that show it.
     """
     rejected: list[Change] = []
+    partial: tuple[Change, tuple[str, ...]] | None = None
     for change in _CANDIDATES[finding.kind]:
         changed = apply_change(spec, change)
         if changed.cluster == spec.cluster:
@@ -58,9 +62,20 @@ def find_remedy(simulator: Simulator, spec: ClusterSpec, finding: Surprise) -> R
             results = tuple(simulator.results(changed, scenarios, seeds))
             if not _is_remedied(finding, results):
                 rejected.append(change)
+                remedied = tuple(result.scenario.name for result in results if _is_remedied(finding, [result]))
+                if remedied and not partial:
+                    partial = change, remedied
                 break
         else:
             return Remedy(change, results, tuple(rejected))
+    if partial:  # failsafe mode, say, helps only where all members are still alive
+        change, names = partial
+        changed = apply_change(spec, change)
+        attempts = simulator.results(changed, [scenario_named(changed, name) for name in names])
+        if results := tuple(result for result in attempts if _is_remedied(finding, [result])):
+            names = tuple(result.scenario.name for result in results)
+            rejected.remove(change)
+            return Remedy(change, results, tuple(rejected), tuple(name for name in finding.faults if name not in names))
     return Remedy(None, (), tuple(rejected))
 
 
