@@ -131,7 +131,7 @@ def simulate(
     runs = runs or (RUNS if has_objectives or against else TABLE_RUNS)
     with Simulator(range(seed, seed + runs)) as simulator:
         from labhelpers.cli.simulate_report import Report
-        from labhelpers.simulation.report.cluster_options import ClusterOptions
+        from labhelpers.simulation.report.cluster_cli_options import ClusterOptions
         from labhelpers.simulation.report.cluster_spec import describe, describe_other
         from labhelpers.simulation.report.objectives import objectives_for, select_scenarios
         from labhelpers.simulation.report.scenarios import scenario_named

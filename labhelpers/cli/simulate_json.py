@@ -7,7 +7,7 @@ from dataclasses import asdict
 from importlib.metadata import version
 
 from labhelpers.common import json_output_schemas
-from labhelpers.simulation.report.changes import Change, edit_config_command, is_local
+from labhelpers.simulation.report.apply_setting_changes import Change, edit_config_command, is_local
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.objectives import Miss, Objectives

@@ -14,7 +14,7 @@ from labhelpers.common import json_output_schemas
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.advice import Paragraph, recommendation_paragraphs, verdict_paragraphs
-from labhelpers.simulation.report.changes import Change, assignments
+from labhelpers.simulation.report.apply_setting_changes import Change, assignments
 from labhelpers.simulation.report.clamped_settings import effective_settings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.objectives import Objectives

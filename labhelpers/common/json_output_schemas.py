@@ -286,7 +286,7 @@ class SimulatedResultsJson(TypedDict):
 
     Attributes:
         faults: The outcome of each scenario; with ``--against``, only of those that end differently.
-        limits: Objects of the class ``labhelpers.simulation.survival.SurvivalLimit``, by the scenario's name.
+        limits: Objects of the class ``labhelpers.simulation.longest_survivable_fault.SurvivalLimit``, by scenario.
     """
 
     faults: list[ScenarioJson]
@@ -307,8 +307,8 @@ class SimulateJson(SimulatedResultsJson):
         etcd: The names of the DCS's servers.
         leader: The leader before the fault.
         settings: The settings as Patroni uses them. ``synchronous_mode`` is ``off``, ``on`` or ``quorum``.
-        assumptions: Objects of the class ``labhelpers.simulation.report.cluster_options.Assumption``.
-        caveats: Objects of the class ``labhelpers.simulation.sources.deployment.Caveat``.
+        assumptions: Objects of the class ``labhelpers.simulation.report.cluster_cli_options.Assumption``.
+        caveats: Objects of the class ``labhelpers.simulation.sources.deployment_model.Caveat``.
         corrections: Objects of the class ``labhelpers.simulation.report.clamped_settings.Correction``.
         not_simulated: The parts of the configuration that the simulation ignores.
         surprises: The findings; empty with ``--against``, ``--tell`` and ``--recommend``.

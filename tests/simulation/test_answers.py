@@ -27,7 +27,7 @@ from labhelpers.incidents.prediction.worker import answer
 from labhelpers.jupyter.widgets.panel_model import panel_state
 from labhelpers.simulation import Fault
 from labhelpers.simulation.model import RUNS
-from labhelpers.simulation.report.cluster_options import ClusterOptions
+from labhelpers.simulation.report.cluster_cli_options import ClusterOptions
 from labhelpers.simulation.report.cluster_spec import describe
 from labhelpers.simulation.report.formatting import span_text
 from labhelpers.simulation.report.process_pool import Simulator

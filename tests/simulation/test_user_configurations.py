@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from labhelpers.cli.main import main
-from labhelpers.simulation.report.cluster_options import ClusterOptions
+from labhelpers.simulation.report.cluster_cli_options import ClusterOptions
 from labhelpers.simulation.report.cluster_spec import describe
 from labhelpers.simulation.report.process_pool import Simulator
 from labhelpers.simulation.report.scenario_results import ScenarioResult, surprises

@@ -18,7 +18,7 @@ from urllib.parse import parse_qsl, urlparse
 import urllib3
 
 from labhelpers.simulation.engine.consul_cluster import LEADER_LEASE_SECONDS, RAFT_TIMEOUT_SECONDS, ConsulCluster
-from labhelpers.simulation.engine.dcs import KEY_PREFIX
+from labhelpers.simulation.engine.dcs_interface import KEY_PREFIX
 from labhelpers.simulation.engine.etcd import Reply
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.scheduler import Event, Scheduler

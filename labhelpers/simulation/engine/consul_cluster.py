@@ -9,7 +9,7 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
-from labhelpers.simulation.engine.dcs import Dcs
+from labhelpers.simulation.engine.dcs_interface import Dcs
 from labhelpers.simulation.engine.network import Network
 from labhelpers.simulation.engine.scheduler import Process, Scheduler
 

@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 
 import urllib3
 
-from labhelpers.simulation.engine.dcs import KEY_PREFIX, Dcs
+from labhelpers.simulation.engine.dcs_interface import KEY_PREFIX, Dcs
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.scheduler import Event, Scheduler
 

@@ -17,7 +17,7 @@ from urllib.parse import urlparse
 
 import urllib3
 
-from labhelpers.simulation.engine.dcs import KEY_PREFIX, SCOPE, Dcs
+from labhelpers.simulation.engine.dcs_interface import KEY_PREFIX, SCOPE, Dcs
 from labhelpers.simulation.engine.etcd import ELECTION_SECONDS, WATCH_SECONDS, Reply, timeout_seconds
 from labhelpers.simulation.engine.fake_stdlib import current_process
 from labhelpers.simulation.engine.network import Network, host

@@ -15,7 +15,7 @@ from simulated_patroni.exceptions import PatroniFatalException
 from simulated_patroni.version import __version__
 
 from labhelpers.simulation.engine import patroni_stubs
-from labhelpers.simulation.engine.dcs import SCOPE, Dcs
+from labhelpers.simulation.engine.dcs_interface import SCOPE, Dcs
 from labhelpers.simulation.engine.etcd import Reply
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.postgres import DATA, Server

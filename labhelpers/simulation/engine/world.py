@@ -11,7 +11,7 @@ from simulated_patroni.postgresql.sync import quote_standby_name
 
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.engine.consul import SimulatedConsul
-from labhelpers.simulation.engine.dcs import KEY_PREFIX, Dcs
+from labhelpers.simulation.engine.dcs_interface import KEY_PREFIX, Dcs
 from labhelpers.simulation.engine.etcd import SimulatedEtcd
 from labhelpers.simulation.engine.haproxy import HAProxy
 from labhelpers.simulation.engine.kubernetes import SimulatedKubernetes

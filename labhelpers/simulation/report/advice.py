@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report import formatting
-from labhelpers.simulation.report.changes import assignments, edit_config_command, is_local
+from labhelpers.simulation.report.apply_setting_changes import assignments, edit_config_command, is_local
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.objectives import Miss, Objectives
 from labhelpers.simulation.report.recommendation import SHORTEST_TIMES, Recommendation

@@ -1,6 +1,6 @@
-"""Decides what no Patroni setting says about a user's cluster: its watchdogs, service manager, clients and times.
+"""Chooses the simulation inputs that Patroni's settings omit: watchdogs, service manager, clients and durations.
 
-Each decision comes with its ``Assumption``. ``topology`` decides on the nodes.
+Each decision comes with its ``Assumption``. ``infer_topology`` decides on the nodes.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.config_allowlist import section
 from labhelpers.simulation.model import DcsSettings, Durations, HealthCheck, RestartPolicy, SimulatedCluster, Span
 from labhelpers.simulation.patroni_settings import Settings, is_on, may_lead, patroni_version, watchdog_mode
-from labhelpers.simulation.report.cluster_options import Assumption, ClusterOptions, origin_of
-from labhelpers.simulation.report.topology import standby_names
-from labhelpers.simulation.sources.deployment import Caveat, Deployment
+from labhelpers.simulation.report.cluster_cli_options import Assumption, ClusterOptions, origin_of
+from labhelpers.simulation.report.infer_topology import standby_names
+from labhelpers.simulation.sources.deployment_model import Caveat, Deployment
 
 Members = Mapping[str, Mapping[str, Any]]
 

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field, replace
 
 from labhelpers.common.errors import UnknownNodeError
 from labhelpers.simulation import SimulatedCluster
-from labhelpers.simulation.report import assumptions, topology
-from labhelpers.simulation.report.cluster_options import Assumption, ClusterOptions
-from labhelpers.simulation.sources.deployment import Caveat, Deployment, one_cluster
-from labhelpers.simulation.sources.keys import KeyReport
+from labhelpers.simulation.report import choose_assumptions, infer_topology
+from labhelpers.simulation.report.cluster_cli_options import Assumption, ClusterOptions
+from labhelpers.simulation.sources.classify_config_keys import KeyReport
+from labhelpers.simulation.sources.deployment_model import Caveat, Deployment, one_cluster
 from labhelpers.simulation.sources.reader import read_sources
 from labhelpers.simulation.sources.rest_api import TlsFiles
 
@@ -98,15 +98,15 @@ def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> 
 
 
 def _build_spec(deployment: Deployment, options: ClusterOptions) -> ClusterSpec:
-    dcs, dcs_assumption, dcs_caveats = topology.choose_dcs(deployment, options)
-    settings, settings_assumption, settings_caveats = assumptions.choose_settings(deployment)
-    members, members_assumption = topology.choose_members(deployment, settings, options)
-    dcs_nodes, dcs, node_assumptions = topology.choose_dcs_nodes(deployment, dcs, list(members), options)
-    leader, leader_assumption = assumptions.choose_leader(deployment, members, options)
-    watchdogs, watchdog_assumption = assumptions.choose_watchdogs(deployment, members, options)
-    restart, restart_assumption = assumptions.choose_restart(deployment, dcs, options)
-    health_check, client_assumptions = assumptions.choose_clients(deployment, options)
-    durations, time_assumptions = assumptions.choose_durations(options)
+    dcs, dcs_assumption, dcs_caveats = infer_topology.choose_dcs(deployment, options)
+    settings, settings_assumption, settings_caveats = choose_assumptions.choose_settings(deployment)
+    members, members_assumption = infer_topology.choose_members(deployment, settings, options)
+    dcs_nodes, dcs, node_assumptions = infer_topology.choose_dcs_nodes(deployment, dcs, list(members), options)
+    leader, leader_assumption = choose_assumptions.choose_leader(deployment, members, options)
+    watchdogs, watchdog_assumption = choose_assumptions.choose_watchdogs(deployment, members, options)
+    restart, restart_assumption = choose_assumptions.choose_restart(deployment, dcs, options)
+    health_check, client_assumptions = choose_assumptions.choose_clients(deployment, options)
+    durations, time_assumptions = choose_assumptions.choose_durations(options)
     cluster = SimulatedCluster(
         members,
         dcs_nodes,
@@ -124,7 +124,12 @@ def _build_spec(deployment: Deployment, options: ClusterOptions) -> ClusterSpec:
     all_assumptions = (
         *(settings_assumption, members_assumption, leader_assumption, dcs_assumption, *node_assumptions),
         *(watchdog_assumption, restart_assumption, *client_assumptions, *time_assumptions),
-        *assumptions.software_assumptions(deployment, cluster),
+        *choose_assumptions.software_assumptions(deployment, cluster),
     )
-    caveats = (*assumptions.caveats_for(deployment, cluster), *dcs_caveats, *settings_caveats, *deployment.caveats)
+    caveats = (
+        *choose_assumptions.caveats_for(deployment, cluster),
+        *dcs_caveats,
+        *settings_caveats,
+        *deployment.caveats,
+    )
     return ClusterSpec(cluster, leader, options.sites, all_assumptions, tuple(dict.fromkeys(caveats)), deployment)

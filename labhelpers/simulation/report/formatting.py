@@ -7,15 +7,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from labhelpers.common.i18n import decimal, tr
+from labhelpers.simulation.longest_survivable_fault import SurvivalLimit
 from labhelpers.simulation.model import Span
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
-from labhelpers.simulation.report.changes import assignments, is_local
+from labhelpers.simulation.report.apply_setting_changes import assignments, is_local
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.remedies import Remedy
 from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.summary import OutcomeSummary
-from labhelpers.simulation.survival import SurvivalLimit
 
 SHOWN_NAMES = 2
 

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Self
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import InitialState, SimulatedCluster, SimulationSummary
+from labhelpers.simulation.longest_survivable_fault import survival_limit
 from labhelpers.simulation.patroni_settings import Timing
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.fork_server import start_fork_server
 from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
-from labhelpers.simulation.survival import survival_limit
 
 if TYPE_CHECKING:
     from labhelpers.simulation.engine.world_cache import WorldCache

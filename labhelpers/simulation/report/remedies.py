@@ -5,7 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from labhelpers.simulation.report.changes import COMMITS_WAIT, FAILSAFE, SYNCHRONOUS, WATCHDOG, Change, apply_change
+from labhelpers.simulation.report.apply_setting_changes import (
+    COMMITS_WAIT,
+    FAILSAFE,
+    SYNCHRONOUS,
+    WATCHDOG,
+    Change,
+    apply_change,
+)
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.process_pool import Simulator
 from labhelpers.simulation.report.scenario_results import ScenarioResult, Surprise, surprises

@@ -1,4 +1,4 @@
-"""Judges the summarised runs of scenarios: their worst figures, and the findings among them."""
+"""Holds each simulated scenario's worst outage, data loss and split brain, and finds the surprising results."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import tr
+from labhelpers.simulation.longest_survivable_fault import SurvivalLimit
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.summary import OutcomeSummary, SimulationSummary, effects
-from labhelpers.simulation.survival import SurvivalLimit
 from labhelpers.simulation.trace import WATCHDOG_RESET, LogLine, Outcome, Trace
 
 

@@ -20,7 +20,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.simulation import config_allowlist as allowed
 from labhelpers.simulation import patroni_settings
 from labhelpers.simulation.model import SIMULATED_PARAMETERS
-from labhelpers.simulation.sources.files import UnusableSourceError
+from labhelpers.simulation.sources.yaml_loading import UnusableSourceError
 
 KeyStatus: TypeAlias = Literal["simulated", "irrelevant", "not-simulated", "ignored"]
 """What becomes of a key.

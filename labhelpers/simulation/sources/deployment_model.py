@@ -1,4 +1,4 @@
-"""What a user's sources say about a cluster, without secrets and before anything is assumed."""
+"""Data classes for a user's cluster as its configuration describes it, without secrets or assumed values."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from labhelpers.common.i18n import tr
 from labhelpers.simulation import patroni_settings
 from labhelpers.simulation.config_allowlist import SHARED_PARAMETERS, chosen, own_settings_of, section, settings_of
 from labhelpers.simulation.model import MOST_NODES, DcsSettings, RestartPolicy
-from labhelpers.simulation.sources.files import UnusableSourceError, refuse_placeholders
-from labhelpers.simulation.sources.keys import KeyReport
+from labhelpers.simulation.sources.classify_config_keys import KeyReport
+from labhelpers.simulation.sources.yaml_loading import UnusableSourceError, refuse_placeholders
 
 NAME = re.compile(r"\w[\w.:-]{0,252}")
 """A name of a member, a host or a site."""

@@ -9,8 +9,9 @@ from typing import Any
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.config_allowlist import section
 from labhelpers.simulation.model import DcsSettings
-from labhelpers.simulation.sources import keys
-from labhelpers.simulation.sources.deployment import (
+from labhelpers.simulation.sources import classify_config_keys
+from labhelpers.simulation.sources.classify_config_keys import KeyReport, KeyStatus
+from labhelpers.simulation.sources.deployment_model import (
     NAME,
     SPILO_SETTINGS,
     Caveat,
@@ -20,9 +21,8 @@ from labhelpers.simulation.sources.deployment import (
     dynamic_settings,
     member_count,
 )
-from labhelpers.simulation.sources.files import UnusableSourceError, refuse_placeholders
-from labhelpers.simulation.sources.keys import KeyReport, KeyStatus
-from labhelpers.simulation.sources.local_config import Fragment, merged
+from labhelpers.simulation.sources.merge_patroni_config import Fragment, merged
+from labhelpers.simulation.sources.yaml_loading import UnusableSourceError, refuse_placeholders
 
 _ZALANDO, _CRUNCHY = ("acid.zalan.do", "postgresql"), ("postgres-operator.crunchydata.com", "PostgresCluster")
 _ZALANDO_SETTINGS = (
@@ -110,8 +110,8 @@ def _zalando(spec: Mapping[Any, Any], source: str) -> tuple[int, Mapping[Any, An
     parameters = {"postgresql": {"parameters": section(spec, "postgresql").get("parameters")}}
     reports = [
         KeyReport(source, "spec.numberOfInstances", "simulated"),
-        *keys.account_dynamic(settings, source, "spec.patroni."),
-        *keys.account_dynamic(parameters, source, "spec."),
+        *classify_config_keys.account_dynamic(settings, source, "spec.patroni."),
+        *classify_config_keys.account_dynamic(parameters, source, "spec."),
         *_other_fields(patroni, _ZALANDO_SETTINGS, source, "spec.patroni.", "ignored"),
         *_other_fields(section(spec, "postgresql"), ("parameters",), source, "spec.postgresql.", "ignored"),
         *_other_fields(spec, ("numberOfInstances", "patroni", "postgresql"), source, "spec."),
@@ -141,11 +141,11 @@ def _crunchy(spec: Mapping[Any, Any], source: str) -> tuple[int, Mapping[Any, An
             replace(report, status="ignored", reason=tr("the operator overwrites it with {value}", value=value))
             if (value := overwritten.get(report.path))
             else report
-            for report in keys.account_dynamic(settings, source, prefix)
+            for report in classify_config_keys.account_dynamic(settings, source, prefix)
         ),
         *(
             replace(report, path=report.path.replace("postgresql.", "spec.config.", 1))
-            for report in keys.account_dynamic({"postgresql": {"parameters": parameters}}, source)
+            for report in classify_config_keys.account_dynamic({"postgresql": {"parameters": parameters}}, source)
         ),
         *_other_fields(patroni, ("dynamicConfiguration", *time_fields), source, "spec.patroni."),
         *_other_fields(section(spec, "config"), ("parameters",), source, "spec.config."),
@@ -167,4 +167,4 @@ def _other_fields(
         if name in _IRRELEVANT:
             yield KeyReport(source, f"{prefix}{name}", "irrelevant")
         elif name not in handled:
-            yield KeyReport(source, prefix + keys.printable_key(name, value), status, reason)
+            yield KeyReport(source, prefix + classify_config_keys.printable_key(name, value), status, reason)

@@ -1,4 +1,4 @@
-"""Recognises Patroni's own documents, and merges a member's fragments and ``PATRONI_*`` variables as Patroni does."""
+"""Recognises Patroni configuration files, and merges a member's files and ``PATRONI_*`` variables as Patroni does."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from typing import Any, Literal
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import patroni_settings
 from labhelpers.simulation.config_allowlist import section
-from labhelpers.simulation.sources import files, keys
-from labhelpers.simulation.sources.files import UnusableSourceError
-from labhelpers.simulation.sources.keys import KeyReport
+from labhelpers.simulation.sources import classify_config_keys, yaml_loading
+from labhelpers.simulation.sources.classify_config_keys import KeyReport
+from labhelpers.simulation.sources.yaml_loading import UnusableSourceError
 
 _ASSIGNMENT = re.compile(r"""^[ \t]*(?:export +)?([A-Za-z_]\w*)=(?:"([^"]*)"|'([^']*)'|(.*?))(?: +#.*)?[ \t]*$""", re.M)
 _WHOLE_CONFIGURATION = "PATRONI_CONFIGURATION"
@@ -50,18 +50,31 @@ def document_kind(document: object) -> Literal["local", "dynamic"] | None:
     """
     if not isinstance(document, Mapping) or not document:
         return None
-    local_keys, dynamic_keys = keys.top_level_keys(dynamic=False), keys.top_level_keys(dynamic=True)
-    if 2 * sum(bool(keys.similar(name, local_keys | dynamic_keys)) for name in document) < len(document):
+    local_keys, dynamic_keys = (
+        classify_config_keys.top_level_keys(dynamic=False),
+        classify_config_keys.top_level_keys(dynamic=True),
+    )
+    if 2 * sum(bool(classify_config_keys.similar(name, local_keys | dynamic_keys)) for name in document) < len(
+        document
+    ):
         return None
     if any(name in document for name in ("name", "scope", "restapi", "bootstrap", *patroni_settings.dcs_sections())):
-        has_setting = any(keys.has_known_key(section(document, name), name) for name in local_keys)
+        has_setting = any(classify_config_keys.has_known_key(section(document, name), name) for name in local_keys)
         return "local" if has_setting or "scope" in document or set(document) <= local_keys else None
-    if any(keys.similar(name, dynamic_keys - local_keys) for name in document):
+    if any(classify_config_keys.similar(name, dynamic_keys - local_keys) for name in document):
         return "dynamic"
     postgresql = section(document, "postgresql")
     if set(document) == {"postgresql"} and not any(name in postgresql for name in _ONLY_LOCAL):
-        return "dynamic" if keys.has_known_key(postgresql, f"{keys.DYNAMIC}postgresql") else None
-    return "local" if any(keys.has_known_key(section(document, name), name) for name in local_keys) else None
+        return (
+            "dynamic"
+            if classify_config_keys.has_known_key(postgresql, f"{classify_config_keys.DYNAMIC}postgresql")
+            else None
+        )
+    return (
+        "local"
+        if any(classify_config_keys.has_known_key(section(document, name), name) for name in local_keys)
+        else None
+    )
 
 
 _ONLY_LOCAL = ("listen", "connect_address", "proxy_address", "config_dir", "data_dir", "pgpass", "authentication")
@@ -78,7 +91,9 @@ def fragment_of(document: Mapping[Any, Any], source: str, text: str = "") -> Fra
     Raises:
         UnusableSourceError: See ``keys.account_local``.
     """
-    return Fragment(source, document, (*keys.account_local(document, source), *overwritten_keys(text, source)))
+    return Fragment(
+        source, document, (*classify_config_keys.account_local(document, source), *overwritten_keys(text, source))
+    )
 
 
 def overwritten_keys(text: str, source: str) -> Iterator[KeyReport]:
@@ -88,9 +103,9 @@ def overwritten_keys(text: str, source: str) -> Iterator[KeyReport]:
         text: The text of a YAML file.
         source: The file's name.
     """
-    for name, line in files.repeated_keys(text):
+    for name, line in yaml_loading.repeated_keys(text):
         reason = tr("line {line} is overwritten by a later key of the same name", line=line)
-        yield KeyReport(source, keys.printable_key(name, line), "ignored", reason)
+        yield KeyReport(source, classify_config_keys.printable_key(name, line), "ignored", reason)
 
 
 def fragment_paths(directory: Path) -> list[Path]:
@@ -144,7 +159,9 @@ def with_variables(base: Fragment | None, variables: Mapping[str, str], source: 
     own_variables = {name: value for name, value in variables.items() if name.startswith("PATRONI_")}
     if base is None and (text := own_variables.pop(_WHOLE_CONFIGURATION, "")):
         reason = tr("not read beside PATRONI_CONFIGURATION")
-        unread = tuple(KeyReport(source, keys.printable_key(name, ""), "ignored", reason) for name in own_variables)
+        unread = tuple(
+            KeyReport(source, classify_config_keys.printable_key(name, ""), "ignored", reason) for name in own_variables
+        )
         return merged([embedded_fragment(text, source), Fragment(source, {}, unread)])
     try:
         config, unread_names = patroni_settings.environment_configuration(own_variables)
@@ -153,9 +170,11 @@ def with_variables(base: Fragment | None, variables: Mapping[str, str], source: 
     for name, value in own_variables.items():
         # Patroni parses a list as YAML, which would drop or garble a placeholder.
         if name.endswith("_HOSTS"):
-            files.refuse_placeholders({name: value}, source)
+            yaml_loading.refuse_placeholders({name: value}, source)
     reason = tr("not one of Patroni's variables, although a start script may use it")
-    unread = tuple(KeyReport(source, keys.printable_key(name, ""), "ignored", reason) for name in unread_names)
+    unread = tuple(
+        KeyReport(source, classify_config_keys.printable_key(name, ""), "ignored", reason) for name in unread_names
+    )
     return merged([*([base] if base else []), fragment_of(config, source), Fragment(source, {}, unread)])
 
 
@@ -169,7 +188,7 @@ def embedded_fragment(text: str, source: str) -> Fragment:
     Raises:
         UnusableSourceError: The value is not one YAML mapping.
     """
-    documents = files.parse_yaml(text, source)
+    documents = yaml_loading.parse_yaml(text, source)
     if len(documents) != 1 or not isinstance(documents[0], Mapping):
         raise UnusableSourceError(source, tr("Patroni cannot load it. Check it with: patroni --validate-config"))
     return fragment_of(documents[0], source, text)

@@ -1,4 +1,4 @@
-"""Recognises each of a user's sources, and combines them into one deployment."""
+"""Detects the format of each configuration source that a user gives, and combines them into one deployment."""
 
 from __future__ import annotations
 
@@ -12,18 +12,18 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import patroni_settings
 from labhelpers.simulation.config_allowlist import section
-from labhelpers.simulation.sources import compose, files, keys, local_config, manifests
-from labhelpers.simulation.sources.deployment import (
+from labhelpers.simulation.sources import classify_config_keys, compose, manifests, merge_patroni_config, yaml_loading
+from labhelpers.simulation.sources.classify_config_keys import KeyReport
+from labhelpers.simulation.sources.deployment_model import (
     Caveat,
     Deployment,
     configured_member,
     dynamic_settings,
     one_cluster,
 )
-from labhelpers.simulation.sources.files import UnusableSourceError
-from labhelpers.simulation.sources.keys import KeyReport
-from labhelpers.simulation.sources.local_config import Fragment
+from labhelpers.simulation.sources.merge_patroni_config import Fragment
 from labhelpers.simulation.sources.rest_api import TlsFiles, read_rest_api
+from labhelpers.simulation.sources.yaml_loading import UnusableSourceError
 
 
 @dataclass(slots=True)
@@ -66,7 +66,7 @@ def read_sources(names: Sequence[str], tls: TlsFiles) -> Deployment:
 
 
 def _add_directory(sources: _Sources, directory: Path) -> None:
-    paths = local_config.fragment_paths(directory)
+    paths = merge_patroni_config.fragment_paths(directory)
     if not paths:
         raise UnusableSourceError(directory, tr("this directory has no .yml or .yaml file."))
     contents = _Sources()
@@ -86,34 +86,37 @@ def _add_directory(sources: _Sources, directory: Path) -> None:
         for path in paths:
             _add_file(sources, path)
     else:
-        sources.fragments.append(replace(local_config.merged(contents.fragments), source=str(directory)))
+        sources.fragments.append(replace(merge_patroni_config.merged(contents.fragments), source=str(directory)))
 
 
 def _add_file(sources: _Sources, path: Path, in_directory: bool = False) -> None:
-    source, text = str(path), files.read_text(path)
+    source, text = str(path), yaml_loading.read_text(path)
     if text.startswith("#!"):
         raise UnusableSourceError(
             path, tr("this is a script. Give the configuration or the variables that it produces.")
         )
     if re.search(r"^(export +)?PATRONI_\w+=", text, re.MULTILINE):
-        sources.environments.append((source, local_config.parse_variables(text)))
+        sources.environments.append((source, merge_patroni_config.parse_variables(text)))
         return
-    documents = files.parse_yaml(text, source)
+    documents = yaml_loading.parse_yaml(text, source)
     if any(map(manifests.is_manifest, documents)):
         sources.clusters.append(manifests.read_manifests(documents, source))
         return
     if len(documents) > 1:
         raise UnusableSourceError(path, tr("it has several YAML documents, and Patroni reads files with one."))
     document = documents[0] if documents else None
-    kind = local_config.document_kind(document)
+    kind = merge_patroni_config.document_kind(document)
     if document is not None and compose.is_compose_file(document):
         sources.compose_files.append((path, document))
     elif document is None or (kind is None and not (in_directory and isinstance(document, Mapping))):
         raise UnusableSourceError(path, _why_foreign(document))
     elif kind == "local" or in_directory:
-        sources.fragments.append(local_config.fragment_of(document, source, text))
+        sources.fragments.append(merge_patroni_config.fragment_of(document, source, text))
     else:
-        reports = (*keys.account_dynamic(document, source), *local_config.overwritten_keys(text, source))
+        reports = (
+            *classify_config_keys.account_dynamic(document, source),
+            *merge_patroni_config.overwritten_keys(text, source),
+        )
         sources.dynamic.append(Fragment(source, document, reports))
 
 
@@ -124,7 +127,7 @@ def _why_foreign(document: object) -> str:
                 "Patroni does not read this file; {key} looks like input for a Helm chart or an Ansible role, which "
                 "adds settings of its own. Give the patroni.yml that it produces, or the output of patronictl "
                 "show-config.",
-                key=keys.printable_key(name, value),
+                key=classify_config_keys.printable_key(name, value),
             )
     return tr(
         "there is no Patroni setting in it. Give a member's patroni.yml or directory, PATRONI_* variables, a Compose "
@@ -138,7 +141,7 @@ def _combine(sources: _Sources) -> Deployment:
         # Beside other files, one with nothing but a postgresql section is a fragment.
         for fragment in [fragment for fragment in sources.dynamic if set(fragment.config) == {"postgresql"}]:
             sources.dynamic.remove(fragment)
-            sources.fragments.append(local_config.fragment_of(fragment.config, fragment.source))
+            sources.fragments.append(merge_patroni_config.fragment_of(fragment.config, fragment.source))
         sources.fragments.sort(key=lambda fragment: (Path(fragment.source).name, fragment.source))
     if len(sources.dynamic) > 1:
         raise UsageError(
@@ -178,7 +181,7 @@ def _member_files(sources: _Sources) -> list[Fragment]:
     member_files = []
     for name in names if sources.fragments else ():
         parts = [fragment for fragment in sources.fragments if fragment.name in (name, "")]
-        member_files.append(local_config.merged(parts))
+        member_files.append(merge_patroni_config.merged(parts))
         if len({str(section(part.config, "restapi").get("connect_address") or "") for part in parts} - {""}) > 1:
             reason = tr("these files have different addresses, but not different names. Give each member its own name.")
             raise UnusableSourceError(member_files[-1].source, reason)
@@ -202,14 +205,19 @@ def _with_environments(
     unused_files = [base for base in member_files if not any(base is pair[0] for pair in pairs)]
     pairs += [(base, {}, environments[0][0]) for base in unused_files]
     return [
-        local_config.with_variables(base, {**common, **own}, source)
+        merge_patroni_config.with_variables(base, {**common, **own}, source)
         for base, own, source in pairs or [(None, {}, environments[0][0])]
     ]
 
 
 def _with_dynamic(deployment: Deployment, dynamic: Fragment) -> Deployment:
     """Let the current dynamic configuration replace ``bootstrap.dcs``, or the settings of a manifest."""
-    superseded = (keys.DYNAMIC, "spec.patroni.", "spec.postgresql.parameters.", "spec.config.parameters.")
+    superseded = (
+        classify_config_keys.DYNAMIC,
+        "spec.patroni.",
+        "spec.postgresql.parameters.",
+        "spec.config.parameters.",
+    )
     reports = (
         replace(report, status="irrelevant") if report.path.startswith(superseded) and not report.reason else report
         for report in deployment.keys

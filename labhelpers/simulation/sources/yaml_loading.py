@@ -1,4 +1,4 @@
-"""Loads YAML and JSON files, and recognises unrendered templates. No error message quotes a file."""
+"""Loads YAML and JSON files and rejects unrendered templates, without quoting file contents in errors."""
 
 from __future__ import annotations
 
