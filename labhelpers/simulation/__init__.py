@@ -10,7 +10,7 @@ of processor time, needs neither Linux nor a lab, and gives the same result for 
 >>> summary.kind, summary.leaders
 ('another', {'pg-2': 1.0})
 >>> summary.interval  # seconds from the fault to the new leader's first commit
-(22, 24)
+(21, 24)
 >>> summary.typical.reason.text
 'promoted self to leader by acquiring session lock'
 

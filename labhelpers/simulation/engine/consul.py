@@ -137,7 +137,7 @@ class SimulatedConsul(ConsulCluster):
 
     def _at_server(self, server: str, request: _Request) -> Reply:
         if "stale" in request.query:
-            return self._read(request, server)
+            return self._answer_get(request, server)
         deadline = self.scheduler.now + HOLD_SECONDS
         while not self._knows_leader(server):
             if self.scheduler.now >= deadline:
@@ -167,11 +167,11 @@ class SimulatedConsul(ConsulCluster):
             return self._create_session(request)
         if request.path.startswith("/v1/session/renew/"):
             return self._renew_session(request.path.rpartition("/")[2])
-        return self._read(request, self.leader) if request.method == "GET" else self._write(request)
+        return self._answer_get(request, self.leader) if request.method == "GET" else self._write(request)
 
     # Keys
 
-    def _read(self, request: _Request, server: str) -> Reply:
+    def _answer_get(self, request: _Request, server: str) -> Reply:
         """Return a key or a prefix. A blocking query waits until the index exceeds the one that the client has."""
         path, query = request.path.removeprefix("/v1/kv/"), request.query
         deadline = self.scheduler.now

@@ -102,8 +102,7 @@ def read_compose_file(document: Mapping[Any, Any], path: Path, image_files: Sequ
         raise UnusableSourceError(unused_files[0].source, reason)
     if not any(member.dcs for member in members) and without_file:
         reason = tr(
-            "the configuration of {services} is inside the image. Give that file too: workshop simulate {path} "
-            "patroni.yml",
+            "the configuration of {services} is inside the image. Give that file too, after {path}.",
             services=", ".join(dict.fromkeys(without_file)),
             path=path,
         )
