@@ -19,24 +19,22 @@ CALLS = {
 """For each call's options: what is measured, the text that shows it, and its target in seconds."""
 
 
-def timed_lines(source: str, options: str) -> tuple[list[tuple[float, str]], float]:
-    """Return each printed line with its seconds since the start, and the processor seconds of the whole call."""
+def timed_lines(source: str, options: str) -> list[tuple[float, str]]:
+    """Return each printed line with its seconds since the start."""
     command = [sys.executable, "-m", "labhelpers.cli", "simulate", source, *options.split()]
-    started_at, before = time.monotonic(), os.times()
+    started_at = time.monotonic()
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=os.environ) as process:
-        lines = [(time.monotonic() - started_at, line) for line in process.stdout or ()]
-    after = os.times()
-    return lines, after.children_user + after.children_system - before.children_user - before.children_system
+        return [(time.monotonic() - started_at, line) for line in process.stdout or ()]
 
 
 def main(source: str = str(EXAMPLE)) -> int:
-    print("| until | measured | target | processor time of the whole call |\n|---|--:|--:|--:|")
+    print("| until | measured | target |\n|---|--:|--:|")
     is_met = True
     for options, milestones in CALLS.items():
-        lines, processor_seconds = timed_lines(source, options)
+        lines = timed_lines(source, options)
         for title, text, target in milestones:
             seconds = next((at for at, line in lines if text in line), float("inf"))
-            print(f"| {title} | {seconds:.1f} s | {target} s | {processor_seconds:.0f} s |", flush=True)
+            print(f"| {title} | {seconds:.1f} s | {target} s |", flush=True)
             is_met &= seconds <= target
     return 0 if is_met else 1
 
