@@ -7,6 +7,7 @@ Each greenlet gets its stack from WebAssembly's JavaScript Promise Integration
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 from pyodide.code import run_js
@@ -67,7 +68,8 @@ class greenlet:  # noqa: N801 - the name is the library's
     def _main(self) -> None:
         global _current
         try:
-            self._target()
+            with suppress(GreenletExit):
+                self._target()
         finally:
             self.dead, _current = True, self.parent
             self.parent._wake(None)
