@@ -18,6 +18,7 @@ from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.clients.pgbackrest import STANZA
+from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab
 
 CUSTOMERS = 1000
@@ -52,9 +53,7 @@ def rows(lab: Lab) -> Findings:
                 "The target is the moment before the DROP. Stop everything and restore again, to a slightly "
                 "earlier time."
             )
-            command = on_cell(
-                node, f"grep 'stopping before' /var/log/postgresql/postgresql-{lab.topology.instance}.log | tail -n 1"
-            )
+            command = on_cell(node, f"grep 'stopping before' {log_path(lab.topology)} | tail -n 1")
             yield Finding("table-missing", node, observed, f"{CUSTOMERS}", hint, remedy, command)
         elif fact["rows"] != f"{CUSTOMERS} {CUSTOMERS}":
             total, original = fact["rows"].split()

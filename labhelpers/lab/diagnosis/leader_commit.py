@@ -17,6 +17,7 @@ from labhelpers.lab.clients.commit_probe import commit_as_client, commit_as_supe
 from labhelpers.lab.clients.postgres import answer_within
 from labhelpers.lab.diagnosis import commit_failures
 from labhelpers.lab.diagnosis.commit_failure_details import ServerState, read_server_state
+from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.diagnosis.unresponsive_postgres import connection_error
 from labhelpers.lab.lab import Lab
@@ -147,7 +148,7 @@ def _failed(lab: Lab, node: str, reason: str) -> CommitResult:
 
 
 def _log_command(lab: Lab) -> str:
-    return f"tail /var/log/postgresql/postgresql-{lab.topology.instance}.log"
+    return f"tail {log_path(lab.topology)}"
 
 
 def _archiving_problems(lab: Lab, node: str, connection: psycopg.Connection[Any]) -> list[Problem]:

@@ -14,6 +14,7 @@ from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis import Problem, health_problems
+from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab
 
 
@@ -59,7 +60,7 @@ def _service_finding(lab: Lab, problem: Problem) -> Finding:
 
 
 def _show_logs(lab: Lab, node: str) -> str:
-    log = f"/var/log/postgresql/postgresql-{lab.topology.instance}.log"
+    log = log_path(lab.topology)
     return on_cell(node, f"tail -n 15 {log}; journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager")
 
 
