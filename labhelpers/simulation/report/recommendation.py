@@ -18,15 +18,23 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.simulation.patroni_settings import Settings
-from labhelpers.simulation.report import apply_setting_changes
-from labhelpers.simulation.report.apply_setting_changes import Change, apply_change
+from labhelpers.simulation.report.apply_setting_changes import (
+    COMMITS_WAIT,
+    FAILSAFE,
+    PARAMETERS,
+    SYNCHRONOUS,
+    WATCHDOG,
+    Change,
+    apply_change,
+    leader_parameters,
+)
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.objectives import Miss, Objectives
 from labhelpers.simulation.report.process_pool import Simulator, require_all
 from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import scenario_named
 
-SENDER_TIMEOUT = apply_setting_changes.PARAMETERS + "wal_sender_timeout"
+SENDER_TIMEOUT = PARAMETERS + "wal_sender_timeout"
 SHORTEST_TIMES = {"ttl": 20, "retry_timeout": 3, "loop_wait": 2, SENDER_TIMEOUT: 5, "primary_start_timeout": 0}
 """The lowest values that are tried, in seconds and in the order in which they are raised again. Patroni accepts no
 lower ``ttl`` or ``retry_timeout``."""
@@ -104,10 +112,7 @@ class _Search:
         self._failed_runs: list[_Run] = []
         self._rejections: dict[object, _Run] = {}
         """The run that each rejected change has failed."""
-        settings, parameters = (
-            Settings.from_config(spec.cluster.settings),
-            apply_setting_changes.leader_parameters(spec),
-        )
+        settings, parameters = Settings.from_config(spec.cluster.settings), leader_parameters(spec)
         sender_milliseconds = parse_int(parameters.get("wal_sender_timeout", "60s"), "ms")
         self._current = {
             "ttl": int(settings.timing.ttl_seconds),
@@ -233,19 +238,16 @@ def _mode_changes(spec: ClusterSpec, settings: Settings) -> list[Change]:
     cluster = spec.cluster
     replication: list[Change] = [{}]
     if settings.synchronous != "on":
-        replication.append(apply_setting_changes.SYNCHRONOUS)
+        replication.append(SYNCHRONOUS)
     if settings.synchronous != "quorum" and len(cluster.members) > 2:
         replication.append({"synchronous_mode": "quorum"})
     if settings.synchronous != "off":
         replication.append({"synchronous_mode": False})
-    commit_level = str(apply_setting_changes.leader_parameters(spec).get("synchronous_commit", "on")).lower()
+    commit_level = str(leader_parameters(spec).get("synchronous_commit", "on")).lower()
     switches = [
-        (apply_setting_changes.COMMITS_WAIT, commit_level not in ("on", "true", "remote_apply")),
-        (apply_setting_changes.FAILSAFE, not settings.failsafe),
-        (
-            apply_setting_changes.WATCHDOG,
-            cluster.watchdogs != set(cluster.members) and cluster.dcs.kind != "kubernetes",
-        ),
+        (COMMITS_WAIT, commit_level not in ("on", "true", "remote_apply")),
+        (FAILSAFE, not settings.failsafe),
+        (WATCHDOG, cluster.watchdogs != set(cluster.members) and cluster.dcs.kind != "kubernetes"),
         ({"synchronous_mode_strict": False}, settings.strict),
     ]
     choices: list[tuple[Change, Change]] = [({}, switch) for switch, applies in switches if applies]

@@ -12,8 +12,16 @@ from typing import Any, Literal
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import patroni_settings
 from labhelpers.simulation.config_allowlist import section
-from labhelpers.simulation.sources import classify_config_keys, yaml_loading
-from labhelpers.simulation.sources.classify_config_keys import KeyReport
+from labhelpers.simulation.sources import yaml_loading
+from labhelpers.simulation.sources.classify_config_keys import (
+    DYNAMIC,
+    KeyReport,
+    account_local,
+    has_known_key,
+    printable_key,
+    similar,
+    top_level_keys,
+)
 from labhelpers.simulation.sources.yaml_loading import UnusableSourceError
 
 _ASSIGNMENT = re.compile(r"""^[ \t]*(?:export +)?([A-Za-z_]\w*)=(?:"([^"]*)"|'([^']*)'|(.*?))(?: +#.*)?[ \t]*$""", re.M)
@@ -50,31 +58,18 @@ def document_kind(document: object) -> Literal["local", "dynamic"] | None:
     """
     if not isinstance(document, Mapping) or not document:
         return None
-    local_keys, dynamic_keys = (
-        classify_config_keys.top_level_keys(dynamic=False),
-        classify_config_keys.top_level_keys(dynamic=True),
-    )
-    if 2 * sum(bool(classify_config_keys.similar(name, local_keys | dynamic_keys)) for name in document) < len(
-        document
-    ):
+    local_keys, dynamic_keys = top_level_keys(dynamic=False), top_level_keys(dynamic=True)
+    if 2 * sum(bool(similar(name, local_keys | dynamic_keys)) for name in document) < len(document):
         return None
     if any(name in document for name in ("name", "scope", "restapi", "bootstrap", *patroni_settings.dcs_sections())):
-        has_setting = any(classify_config_keys.has_known_key(section(document, name), name) for name in local_keys)
+        has_setting = any(has_known_key(section(document, name), name) for name in local_keys)
         return "local" if has_setting or "scope" in document or set(document) <= local_keys else None
-    if any(classify_config_keys.similar(name, dynamic_keys - local_keys) for name in document):
+    if any(similar(name, dynamic_keys - local_keys) for name in document):
         return "dynamic"
     postgresql = section(document, "postgresql")
     if set(document) == {"postgresql"} and not any(name in postgresql for name in _ONLY_LOCAL):
-        return (
-            "dynamic"
-            if classify_config_keys.has_known_key(postgresql, f"{classify_config_keys.DYNAMIC}postgresql")
-            else None
-        )
-    return (
-        "local"
-        if any(classify_config_keys.has_known_key(section(document, name), name) for name in local_keys)
-        else None
-    )
+        return "dynamic" if has_known_key(postgresql, f"{DYNAMIC}postgresql") else None
+    return "local" if any(has_known_key(section(document, name), name) for name in local_keys) else None
 
 
 _ONLY_LOCAL = ("listen", "connect_address", "proxy_address", "config_dir", "data_dir", "pgpass", "authentication")
@@ -89,11 +84,9 @@ def fragment_of(document: Mapping[Any, Any], source: str, text: str = "") -> Fra
         text: The file's text, in which repeated keys are looked for.
 
     Raises:
-        UnusableSourceError: See ``keys.account_local``.
+        UnusableSourceError: See ``account_local``.
     """
-    return Fragment(
-        source, document, (*classify_config_keys.account_local(document, source), *overwritten_keys(text, source))
-    )
+    return Fragment(source, document, (*account_local(document, source), *overwritten_keys(text, source)))
 
 
 def overwritten_keys(text: str, source: str) -> Iterator[KeyReport]:
@@ -105,7 +98,7 @@ def overwritten_keys(text: str, source: str) -> Iterator[KeyReport]:
     """
     for name, line in yaml_loading.repeated_keys(text):
         reason = tr("line {line} is overwritten by a later key of the same name", line=line)
-        yield KeyReport(source, classify_config_keys.printable_key(name, line), "ignored", reason)
+        yield KeyReport(source, printable_key(name, line), "ignored", reason)
 
 
 def fragment_paths(directory: Path) -> list[Path]:
@@ -159,9 +152,7 @@ def with_variables(base: Fragment | None, variables: Mapping[str, str], source: 
     own_variables = {name: value for name, value in variables.items() if name.startswith("PATRONI_")}
     if base is None and (text := own_variables.pop(_WHOLE_CONFIGURATION, "")):
         reason = tr("not read beside PATRONI_CONFIGURATION")
-        unread = tuple(
-            KeyReport(source, classify_config_keys.printable_key(name, ""), "ignored", reason) for name in own_variables
-        )
+        unread = tuple(KeyReport(source, printable_key(name, ""), "ignored", reason) for name in own_variables)
         return merged([embedded_fragment(text, source), Fragment(source, {}, unread)])
     try:
         config, unread_names = patroni_settings.environment_configuration(own_variables)
@@ -172,9 +163,7 @@ def with_variables(base: Fragment | None, variables: Mapping[str, str], source: 
         if name.endswith("_HOSTS"):
             yaml_loading.refuse_placeholders({name: value}, source)
     reason = tr("not one of Patroni's variables, although a start script may use it")
-    unread = tuple(
-        KeyReport(source, classify_config_keys.printable_key(name, ""), "ignored", reason) for name in unread_names
-    )
+    unread = tuple(KeyReport(source, printable_key(name, ""), "ignored", reason) for name in unread_names)
     return merged([*([base] if base else []), fragment_of(config, source), Fragment(source, {}, unread)])
 
 
