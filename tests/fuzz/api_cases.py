@@ -184,8 +184,9 @@ def _incidents(lab: Lab) -> dict[str, Any]:
         ),
         "experiment.adjust": (lambda ttl, pace: experiment.adjust(lab, ttl, pace), (no_seconds, numbers)),
         "experiment.compare": (lambda _: experiment.compare(), (raw_words,)),
-        "panel.press": (panel.press, (kind, node)),
-        "Panel.press": (panel.Panel(lab).press, (kind, node)),
+        "panel.inject": (panel.inject, (kind, node)),
+        "panel.undo": (panel.undo, (kind,)),
+        "Panel.inject": (panel.Panel(lab).inject, (kind, node)),
         "Recording.load": (lambda name: Recording.load(Path("/nonexistent") / name.lstrip("/")), (raw_words,)),
     }
 

@@ -21,6 +21,7 @@ from labhelpers.course.authoring.kernelspecs import KERNELS
 
 NAVIGATION_ID = "navigation"
 PREVIOUS, NEXT = LazyText("Previous"), LazyText("Next")
+EXERCISE_PROMPT = LazyText("type your commands below, or use the terminal")
 
 
 def other(language: Language) -> Language:
@@ -68,6 +69,8 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
 def _notebook_cell(chapter: Chapter, cell: Cell, language: Language) -> dict[str, Any]:
     metadata = {name: value for name, value in cell.metadata.items() if name != "anchor"}
     text = french(cell.text) if cell.lang == "fr" else cell.text
+    if text and "exercise" in metadata.get("tags", ()):  # IPython rejects a cell magic without a body
+        text += f"\n{'--' if text.startswith('%%sql') else '#'} {EXERCISE_PROMPT.translate(language)}\n"
     if cell.kind == "code":
         return {
             "cell_type": "code",

@@ -35,6 +35,8 @@ log() { journalctl -qu "${1:-patroni@17-main}" -o cat; }
 
 Goal = Callable[["Lab"], list[str]]
 """A function that returns the nodes on which a task's goal is not reached yet."""
+Observation = Callable[["Lab"], str]
+"""A function that describes the lab's present state in a translated clause, such as "pg-3 is the leader"."""
 
 
 def on(nodes: str, *conditions: str | Condition) -> Goal:
@@ -83,7 +85,9 @@ def state(nodes: str, expected: str) -> Goal:
     return lambda lab: [node for node in nodes.split() if lab.containers.state(node) != expected]
 
 
-def task(name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str) -> Check:
+def task(
+    name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str, *, observe: Observation | None = None
+) -> Check:
     """Declare a task in which the trainee changes the lab.
 
     Args:
@@ -92,6 +96,7 @@ def task(name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str) -> C
         goal: Returns the nodes on which it does not hold yet.
         hint: The first hint: where to look.
         tool: The second hint: the command to use.
+        observe: Describes what the lab shows now, for the card of the unfinished task.
 
     Returns:
         The check ``task.<name>``.
@@ -100,7 +105,7 @@ def task(name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str) -> C
     def body(lab: Lab) -> Iterator[Finding]:
         tool_for_lab = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), tool)
         for node in goal(lab):
-            yield _unfinished_finding(node, tr("not done yet"), title, hint, tool_for_lab)
+            yield _unfinished_finding(node, observe(lab) if observe else tr("not done yet"), title, hint, tool_for_lab)
 
     return Check(f"{TASK}.{name}", title, body)
 
@@ -166,7 +171,15 @@ class QuestionCheck(Check):
         return replace(self, body=lambda lab: self.judge(lab, answer))
 
 
-def question(name: str, title: LazyText, lookup: LookupTask, hint: LazyText, tool: str) -> QuestionCheck:
+def question(
+    name: str,
+    title: LazyText,
+    lookup: LookupTask,
+    hint: LazyText,
+    tool: str,
+    *,
+    explain: Callable[[Lab, str], str | None] | None = None,
+) -> QuestionCheck:
     """Declare a task in which the trainee looks something up.
 
     Args:
@@ -175,6 +188,7 @@ def question(name: str, title: LazyText, lookup: LookupTask, hint: LazyText, too
         lookup: Finds the right answers.
         hint: The first hint: where to look.
         tool: The second hint: the command to use.
+        explain: Given the lab and a wrong answer, returns why it is wrong, or None if it has no explanation.
 
     Returns:
         The check ``task.<name>``.
@@ -184,7 +198,8 @@ def question(name: str, title: LazyText, lookup: LookupTask, hint: LazyText, too
         if not answer:
             yield _unfinished_finding("", tr("no answer yet"), title, hint, tool)
         elif _normalise(answer) not in map(_normalise, lookup.answers(lab)):
-            yield _unfinished_finding("", tr("it is not {answer}", answer=answer), title, hint, tool)
+            reason = explain and explain(lab, _normalise(answer))
+            yield _unfinished_finding("", reason or tr("it is not {answer}", answer=answer), title, hint, tool)
 
     return QuestionCheck(f"{TASK}.{name}", title, judge, lookup, judge)
 

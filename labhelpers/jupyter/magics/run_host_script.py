@@ -22,6 +22,7 @@ from labhelpers.course.execution.kernel_setup import environment
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lab.nodes.ssh import OnLine
+from labhelpers.lab.nodes.topology import load_topology
 
 GRACE_SECONDS = 2.0
 """Seconds to wait for the script to exit after each signal."""
@@ -34,9 +35,10 @@ def host_environment(lab: str) -> dict[str, str]:
         lab: The lab's name.
 
     Returns:
-        The environment variables.
+        The environment variables. ``LXC_PATH`` is the directory of the lab's containers, for ``lxc-freeze -P``.
     """
-    return {**environment(lab), "PAGER": "cat", "SYSTEMD_PAGER": "cat", "TERM": "dumb", "PYTHONUNBUFFERED": "1"}
+    plain_output = {"PAGER": "cat", "SYSTEMD_PAGER": "cat", "TERM": "dumb", "PYTHONUNBUFFERED": "1"}
+    return {**environment(lab), **plain_output, "LXC_PATH": str(load_topology(lab).lxc_path)}
 
 
 def run_on_host(script: str, *, name: str, lab: str, timeout: float, on_line: OnLine | None = None) -> CommandResult:

@@ -1,7 +1,8 @@
 """The incident panel: buttons beside the text that inject and heal incidents.
 
-    panel.open(lab)                     # in JupyterLab beside the notebook, else in the cell
-    panel.press("primary-frozen")       # what the card's button does; waits until it is done
+    panel.open(lab, "primary-frozen")   # in JupyterLab beside the notebook, else in the cell
+    panel.inject("primary-frozen")      # what the incident's button does; waits until it is done
+    panel.undo("primary-frozen")        # what the same button does while the incident is running
     panel.heal()                        # what the Heal button does
 
 A click's handler only passes the work to a thread, so the kernel never waits, and a second click has no effect. Another
@@ -107,10 +108,10 @@ class Panel:
         return self._submit(kind, lambda: incidents.inject(self.lab, kind, *nodes))
 
     def _more_clicked(self, kind: str) -> Future[Incident] | None:
-        incident_id = self._running_id(kind)
-        if incident_id is None:
+        incident = self._running(kind)
+        if incident is None:
             return None
-        return self._submit(kind, lambda: incidents.extend(self.lab, incident_id, MORE_MINUTES))
+        return self._submit(kind, lambda: incidents.extend(self.lab, incident.id, MORE_MINUTES))
 
     def _heal_clicked(self) -> Future[HealReport] | None:
         return self._submit("heal", self._heal)
@@ -139,10 +140,10 @@ class Panel:
                 self._healing = self._healing and key != "heal"
             self._wake_up.set()
 
-    def _running_id(self, key: str) -> str | None:
-        """Return the id of the card's running incident, if any."""
+    def _running(self, key: str) -> Incident | None:
+        """Return the card's running incident, if any."""
         running_incidents = incidents.active(self.lab)
-        return next((incident.id for incident in running_incidents if key in (incident.kind, incident.id)), None)
+        return next((incident for incident in running_incidents if key in (incident.kind, incident.id)), None)
 
     def _undo(self, incident_id: str) -> None:
         incidents.heal(self.lab, incident_id)
@@ -160,22 +161,36 @@ class Panel:
 
     # For a batch: the same actions, but they wait for the end.
 
-    def press(self, kind: str, *nodes: str) -> Incident | None:
-        """Press a card's button, and wait until the incident is injected or undone.
+    def inject(self, kind: str, *nodes: str) -> Incident:
+        """Inject an incident and wait until it has begun. If one of that kind is running, leave it as it is.
 
         Args:
             kind: The incident's name in the catalogue.
-            *nodes: The nodes to affect instead of those that the card names. Empty names are ignored.
+            *nodes: The nodes to affect instead of those that the button names. Empty names are ignored.
 
         Returns:
-            The injected incident, or None if a running one was undone.
+            The incident that is now running.
 
         Raises:
             LabError: The incident is unknown or not possible, or the button's work is already in progress.
             WaitTimeoutError: The work did not finish in time.
         """
         incidents.kind_of(kind)
-        return self._wait_for(self._toggle(kind, self._running_id(kind), *filter(None, nodes)), kind)
+        return self._running(kind) or self._wait_for(self._toggle(kind, None, *filter(None, nodes)), kind)
+
+    def undo(self, kind: str) -> None:
+        """Undo the running incident of a kind and wait until it has ended. If none is running, do nothing.
+
+        Args:
+            kind: The incident's name in the catalogue.
+
+        Raises:
+            LabError: The incident is unknown or can't be undone, or the button's work is already in progress.
+            WaitTimeoutError: The work did not finish in time.
+        """
+        incidents.kind_of(kind)
+        if incident := self._running(kind):
+            self._wait_for(self._toggle(kind, incident.id), kind)
 
     def heal(self) -> HealReport:
         """Press Heal, and wait until healing has finished.
@@ -310,17 +325,23 @@ def _open_sidecar(widget: Any) -> Any:
 _open_panels: dict[str, Panel] = {}
 
 
-def open(lab: Lab) -> Panel:
+def open(lab: Lab, *kinds: str) -> Panel:
     """Open and show the incident panel of a lab.
 
     A panel that is already open for the lab is closed and passes its chart on, so the cell may be run again.
 
     Args:
         lab: The lab in which the buttons inject incidents.
+        *kinds: The names of the chapter's own incidents in the catalogue.
 
     Returns:
         The new panel.
+
+    Raises:
+        LabError: An incident is unknown.
     """
+    for kind in kinds:
+        incidents.kind_of(kind)
     previous_panel, figure = _open_panels.pop(lab.name, None), None
     if previous_panel is not None:
         figure = previous_panel.view.take_figure()
@@ -344,20 +365,32 @@ def current() -> Panel:
     return next(reversed(_open_panels.values()))
 
 
-def press(kind: str, *nodes: str) -> Incident | None:
-    """Press a card's button on the open panel, and wait until the incident is injected or undone.
+def inject(kind: str, *nodes: str) -> Incident:
+    """Inject an incident through the open panel and wait until it has begun, unless one of that kind is running.
 
     Args:
         kind: The incident's name in the catalogue.
-        *nodes: The nodes to affect instead of those that the card names. Empty names are ignored.
+        *nodes: The nodes to affect instead of those that the button names. Empty names are ignored.
 
     Returns:
-        The injected incident, or None if a running one was undone.
+        The incident that is now running.
 
     Raises:
-        LabError: No panel is open, or the incident can't be injected or undone.
+        LabError: No panel is open, or the incident can't be injected.
     """
-    return current().press(kind, *nodes)
+    return current().inject(kind, *nodes)
+
+
+def undo(kind: str) -> None:
+    """Undo the running incident of a kind through the open panel and wait until it has ended, if there is one.
+
+    Args:
+        kind: The incident's name in the catalogue.
+
+    Raises:
+        LabError: No panel is open, or the incident can't be undone.
+    """
+    current().undo(kind)
 
 
 def heal() -> HealReport:
