@@ -25,12 +25,12 @@ CHAPTERS = [
 
 
 @pytest.mark.parametrize("chapter", CHAPTERS, ids=lambda chapter: chapter.number)
-def test_a_chapter_has_an_empty_cell_and_a_folded_solution_that_a_check_judges(chapter: Chapter) -> None:
+def test_a_chapter_has_an_exercise_cell_and_a_folded_solution_that_a_check_judges(chapter: Chapter) -> None:
     code = [cell for cell in chapter.cells if cell.kind == "code"]
     names = []
     for exercise, solution in pairwise(code):
         if "exercise" in exercise.metadata.get("tags", []) and "solution" in solution.metadata.get("tags", []):
-            assert not exercise.text.strip()
+            assert len(exercise.text.splitlines()) <= 1
             magic, name = solution.text.split(None, 2)[:2]
             assert magic == "%%solution"
             names.append(name)
@@ -43,10 +43,10 @@ def test_each_task_has_its_card_and_each_check_of_a_task_is_used() -> None:
     used_checks = set()
     for chapter in read_course():
         code = [cell.text for cell in chapter.cells if cell.kind == "code"]
-        for card, empty, solution in zip(code, code[1:], code[2:], strict=False):
+        for card, solution in zip(code, code[2:], strict=False):
             if solution.startswith("%%solution"):
                 name = solution.split()[1]
-                assert (card, empty) == (f"%task {name}", ""), chapter.name
+                assert card == f"%task {name}", chapter.name
                 used_checks.add(name)
     assert {name for name in used_checks if name.startswith("task.")} == {check.name for check in checks_of("task")}
 

@@ -17,11 +17,11 @@ from labhelpers.common.french_typography import french
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.chapter_source import Cell, Chapter
+from labhelpers.course.authoring.exercise_prompt import with_prompt
 from labhelpers.course.authoring.kernelspecs import KERNELS
 
 NAVIGATION_ID = "navigation"
 PREVIOUS, NEXT = LazyText("Previous"), LazyText("Next")
-EXERCISE_PROMPT = LazyText("type your commands below, or use the terminal")
 
 
 def other(language: Language) -> Language:
@@ -69,8 +69,8 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
 def _notebook_cell(chapter: Chapter, cell: Cell, language: Language) -> dict[str, Any]:
     metadata = {name: value for name, value in cell.metadata.items() if name != "anchor"}
     text = french(cell.text) if cell.lang == "fr" else cell.text
-    if text and "exercise" in metadata.get("tags", ()):  # IPython rejects a cell magic without a body
-        text += f"\n{'--' if text.startswith('%%sql') else '#'} {EXERCISE_PROMPT.translate(language)}\n"
+    if text and "exercise" in metadata.get("tags", ()):
+        text = with_prompt(text, language)
     if cell.kind == "code":
         return {
             "cell_type": "code",

@@ -13,6 +13,7 @@ from IPython.core.magic_arguments import argument
 
 from labhelpers.common.errors import CommandFailedError, LabError, UsageError
 from labhelpers.common.i18n import plural, tr
+from labhelpers.course.authoring.exercise_prompt import is_untouched, without_prompt
 from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
@@ -225,13 +226,16 @@ class FileMagics(WorkshopMagics):
         node.
         """
         args = parse(self.file, line)
+        if is_untouched(cell):
+            return
         if not args.path.startswith("/"):
             raise UsageError(tr("{path}: write an absolute path.", path=args.path))
         if not re.fullmatch(r"[0-7]{3,4}", args.mode):
             raise UsageError(tr("--mode {mode}: write an octal mode, such as 644.", mode=args.mode))
         lab = self.session.lab()
         names = nodes_of(lab, interpolate(args.nodes, self.names))
-        results = write_on_nodes(lab, names, args.path, cell, owner=args.owner, mode=args.mode, append=args.append)
+        body = without_prompt(cell)
+        results = write_on_nodes(lab, names, args.path, body, owner=args.owner, mode=args.mode, append=args.append)
         html, plain = "", []
         changes = merged({name: result for name, result in results.items() if isinstance(result, str)})
         lines_left = FOLD_ABOVE

@@ -12,6 +12,7 @@ from IPython.core.magic_arguments import argument
 from labhelpers.common.errors import CommandFailedError, CommandSucceededError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult
+from labhelpers.course.authoring.exercise_prompt import is_untouched
 from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
@@ -171,6 +172,8 @@ class CommandMagics(WorkshopMagics):
     def on(self, line: str, cell: str) -> None:
         """Run the cell's shell script on nodes, side by side, one block of output a node."""
         args = parse(self.on, line)
+        if is_untouched(cell):
+            return
         lab = self.session.lab()
         names = nodes_of(lab, interpolate(args.nodes, self.names))
         options = {"user": args.user, "timeout": args.timeout, "answers": args.input, "quiet": args.quiet}
@@ -188,6 +191,8 @@ class CommandMagics(WorkshopMagics):
     def host(self, line: str, cell: str) -> None:
         """Run the cell's shell script on this machine, the VM beneath the nodes."""
         args = parse(self.host, line)
+        if is_untouched(cell):
+            return
         name, lab = host_name(), self.session.lab_name()
         command = cell if args.input is None else typed(cell, args.input)
         block = Block(name, colour_of(name, None), failure_expected=args.expect_failure)

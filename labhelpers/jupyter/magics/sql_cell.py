@@ -11,6 +11,7 @@ from IPython.display import display
 from labhelpers.common.errors import LONGEST_QUOTE, CommandSucceededError, LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import shortened
+from labhelpers.course.authoring.exercise_prompt import is_untouched
 from labhelpers.jupyter.magics.arguments import duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 
@@ -41,6 +42,8 @@ class SqlMagics(WorkshopMagics):
         from labhelpers.jupyter.magics.sql_tables import text_frame, value_frame
 
         args = parse(self.sql, line)
+        if is_untouched(cell):
+            return None
         lab = self.session.lab()
         names = nodes_of(lab, interpolate(args.nodes, self.names))
         if args.as_postgres:
