@@ -38,6 +38,8 @@ PARTS_WITH_LAB = ("tour", "wrong_states", "live", "trials", "fresh_machine", "la
 """Folders of ``tests/``, the longest first, so that the parts end at about the same time."""
 PARTS_WITHOUT_LAB = ("simulation", "fuzz", "processes", "unit", "static")
 NOTEBOOK_TOOLS = ("papermill", "nbval")
+READER_PACE = "reader_pace"
+"""This part waits for about seven hours, so it runs only when it is named."""
 PARTS = (*NOTEBOOK_TOOLS, *PARTS_WITH_LAB, *PARTS_WITHOUT_LAB, "fast")
 
 SIDE_BY_SIDE = max(2, min(4, os.cpu_count() or 1))
@@ -70,6 +72,9 @@ def plan(parts: Sequence[str], everything: bool, language: str | None, shard: st
             jobs.append(Job(part, ("-m", "fast", "--cov", "--cov-report=", *XDIST)))
         elif part in NOTEBOOK_TOOLS:
             jobs += [job for language in languages for job in _notebook_jobs(part, language, shard)]
+        elif part == READER_PACE:
+            chapters = (f"--language={language or 'en'}", f"--shard={shard or '1/1'}")
+            jobs.append(Job(part, (f"tests/{part}", "-v", "-rP", *chapters), needs_lab=True))
         elif part in PARTS_WITH_LAB:
             jobs.append(Job(part, (f"tests/{part}", "-v", *selection), needs_lab=True))
         else:
@@ -204,8 +209,9 @@ def main(arguments: Sequence[str], everything: bool, language: str | None, shard
         os.chdir(ROOT)
         selection = [f"--{name}={value}" for name, value in (("language", language), ("shard", shard)) if value]
         os.execv(sys.executable, [sys.executable, "-m", "pytest", *arguments, *selection])
-    if unknown := [part for part in parts if part not in PARTS]:
-        raise click.UsageError(f"There is no part {unknown[0]!r}. Give a file below tests/, or: {', '.join(PARTS)}.")
+    names = (*PARTS, READER_PACE)
+    if unknown := [part for part in parts if part not in names]:
+        raise click.UsageError(f"There is no part {unknown[0]!r}. Give a file below tests/, or: {', '.join(names)}.")
     jobs = plan(parts, everything, language, shard)
     if os.geteuid() != 0 and any(job.needs_lab for job in jobs):
         raise LabError("These tests create a lab, so run them as root: sudo ./workshop test. Without root: test fast")

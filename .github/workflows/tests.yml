@@ -74,6 +74,23 @@ jobs:
           arguments: --all
           seed: ${{ github.run_number }}
 
+  reader-pace:
+    name: At a reader's pace, ${{ matrix.shard }}
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1/4, 2/4, 3/4, 4/4]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/test
+        with:
+          arguments: reader_pace --shard ${{ matrix.shard }}
+
   simulator:
     name: Simulator, ${{ matrix.os }}, Python ${{ matrix.python }}, ${{ matrix.patroni }}
     if: github.event_name != 'push'

@@ -269,11 +269,21 @@ def incident_text(incident: Incident, lab: str) -> str:
     """
     from labhelpers.incidents.catalogue import title_of
 
+    title, undo = title_of(incident.kind), command_hint("heal", lab)
+    since = incident.since.astimezone().strftime("%H:%M:%S")
+    if incident.until_monotonic is None:
+        return tr(
+            "{title}: {where}, since {since}. It is undone when its notebook's kernel ends, or at once by: {undo}",
+            title=title,
+            where=incident.where,
+            since=since,
+            undo=undo,
+        )
     return tr(
         "{title}: {where}, since {since}. It is undone in {left}, or at once by: {undo}",
-        title=title_of(incident.kind),
+        title=title,
         where=incident.where,
-        since=incident.since.astimezone().strftime("%H:%M:%S"),
+        since=since,
         left=duration(max(0.0, incident.remaining_seconds)),
-        undo=command_hint("heal", lab),
+        undo=undo,
     )

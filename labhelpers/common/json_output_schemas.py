@@ -227,14 +227,14 @@ class IncidentJson(TypedDict):
         kind: Its name in the catalogue, such as ``primary-frozen``.
         nodes: The affected nodes.
         since: The time of its injection.
-        remaining_seconds: The time until it is undone automatically.
+        remaining_seconds: The time until it is undone automatically; null if it lasts as long as its notebook.
     """
 
     id: str
     kind: str
     nodes: list[str]
     since: str
-    remaining_seconds: int
+    remaining_seconds: int | None
 
 
 class LabsJson(TypedDict):

@@ -1,6 +1,6 @@
 """Injects incidents into the lab, and undoes them on request or automatically.
 
-    frozen = incidents.inject(lab, "primary-frozen")  # the current leader, for at most five minutes
+    frozen = incidents.inject(lab, "primary-frozen")  # the current leader, until this process ends
     incidents.extend(lab, frozen, 5)                  # give it more time
     incidents.heal(lab, frozen)                       # undo that one alone
     incidents.heal(lab)                               # everything, also what was done by hand
@@ -58,15 +58,16 @@ def engine(lab: Lab) -> Engine:
     return cached[1]
 
 
-def inject(lab: Lab, kind: str, *nodes: str | Group, minutes: float = DEFAULT_MINUTES, owned: bool = True) -> Incident:
-    """Inject an incident, which is undone automatically after a time.
+def inject(lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = None, owned: bool = True) -> Incident:
+    """Inject an incident, which is undone automatically when this process ends or after a time.
 
     Args:
         lab: The lab to break.
         kind: The incident's id in ``CATALOGUE``, such as ``"primary-frozen"``.
         *nodes: The target nodes; suitable ones are chosen if there is none. For a partition, its groups instead, each
             as one word: ``"pg-1,e1", "pg-2,pg-3,e2,e3"``.
-        minutes: The longest duration of the incident, at most 120.
+        minutes: The longest duration of the incident, at most 120. By default an owned incident has no time limit, so
+            that nothing is undone under a trainee who is still working on it. Any other lasts five minutes.
         owned: If true, the incident belongs to this process, and is undone within 10 s after the process ends.
             Incidents from the command line have no owner, and end after their time.
 
@@ -83,7 +84,8 @@ def inject(lab: Lab, kind: str, *nodes: str | Group, minutes: float = DEFAULT_MI
     """
     _refuse_while_busy(lab)
     owner = Owner.of() if owned else None
-    return engine(lab).inject(kind, nodes, minutes=checked_minutes(minutes), owner=owner)
+    time_limit = None if minutes is None else checked_minutes(minutes)
+    return engine(lab).inject(kind, nodes, minutes=time_limit, owner=owner)
 
 
 def _refuse_while_busy(lab: Lab) -> None:
@@ -93,7 +95,7 @@ def _refuse_while_busy(lab: Lab) -> None:
 
 
 @contextmanager
-def incident(lab: Lab, kind: str, *nodes: str | Group, minutes: float = DEFAULT_MINUTES) -> Iterator[Incident]:
+def incident(lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = None) -> Iterator[Incident]:
     """Inject an incident, and always undo it at the end of the ``with`` block.
 
     On entry, it raises the same errors as ``inject``.
@@ -102,7 +104,7 @@ def incident(lab: Lab, kind: str, *nodes: str | Group, minutes: float = DEFAULT_
         lab: The lab to break.
         kind: The incident's id in ``CATALOGUE``.
         *nodes: The target nodes, or the groups of a partition, as for ``inject``.
-        minutes: The longest duration of the incident, even if the block lasts longer.
+        minutes: The longest duration of the incident, even if the block lasts longer; by default no limit.
 
     Yields:
         The running incident.

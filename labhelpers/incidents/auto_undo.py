@@ -7,7 +7,7 @@ Once a second, the process:
 - heals the lab after undoing the last incident, so that no member stays diverged. It skips this while a notebook has
   the lab open, because the incident's effects may be part of the lesson;
 - while a notebook has the lab open, records any frozen node without an incident (after a plain ``lxc-freeze``) as a new
-  incident, so that this node is thawed automatically too.
+  incident, so that this node too is thawed when the notebook's kernel exits.
 
 The process exits when the lab is removed, or when no incident, open notebook or pending healing is left. A lock allows
 only one such process for each lab. It runs in its own session, so it survives Ctrl-C and the Jupyter kernel's exit.

@@ -102,7 +102,7 @@ class Engine:
         name: str,
         nodes: Sequence[str | Group] = (),
         *,
-        minutes: float = DEFAULT_MINUTES,
+        minutes: float | None = None,
         owner: Owner | None = None,
     ) -> Incident:
         """Write an incident to the journal, start the automatic undo, and run the action.
@@ -112,7 +112,8 @@ class Engine:
         Args:
             name: The incident's id in the catalogue.
             nodes: The requested targets or groups; empty for suitable ones.
-            minutes: The time after which the incident is undone automatically.
+            minutes: The time after which the incident is undone automatically. By default there is no limit if the
+                incident has an owner, and ``DEFAULT_MINUTES`` otherwise.
             owner: The process whose end also undoes the incident, if any.
 
         Returns:
@@ -127,6 +128,8 @@ class Engine:
             LabError: The action failed.
         """
         kind = kind_of(name)
+        if minutes is None and owner is None:
+            minutes = DEFAULT_MINUTES
         requested = groups_of(self.driver.topology, nodes)  # an unknown node is refused before anything else
         with self.journal.injecting(tr("injecting {name}", name=name)):
             before = self.lab_state()
@@ -163,18 +166,18 @@ class Engine:
         """Run the action, and add the times of its beginning and of the fault to the entry in the journal."""
         started = time.monotonic()
         fault_at = entry.act.inject(self.driver, entry.id) or time.monotonic()
-        until = entry.until_monotonic + started - entry.since_monotonic  # its time begins with the action
+        delay = started - entry.since_monotonic  # its time begins with the action
+        until = None if entry.until_monotonic is None else entry.until_monotonic + delay
         timed_entry = replace(entry, since_monotonic=started, acted_monotonic=fault_at, until_monotonic=until)
         self.journal.write(timed_entry)
         return timed_entry
 
-    def adopt(self, node: str, owner: Owner, *, minutes: float = DEFAULT_MINUTES) -> Incident | None:
-        """Record a node that a cell froze by hand as an incident, so that it is thawed automatically.
+    def adopt(self, node: str, owner: Owner) -> Incident | None:
+        """Record a node that a cell froze by hand as an incident, so that it is thawed when the notebook is gone.
 
         Args:
             node: The frozen node.
             owner: The kernel whose end undoes the incident.
-            minutes: The time after which the incident is undone.
 
         Returns:
             The new incident; None if the node already has one, or is not frozen.
@@ -187,7 +190,7 @@ class Engine:
             has_incident = any(node in entry.nodes for entry in self.active())
             if has_incident or self.driver.containers.states().get(node) != "frozen":
                 return None
-            entry = new_incident(BY_HAND, [(node,)], Freeze((node,)), minutes=minutes, owner=owner)
+            entry = new_incident(BY_HAND, [(node,)], Freeze((node,)), minutes=None, owner=owner)
             self.journal.write(entry)
         self.say(tr("{node} was frozen by hand", node=node))
         return entry

@@ -9,6 +9,7 @@ error at once; one that wants to undo waits.
 
 from __future__ import annotations
 
+import math
 import secrets
 import time
 from collections.abc import Iterator, Sequence
@@ -64,7 +65,7 @@ class Incident:
         act: The action, which also knows its inverse.
         since: The time of the entry, before the automatic undo started and before the action.
         since_monotonic: The beginning of the action; until then, the time of the entry.
-        until_monotonic: The time at which the incident is undone automatically.
+        until_monotonic: The time at which the incident is undone automatically; None if only its owner's end does so.
         boot: The id of the boot to which the monotonic times belong.
         owner: The process whose end undoes the incident, if any.
         acted_monotonic: The time of the fault; None if the action has not run yet, or was done by hand.
@@ -81,7 +82,7 @@ class Incident:
     act: Action
     since: Annotated[datetime, msgspec.Meta(tz=True)]
     since_monotonic: float
-    until_monotonic: float
+    until_monotonic: float | None
     boot: str
     owner: Owner | None = None
     acted_monotonic: float | None = None
@@ -106,8 +107,10 @@ class Incident:
 
     @property
     def remaining_seconds(self) -> float:
-        """The time until it is undone automatically; 0 after a reboot."""
-        return self.until_monotonic - time.monotonic() if self.boot == boot_id() else 0.0
+        """The time until it is undone automatically; infinite without a time limit, and 0 after a reboot."""
+        if self.boot != boot_id():
+            return 0.0
+        return math.inf if self.until_monotonic is None else self.until_monotonic - time.monotonic()
 
     @property
     def orphaned(self) -> bool:
@@ -128,12 +131,12 @@ class Incident:
             "kind": self.kind,
             "nodes": list(self.nodes),
             "since": self.since.isoformat(timespec="seconds"),
-            "remaining_seconds": round(self.remaining_seconds),
+            "remaining_seconds": None if self.until_monotonic is None else round(self.remaining_seconds),
         }
 
 
 def new_incident(
-    kind: str, groups: Sequence[Group], action: Action, *, minutes: float, owner: Owner | None
+    kind: str, groups: Sequence[Group], action: Action, *, minutes: float | None, owner: Owner | None
 ) -> Incident:
     """Return an incident that begins now. Nothing is written or injected yet.
 
@@ -141,7 +144,7 @@ def new_incident(
         kind: The incident's id in the catalogue.
         groups: The target nodes as one group, or the sides of a partition.
         action: The action that injects and undoes it.
-        minutes: The time after which it is undone automatically.
+        minutes: The time after which it is undone automatically; None for no time limit.
         owner: The process whose end also undoes it, if any.
 
     Returns:
@@ -155,7 +158,7 @@ def new_incident(
         act=action,
         since=datetime.now(UTC),
         since_monotonic=now,
-        until_monotonic=now + 60 * minutes,
+        until_monotonic=None if minutes is None else now + 60 * minutes,
         boot=boot_id(),
         owner=owner,
         sides=tuple(groups) if len(groups) > 1 else (),
@@ -222,7 +225,7 @@ class Journal:
             if entry is None:
                 message = LazyText("The incident {incident_id} is over. See what runs: {status}")
                 raise LabError(message.translate(incident_id=incident_id, status=command_hint("status")))
-            start = max(entry.until_monotonic, time.monotonic())
+            start = max(entry.until_monotonic or 0, time.monotonic())
             extended = replace(entry, until_monotonic=start + 60 * minutes)
             self.write(extended)
         return extended

@@ -20,7 +20,7 @@ from labhelpers.course.execution import start_states
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, split, split_command
 from labhelpers.jupyter.magics.file_cell import fields_of, render
-from labhelpers.jupyter.magics.watch_conditions import condition
+from labhelpers.jupyter.magics.watch_conditions import parse_conditions
 from labhelpers.jupyter.widgets import panel, quorum
 from labhelpers.jupyter.widgets.prediction_question import parse_question
 from labhelpers.lab import lock
@@ -221,7 +221,7 @@ def _reading(lab: Lab) -> dict[str, Any]:
         "magics.split_command": (split_command, (raw_words,)),
         "magics.nodes_of": (lambda names: nodes_of(lab, names), (some_nodes,)),
         "magics.interpolate": (lambda names: interpolate(names, {}), (some_nodes,)),
-        "magics.condition": (lambda text: condition(text, postgres_nodes), (raw_words,)),
+        "magics.condition": (lambda text: parse_conditions(text, postgres_nodes), (raw_words,)),
         "magics.render": (lambda text: render(text, fields_of(lab.topology, "pg-1")), (raw_words,)),
         "quorum.explorer": (quorum.explorer, (st.one_of(raw_words, no_size, numbers), st.integers())),
         "quorum.explorer(3)": (lambda failed: quorum.explorer(3, failed), (st.one_of(raw_words, less_than_none),)),

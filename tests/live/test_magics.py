@@ -191,13 +191,18 @@ def test_a_watch_leaves_one_frame_and_the_time(notebook: Notebook) -> None:
     output = notebook.run("%watch pg-1 --until healthy --timeout 30 -- hostname; date +%s%N")
     assert output.error is None
     assert len(output.outputs) == 1
-    assert "✓ healthy after" in output.text
+    assert ": the cluster is healthy" in output.text
 
 
 def test_a_watch_in_vain_says_what_it_saw(notebook: Notebook) -> None:
     output = notebook.run("%watch pg-1 --until no-leader --timeout 2 -- hostname")
-    assert output.error is not None and output.error[0] == "WaitTimeoutError"
-    assert "pg-1 leader running" in output.error[1]
+    assert output.error is not None and output.error[0] == "LabError"
+    assert "until there is no leader" in output.error[1] and "pg-1" in output.error[1]
+
+
+def test_a_watch_gives_up_early_if_nothing_is_about_to_change(notebook: Notebook) -> None:
+    output = notebook.run("%watch pg-1 --until no-leader --timeout 600 -- hostname")
+    assert output.error is not None and "no incident or switchover is in progress" in output.error[1]
 
 
 def test_a_file_is_each_nodes_own_and_writing_it_again_changes_nothing(notebook: Notebook, lab: Lab) -> None:

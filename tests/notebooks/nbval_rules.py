@@ -6,6 +6,7 @@
 * If the chapters that a notebook builds on were not executed just before, its lab is prepared as by ``workshop run``.
 * A misspelt magic fails: IPython only prints its ``UsageError``, and nbval sees nothing wrong in that.
 * A task that passes before it is done fails.
+* A cell fails if its output is not what the prose says (:mod:`tests.support.expected_outputs`).
 * Kernels talk over private sockets (:mod:`labhelpers.course.execution.kernel_setup`): no race for a port.
 """
 
@@ -13,9 +14,12 @@ from __future__ import annotations
 
 import os
 import reprlib
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -23,6 +27,7 @@ from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.find_chapters import chapter_files, notebooks_directory
 from labhelpers.course.execution.execute_notebook import OUTPUT_TIMEOUT_SECONDS
 from tests.support.course_lab import CourseLab, course_foundations
+from tests.support.expected_outputs import unmet_expectations
 from tests.support.labs import session_lab
 from tests.support.notebook_selection import selected_chapters
 from tests.support.tasks import complaint
@@ -101,9 +106,34 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         os.environ["WORKSHOP_LAB"] = progress.lab.name
 
 
+@contextmanager
+def _recorded_displays(item: pytest.Item) -> Iterator[dict[str, Any]]:
+    """Collect the last version of each display of a cell, by its ID, because nbval keeps only the first."""
+    displays: dict[str, Any] = {}
+    if not is_notebook_cell(item):
+        yield displays
+        return
+    receive = item.parent.get_kernel_message  # type: ignore[union-attr]
+
+    def receive_and_record(**options: Any) -> Any:
+        message = receive(**options)
+        display_id = message["content"].get("transient", {}).get("display_id") or message["msg_id"]
+        if message["msg_type"] == "display_data" or display_id in displays:
+            displays[display_id] = message["content"]
+        return message
+
+    with patch.object(item.parent, "get_kernel_message", receive_and_record):
+        yield displays
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    yield
+    with _recorded_displays(item) as displays:
+        yield
+    if is_notebook_cell(item):
+        others = [output for output in item.test_outputs if output.output_type != "display_data"]  # type: ignore[attr-defined]
+        if problem := unmet_expectations(item.cell, [*others, *displays.values()]):  # type: ignore[attr-defined]
+            pytest.fail(problem)
     for output in getattr(item, "test_outputs", None) or [] if is_notebook_cell(item) else []:
         text = output.get("text", "") if output.get("name") == "stderr" else ""
         if text.startswith("UsageError:"):

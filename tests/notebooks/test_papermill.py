@@ -32,6 +32,7 @@ from tests.support.axe import serious_findings
 from tests.support.book_links import broken
 from tests.support.book_page import PHONE, reading
 from tests.support.course_lab import CourseLab, course_foundations
+from tests.support.expected_outputs import unmet_expectations
 from tests.support.jupyterlab import launch, settled
 from tests.support.labs import session_lab
 from tests.support.leaked_secrets import leaks, leaks_in_git, secrets_of
@@ -134,6 +135,12 @@ def executed(course: Course) -> list[tuple[Path, Any]]:
 def test_each_task_was_open_before_its_solution(course: Course) -> None:
     cells = [cell for _, notebook in executed(course) for cell in notebook.cells if cell.get("outputs")]
     assert [problem for cell in cells if (problem := complaint(cell.source, cell.outputs))] == []
+
+
+def test_the_outputs_are_what_the_prose_says(course: Course) -> None:
+    cells = [cell for _, notebook in executed(course) for cell in notebook.cells if cell.get("execution_count")]
+    problems = [problem for cell in cells if (problem := unmet_expectations(cell, cell.outputs))]
+    assert not problems, "\n\n".join(problems)
 
 
 def test_an_executed_notebook_stays_small(course: Course) -> None:

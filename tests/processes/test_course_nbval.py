@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 import nbformat
@@ -13,8 +14,9 @@ from labhelpers.course.authoring.find_chapters import clone_root
 from tests.support.course_lab import follows
 
 
-def nbval(directory: Path, *cells: str) -> subprocess.CompletedProcess[str]:
-    notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(cell) for cell in cells])
+def nbval(directory: Path, *cells: str, expect: Sequence[str] = ()) -> subprocess.CompletedProcess[str]:
+    metadata = {"expect": list(expect)}
+    notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(cell, metadata=metadata) for cell in cells])
     nbformat.write(notebook, directory / "sample.ipynb")
     return subprocess.run(
         [sys.executable, "-m", "pytest", "-p", "tests.notebooks.nbval_rules", "-rA", "--color=no",
@@ -37,6 +39,12 @@ def test_a_sound_notebook_passes_over_private_sockets(tmp_path: Path) -> None:
     result = nbval(tmp_path, code)
     assert result.returncode == 0, result.stdout + result.stderr
     assert "1 passed" in result.stdout
+
+
+def test_the_last_version_of_an_output_is_held_against_the_prose(tmp_path: Path) -> None:
+    cells = [f"display({old!r}, display_id=True).update({new!r})" for old, new in (("2", "0"), ("0", "2"))]
+    result = nbval(tmp_path, "print(0)", *cells, expect=["0"])
+    assert "1 failed, 2 passed" in result.stdout, result.stdout
 
 
 @pytest.mark.parametrize("magic", ["%%host\nno-such-command-anywhere", "%no_such_magic"])

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import closing
 from pathlib import Path
 
 from labhelpers.common.i18n import Language
 from labhelpers.course.authoring.find_chapters import ChapterFile, foundations, read_course
 from labhelpers.course.execution import start_states
-from labhelpers.course.execution.execute_notebook import execute_notebook
+from labhelpers.course.execution.execute_notebook import CellStarted, execute_notebook
 from labhelpers.course.execution.kernel_setup import ensure_kernels
 from labhelpers.course.execution.results import ChapterRecord
 from labhelpers.lab.lab import open_lab
@@ -60,7 +60,13 @@ class CourseLab:
         """After a failure: the next chapter goes to its start."""
         self._done = []
 
-    def execute(self, file: ChapterFile, language: Language, output: Path) -> ChapterRecord:
+    def execute(
+        self,
+        file: ChapterFile,
+        language: Language,
+        output: Path,
+        on_cell: Callable[[CellStarted], None] = lambda cell: None,
+    ) -> ChapterRecord:
         """Execute a prepared chapter with papermill. The notebook and the log of a failure go into ``output``."""
         log = output / f"{file.name}.log"
         log.unlink(missing_ok=True)
@@ -71,6 +77,7 @@ class CourseLab:
             language=language,
             number=file.number,
             title=file.name,
+            on_cell=on_cell,
             log=log,
         )
         if record.outcome == "interrupted":

@@ -94,7 +94,7 @@ def test_journal_tells_the_moment_at_which_the_action_was_done(driver: ScriptedD
     assert engine.active() == [entry]
     assert entry.acted_monotonic is not None
     assert write_times[0] <= entry.since_monotonic <= entry.acted_monotonic <= time.monotonic()
-    assert entry.until_monotonic - entry.since_monotonic == pytest.approx(DEFAULT_MINUTES * 60, abs=0.001)
+    assert entry.until_monotonic == pytest.approx(entry.since_monotonic + DEFAULT_MINUTES * 60, abs=0.001)
 
 
 def test_journal_that_cannot_be_written_means_no_injection(engine: Engine, driver: ScriptedDriver) -> None:

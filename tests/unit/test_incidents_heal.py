@@ -587,6 +587,20 @@ def test_auto_undo_undoes_what_is_over_time(engine: Engine, driver: ScriptedDriv
     assert driver.containers.states()["pg-1"] == "running" and engine.active() == []
 
 
+def test_auto_undo_leaves_what_a_living_kernel_injected_or_froze(
+    engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    kernel = Owner.of()
+    assert kernel is not None
+    engine.inject("primary-frozen", owner=kernel)
+    driver.containers.freeze("e3")
+    assert engine.adopt("e3", kernel)
+    next_day = time.monotonic() + 86400
+    monkeypatch.setattr(time, "monotonic", lambda: next_day)
+    assert auto_undo.look()
+    assert [node for node, state in driver.containers.states().items() if state == "frozen"] == ["e3", "pg-1"]
+
+
 def test_auto_undo_undoes_what_a_dead_kernel_left(engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo) -> None:
     orphan(engine, "primary-frozen")
     assert not auto_undo.look()

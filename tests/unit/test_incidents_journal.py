@@ -103,7 +103,7 @@ def test_extended_entry_lasts_longer(journal: Journal) -> None:
     entry = entry_for("pg-1", minutes=1)
     journal.write(entry)
     longer = journal.extend(entry.id, 5)
-    assert longer.until_monotonic == pytest.approx(entry.until_monotonic + 300)
+    assert longer.until_monotonic == pytest.approx(entry.since_monotonic + 360)
     assert journal.entries() == [longer]
 
 

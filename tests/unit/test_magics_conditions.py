@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import re
+import time
 from collections.abc import Mapping
+from dataclasses import replace
 from types import MappingProxyType, SimpleNamespace
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
 
-from labhelpers.common.errors import EtcdUnreachableError, PatroniUnreachableError, UsageError, WaitTimeoutError
+from labhelpers.common.errors import EtcdUnreachableError, LabError, PatroniUnreachableError, UsageError
 from labhelpers.jupyter.magics.watch import watch
-from labhelpers.jupyter.magics.watch_conditions import Observation, condition
+from labhelpers.jupyter.magics.watch_conditions import Observation, parse_conditions
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.lab.nodes.topology import load_topology
@@ -61,6 +64,10 @@ def seen(state: Cluster | None, *, failed: bool = False, **parts: Any) -> Observ
     return Observation(state, "silent", failed, lab(**parts))
 
 
+def all_hold(text: str, observation: Observation) -> bool:
+    return all(condition.holds(observation) for condition in parse_conditions(text, KNOWN))
+
+
 @pytest.mark.parametrize(
     ("text", "state", "holds"),
     [
@@ -86,28 +93,28 @@ def seen(state: Cluster | None, *, failed: bool = False, **parts: Any) -> Observ
     ],
 )
 def test_condition(text: str, state: Cluster | None, holds: bool) -> None:
-    assert condition(text, KNOWN)(seen(state, patroni=ScriptedPatroni(confirms=True))) is holds
+    assert all_hold(text, seen(state, patroni=ScriptedPatroni(confirms=True))) is holds
 
 
 def test_healthy_is_not_the_word_of_the_dcs_alone() -> None:
     """Just after a power failure, the DCS still shows the dead leader with streaming replicas."""
-    assert not condition("healthy", KNOWN)(seen(WHOLE, patroni=ScriptedPatroni(confirms=False)))
+    assert not all_hold("healthy", seen(WHOLE, patroni=ScriptedPatroni(confirms=False)))
 
 
 def test_a_node_that_runs_another_cluster_is_not_missed() -> None:
     patroni = ScriptedPatroni(confirms=True, scopes={"pg-1": "17-dr"})
-    assert condition("healthy", KNOWN)(seen(SHORT, patroni=patroni))
+    assert all_hold("healthy", seen(SHORT, patroni=patroni))
 
 
 def test_failed_is_the_commands_own_status() -> None:
-    assert condition("failed", KNOWN)(seen(None, failed=True))
-    assert not condition("failed", KNOWN)(seen(None))
+    assert all_hold("failed", seen(None, failed=True))
+    assert not all_hold("failed", seen(None))
 
 
 @pytest.mark.parametrize("text", ["lead", "leader=", "leader=pg-9", "streaming=two", "healthy=1", "member-gone", ""])
 def test_what_is_no_condition_names_those_there_are(text: str) -> None:
     with pytest.raises(UsageError, match="--until"):
-        condition(text, KNOWN)
+        parse_conditions(text, KNOWN)
 
 
 def etcd(key: object) -> SimpleNamespace:
@@ -134,15 +141,13 @@ def roles(**by_node: str) -> SimpleNamespace:
     ],
 )
 def test_nobody_leads_when_no_key_lives_and_nobody_writes(key: object, answers: dict[str, str], holds: bool) -> None:
-    assert condition("no-leader", KNOWN)(seen(None, etcd=etcd(key), patroni=roles(**answers))) is holds
+    assert all_hold("no-leader", seen(None, etcd=etcd(key), patroni=roles(**answers))) is holds
 
 
 def test_a_node_that_has_the_key_but_is_not_promoted_does_not_lead_yet() -> None:
     """It would refuse the next cell's commit: with an archive, its promotion can take seconds."""
-    assert not condition("leader", KNOWN)(
-        seen(WHOLE, patroni=ScriptedPatroni(confirms=True, roles={"pg-1": "replica"}))
-    )
-    assert condition("leader", KNOWN)(seen(WHOLE, patroni=ScriptedPatroni(confirms=True, roles={"pg-1": "primary"})))
+    assert not all_hold("leader", seen(WHOLE, patroni=ScriptedPatroni(confirms=True, roles={"pg-1": "replica"})))
+    assert all_hold("leader", seen(WHOLE, patroni=ScriptedPatroni(confirms=True, roles={"pg-1": "primary"})))
 
 
 class ChangingPatroni(ScriptedPatroni):
@@ -165,7 +170,7 @@ def test_a_watch_ends_with_its_last_frame_and_the_time() -> None:
     took = watch(fake_lab, "pg-1", "patronictl list", canvas, until="leader", timeout=5, every=0.01)
     assert took < 5
     assert "a frame" in canvas.plain
-    assert "✓ leader after" in canvas.plain
+    assert re.search("✓ after .* s: the cluster has a leader", canvas.plain)
 
 
 @pytest.mark.parametrize(
@@ -187,12 +192,50 @@ def test_in_a_batch_the_command_runs_only_for_what_stays_to_be_read(
 def test_a_watch_in_vain_says_what_it_saw_last() -> None:
     canvas = RecordingCanvas()
     fake_lab = lab({}, patroni=ChangingPatroni(HEADLESS))
-    with pytest.raises(WaitTimeoutError, match="pg-2 replica running"):
+    with pytest.raises(LabError, match="pg-2 replica running"):
         watch(fake_lab, "pg-1", "x", canvas, until="leader", timeout=0.05, every=0.01)
-    assert "✗ not leader" in canvas.plain
+    assert "of waiting until the cluster has a leader" in canvas.plain
 
 
 def test_a_watch_without_a_condition_just_ends() -> None:
     canvas = RecordingCanvas()
     watch(lab({}), "pg-1", "x", canvas, timeout=0.05, every=0.01)
     assert "watched for" in canvas.plain
+
+
+@pytest.mark.parametrize(
+    ("until", "state", "pg_1", "seconds_since_dcs", "running_incidents", "cause"),
+    [
+        ("healthy", SHORT, "frozen", 0, [], "pg-1 is frozen"),
+        ("leader=pg-1", SHORT, "stopped", 0, [], "pg-1 is powered off"),
+        ("leader=pg-2,healthy", WHOLE, "running", 0, [], "until pg-2 is the leader. The cluster is healthy, pg-1 is"),
+        ("leader!=pg-1", WHOLE, "running", 0, [], "no incident or switchover"),
+        ("leader!=pg-1", WHOLE, "running", 5, [], None),  # perhaps it has just lost the DCS
+        ("leader!=pg-1", WHOLE, "running", 0, ["an incident"], None),
+        ("leader!=pg-1", replace(WHOLE, has_scheduled_switchover=True), "running", 0, [], None),
+        ("healthy", FORKED, "running", 0, [], None),
+    ],
+)
+def test_a_watch_gives_up_early_only_if_the_condition_cannot_come_true(
+    monkeypatch: pytest.MonkeyPatch,
+    until: str,
+    state: Cluster,
+    pg_1: str,
+    seconds_since_dcs: float,
+    running_incidents: list[str],
+    cause: str | None,
+) -> None:
+    monkeypatch.setattr("labhelpers.jupyter.magics.watch.OBSTACLE_SECONDS", 0.02)
+    monkeypatch.setattr("labhelpers.incidents.active", lambda lab: running_incidents)
+    patroni = ChangingPatroni(state)
+    monkeypatch.setattr(
+        patroni,
+        "node_status",
+        lambda *_, **__: {"state": "running", "role": "primary", "dcs_last_seen": time.time() - seconds_since_dcs},
+    )
+    containers = SimpleNamespace(state=lambda node: pg_1 if node == "pg-1" else "running")
+    fake_lab, timeout = lab({}, patroni=patroni, containers=containers), 20 if cause else 0.1
+    started_at = time.monotonic()
+    with pytest.raises(LabError, match=cause or "Last seen"):
+        watch(fake_lab, "pg-1", "x", RecordingCanvas(), until=until, timeout=timeout, every=0.01)
+    assert (time.monotonic() - started_at < timeout) is bool(cause)

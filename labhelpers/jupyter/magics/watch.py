@@ -10,7 +10,7 @@ from IPython.core.magic import line_magic, magics_class
 from IPython.core.magic_arguments import argument
 
 from labhelpers.common.batch_detection import in_batch
-from labhelpers.common.errors import WaitTimeoutError
+from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.jupyter.magics.arguments import (
@@ -27,11 +27,13 @@ from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.node_output import Block, note
 from labhelpers.jupyter.magics.run_host_script import run_on_host
 from labhelpers.jupyter.magics.shell_cells import host_name
-from labhelpers.jupyter.magics.watch_conditions import condition, observe
+from labhelpers.jupyter.magics.watch_conditions import find_obstacle, observe, parse_conditions
 from labhelpers.jupyter.widgets.output_style_and_updates import GOOD, WARN, Canvas, NotebookCanvas, colour_of
 
 COMMAND_TIMEOUT_SECONDS = 15.0
 """The time limit for one run of the command. A node that does not answer is shown as such, and the watch continues."""
+OBSTACLE_SECONDS = 10.0
+"""How long a condition must look impossible before the watch gives up. A rebooting node is off for less than this."""
 
 
 def watch(
@@ -65,14 +67,17 @@ def watch(
         The seconds that the watch took.
 
     Raises:
-        WaitTimeoutError: The condition did not hold in time. The message has the last state of the cluster.
+        LabError: The condition did not hold in time, or cannot come true. The message has the cause, or else the last
+            state of the cluster.
         CellInterruptedError: A person stopped the cell.
         UsageError: ``until`` is not a condition.
     """
-    holds = condition(until, lab.topology.postgres) if until else None
+    conditions = parse_conditions(until, lab.topology.postgres) if until else []
+    goal = ", ".join(condition.description for condition in conditions)
     limit_seconds = timeout * timeout_factor() if until else timeout
     only_last_run = "failed" not in str(until) and in_batch()
-    started_at = time.monotonic()
+    started_at, started_on_clock = time.monotonic(), time.time()
+    possible_at = started_at
     block = Block(node, colour_of(node, lab.topology))
     try:
         while True:
@@ -81,25 +86,29 @@ def watch(
                 block = _frame(lab, node, command, user)
             failed = block.failed
             block.failure_expected = failed and until is not None and "failed" in until
+            _draw(canvas, block, _progress(time.monotonic() - started_at, limit_seconds, goal))
+            observation = observe(lab, command_failed=failed) if conditions else None
+            unmet = [condition for condition in conditions if observation and not condition.holds(observation)]
             elapsed = time.monotonic() - started_at
-            _draw(canvas, block, _progress(elapsed, limit_seconds, until))
-            observation = observe(lab, command_failed=failed) if holds else None
-            elapsed = time.monotonic() - started_at
-            if holds and observation and holds(observation):
-                elapsed_text = in_seconds(elapsed)
+            if conditions and not unmet:
                 if only_last_run or not failed:  # the shown output is older than the condition: show what made it true
                     block = _frame(lab, node, command, user)
-                _draw(canvas, block, tr("✓ {until} after {took}", until=until, took=elapsed_text), GOOD)
+                _draw(canvas, block, tr("✓ after {took}: {goal}", goal=goal, took=in_seconds(elapsed)), GOOD)
                 return elapsed
-            if elapsed >= limit_seconds:
+            obstacle = observation and find_obstacle(unmet, observation, started_on_clock)
+            if not obstacle:
+                possible_at = time.monotonic()
+            if elapsed >= limit_seconds or time.monotonic() - possible_at >= OBSTACLE_SECONDS * timeout_factor():
                 if only_last_run:
                     block = _frame(lab, node, command, user)
-                if not (until and observation):
+                if observation is None:
                     _draw(canvas, block, tr("watched for {elapsed}", elapsed=in_seconds(elapsed, 0)))
                     return elapsed
-                bound = in_seconds(limit_seconds, 0)
-                _draw(canvas, block, tr("✗ not {until} within {bound}", until=until, bound=bound), WARN)
-                raise WaitTimeoutError(until, limit_seconds, str(observation.cluster or observation.reason))
+                missing = ", ".join(condition.description for condition in unmet)
+                message = tr("Gave up after {took} of waiting until {goal}.", took=in_seconds(elapsed, 0), goal=missing)
+                _draw(canvas, block, f"✗ {message}", WARN)
+                last_state = tr("Last seen: {state}.", state=observation.cluster or observation.reason)
+                raise LabError(f"{message} {obstacle or last_state}")
             frame_seconds = time.monotonic() - frame_started_at
             # The refresh interval, not a wait. A slow command pauses as long as it ran, so that watching causes little
             # load.
@@ -124,10 +133,11 @@ def _frame(lab: Any, node: str, command: str, user: str | None) -> Block:
     return block
 
 
-def _progress(elapsed: float, limit_seconds: float, until: str | None) -> str:
+def _progress(elapsed: float, limit_seconds: float, goal: str) -> str:
     elapsed_text, bound = in_seconds(elapsed, 0), in_seconds(limit_seconds, 0)
-    text = tr("watching, {elapsed} of {bound} at most", elapsed=elapsed_text, bound=bound)
-    return text + (tr("; until: {until}", until=until) if until else "")
+    if goal:
+        return tr("waiting until {goal}: {elapsed} of {bound} at most", goal=goal, elapsed=elapsed_text, bound=bound)
+    return tr("watching, {elapsed} of {bound} at most", elapsed=elapsed_text, bound=bound)
 
 
 def _draw(canvas: Canvas, block: Block, text: str, colour: str | None = None) -> None:

@@ -1,4 +1,4 @@
-"""The conditions that ``%watch --until`` can wait for.
+"""The conditions that ``%watch --until`` can wait for, and the reasons why one cannot come true.
 
 Patroni and etcd are queried directly; the output of the watched command is not used.
 
@@ -17,12 +17,13 @@ Several, with a comma between them, must hold at once.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from labhelpers import incidents
 from labhelpers.common.errors import LabError, UsageError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import plural, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.cluster_state import WRITABLE_ROLES, Cluster, health
 
@@ -62,9 +63,6 @@ def observe(lab: Any, *, command_failed: bool) -> Observation:
         return Observation(None, str(error), command_failed, lab)
 
 
-Condition = Callable[[Observation], bool]
-
-
 def leads(observation: Observation) -> str | None:
     """Return the leader that accepts writes.
 
@@ -99,6 +97,39 @@ def nobody_leads(observation: Observation) -> bool:
     return True
 
 
+@dataclass(frozen=True, slots=True)
+class Condition:
+    """One condition of ``--until``.
+
+    Attributes:
+        description: What is awaited, as a translated clause such as "pg-2 is the leader".
+        holds: Returns whether the condition holds for an observation.
+        needed_nodes: The nodes that must be running for it to hold.
+        needs_event: True if a healthy cluster gets there only through an incident or a command.
+    """
+
+    description: str
+    holds: Callable[[Observation], bool]
+    needed_nodes: tuple[str, ...] = ()
+    needs_event: bool = False
+
+
+def parse_conditions(text: str, nodes: tuple[str, ...]) -> list[Condition]:
+    """Parse the value of ``--until``.
+
+    Args:
+        text: One condition, or several with commas between them.
+        nodes: The names of the PostgreSQL nodes.
+
+    Returns:
+        The conditions, which must all hold at once.
+
+    Raises:
+        UsageError: A part is not a condition, or names an unknown node.
+    """
+    return [_parse_condition(part.strip(), nodes) for part in text.split(",")]
+
+
 def _parse_condition(text: str, nodes: tuple[str, ...]) -> Condition:
     match = _FORM.fullmatch(text)
     name, sign, value = (match["name"], match["sign"], match["value"]) if match else (text, None, None)
@@ -106,18 +137,27 @@ def _parse_condition(text: str, nodes: tuple[str, ...]) -> Condition:
         raise UsageError(
             tr("--until {text}: there is no {value} among {known}.", text=text, value=value, known=", ".join(nodes))
         )
-    if name == "leader" and sign == "=":
-        return lambda observation: leads(observation) == value
-    if name == "leader" and sign == "!=":
-        return lambda observation: leads(observation) not in (None, value)
-    if name == "member-gone" and sign == "=":
-        return lambda observation: observation.cluster is not None and observation.cluster.on(value or "") is None
-    if name == "streaming" and sign == "=" and value and value.isdigit():
-        return lambda observation: (
-            len(health(observation.cluster, ()).streaming if observation.cluster else ()) >= int(value)
-        )
-    if sign is None and name in _PLAIN:
-        return _PLAIN[name]
+    match name, sign, value:
+        case "leader", None, _:
+            return Condition(tr("the cluster has a leader"), lambda poll: leads(poll) is not None)
+        case "leader", "=", str(node):
+            description = tr("{found} is the leader", found=node)
+            return Condition(description, lambda poll: leads(poll) == node, (node,), needs_event=True)
+        case "leader", "!=", str(node):
+            description = tr("a node other than {node} is the leader", node=node)
+            return Condition(description, lambda poll: leads(poll) not in (None, node), needs_event=True)
+        case "no-leader", None, _:
+            return Condition(tr("there is no leader"), nobody_leads, needs_event=True)
+        case "member-gone", "=", str(node):
+            description = tr("{node} is no longer listed", node=node)
+            return Condition(description, lambda poll: _is_unlisted(poll, node), needs_event=True)
+        case "streaming", "=", str(count) if count.isdigit():
+            description = plural("{count} replica is streaming", "{count} replicas are streaming", int(count))
+            return Condition(description, lambda poll: _count_streaming(poll) >= int(count))
+        case "healthy", None, _:
+            return Condition(tr("the cluster is healthy"), _is_healthy, nodes)
+        case "failed", None, _:
+            return Condition(tr("the command fails"), lambda poll: poll.command_failed)
     raise UsageError(
         tr(
             "--until {text}: this is not a condition. The conditions are: leader, leader=NODE, leader!=NODE, "
@@ -127,28 +167,52 @@ def _parse_condition(text: str, nodes: tuple[str, ...]) -> Condition:
     )
 
 
-_PLAIN: dict[str, Condition] = {
-    "leader": lambda observation: leads(observation) is not None,
-    "healthy": lambda observation: bool(
-        observation.cluster and observation.lab.patroni.is_healthy(observation.cluster)
-    ),
-    "no-leader": nobody_leads,
-    "failed": lambda observation: observation.command_failed,
-}
+def _is_unlisted(observation: Observation, node: str) -> bool:
+    return observation.cluster is not None and observation.cluster.on(node) is None
 
 
-def condition(text: str, nodes: tuple[str, ...]) -> Condition:
-    """Parse the value of ``--until``.
+def _count_streaming(observation: Observation) -> int:
+    return len(health(observation.cluster, ()).streaming) if observation.cluster else 0
+
+
+def _is_healthy(observation: Observation) -> bool:
+    return bool(observation.cluster and observation.lab.patroni.is_healthy(observation.cluster))
+
+
+def find_obstacle(conditions: Sequence[Condition], observation: Observation, since: float) -> str | None:
+    """Return why waiting cannot make the conditions true, if that is evident.
 
     Args:
-        text: One condition, or several with commas between them.
-        nodes: The names of the PostgreSQL nodes.
+        conditions: The conditions that do not hold yet.
+        observation: The latest poll.
+        since: The beginning of the wait, in seconds since the epoch.
 
     Returns:
-        A function that tells whether all the conditions hold for an observation.
-
-    Raises:
-        UsageError: A part is not a condition, or names an unknown node.
+        Translated sentences with the cause and what to do; None if the conditions may still come true.
     """
-    parts = [_parse_condition(part.strip(), nodes) for part in text.split(",")]
-    return lambda observation: all(part(observation) for part in parts)
+    lab = observation.lab
+    for node in dict.fromkeys(node for condition in conditions for node in condition.needed_nodes):
+        state = lab.containers.state(node)
+        if state == "frozen":
+            return tr("{node} is frozen. Thaw it, then run this cell again.", node=node)
+        if state == "stopped":
+            return tr("{node} is powered off. Start it, then run this cell again.", node=node)
+    if any(condition.needs_event for condition in conditions) and (leader := _undisturbed_leader(observation, since)):
+        return tr(
+            "The cluster is healthy, {leader} is its leader, and no incident or switchover is in progress. Do the "
+            "step above first, then run this cell again.",
+            leader=leader,
+        )
+    return None
+
+
+def _undisturbed_leader(observation: Observation, since: float) -> str | None:
+    """Return the leader of a healthy cluster in which nothing is about to change.
+
+    A leader that has just lost the DCS still looks healthy, so it must have reached the DCS during the wait.
+    """
+    lab, cluster = observation.lab, observation.cluster
+    if cluster is None or cluster.leader is None or cluster.has_scheduled_switchover or not _is_healthy(observation):
+        return None
+    status = lab.patroni.node_status(cluster.leader.node) or {}
+    return cluster.leader.node if status.get("dcs_last_seen", 0) > since and not incidents.active(lab) else None

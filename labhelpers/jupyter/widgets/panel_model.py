@@ -224,6 +224,8 @@ def _since(entry: Incident) -> str:
 
 
 def _until(entry: Incident) -> str:
+    if entry.until_monotonic is None:
+        return ""
     remaining_seconds = entry.remaining_seconds
     if remaining_seconds <= 0:
         return tr("Its time is over: it is being undone.")
