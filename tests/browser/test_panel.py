@@ -90,10 +90,6 @@ def test_panel_works_by_keyboard(lab: Lab, page: Page) -> None:
     wait_until(lambda: len(incidents.active(lab)) == 1, goal="one incident", timeout=30)
     expect(button(page, "Lose one etcd node")).to_have_text(re.compile("Thaw"))
     expect(button(page, "Lose one etcd node")).to_be_focused()
-    more_time = page.locator(".workshop-card.runs button", has_text="+5 min")
-    expect(more_time).to_be_visible()
-    page.keyboard.press("Tab")
-    expect(more_time).to_be_focused()
     heal = page.locator("button.workshop-heal")
     for _ in range(30):
         if heal.evaluate("heal => heal === document.activeElement"):

@@ -74,11 +74,10 @@ def test_card_promises_no_new_leader_where_no_replica_is_left(engine: Engine, dr
     assert state_of(engine).cards[0].note == "Predicted: Nobody can write until it is healed."
 
 
-def test_running_card_undoes_and_tells_its_end(engine: Engine) -> None:
+def test_running_card_undoes(engine: Engine) -> None:
     entry = engine.inject("primary-frozen")
     [card] = [card for card in state_of(engine).cards if card.runs]
     assert card.incident_id == entry.id and card.button == "Thaw pg-1" and card.enabled
-    assert "Undone by itself in 5 min 00 s" in card.note
     assert tile(state_of(engine), "pg-1").startswith("frozen: frozen")
 
 
@@ -186,7 +185,7 @@ def test_card_links_to_the_source_of_its_prediction(engine: Engine) -> None:
 
 def test_pressed_button_keeps_the_focus_and_others_do_not_act(engine: Engine, driver: ScriptedDriver) -> None:
     presses: list[str] = []
-    view = PanelView(driver.topology, on_card=presses.append, on_more=print, on_heal=lambda: None)
+    view = PanelView(driver.topology, on_card=presses.append, on_heal=lambda: None)
     view.show(state_of(engine), None, "", [], busy=set())
     view.button("primary-frozen").click()
     view.show(state_of(engine, busy="Healing goes on."), None, "", [], busy={"primary-frozen"})
@@ -195,7 +194,7 @@ def test_pressed_button_keeps_the_focus_and_others_do_not_act(engine: Engine, dr
 
 
 def test_one_chart_at_a_time_is_kept_in_view(driver: ScriptedDriver) -> None:
-    view = PanelView(driver.topology, on_card=print, on_more=print, on_heal=lambda: None)
+    view = PanelView(driver.topology, on_card=print, on_heal=lambda: None)
     first, second = HTML(), HTML()
     view.show_figure(first)
     view.show_figure(second)

@@ -49,7 +49,6 @@ PREDICT_EVERY_SECONDS = 10
 """The precision of an incident's age in predictions. Shortly after an incident began, the effect of a second one
 changes with every second."""
 LOG_LINES = 5
-MORE_MINUTES = 5.0
 DEBOUNCE_SECONDS = 1.0
 """A click so soon after a card's button has changed is ignored: it was meant for the former button."""
 PRESS_TIMEOUT_SECONDS = 180.0
@@ -83,9 +82,7 @@ class Panel:
         self._canvas = NotebookCanvas()
         self._sidecar: Any = None
         self._state: PanelState | None = None
-        self.view = PanelView(
-            lab.topology, on_card=self._button_clicked, on_more=self._more_clicked, on_heal=self._heal_clicked
-        )
+        self.view = PanelView(lab.topology, on_card=self._button_clicked, on_heal=self._heal_clicked)
         self.refresh()
 
     # For buttons and batches. A click returns a future at once, or None if the work has already begun.
@@ -106,12 +103,6 @@ class Panel:
         if incident_id:
             return self._submit(kind, lambda: self._undo(incident_id))
         return self._submit(kind, lambda: incidents.inject(self.lab, kind, *nodes))
-
-    def _more_clicked(self, kind: str) -> Future[Incident] | None:
-        incident = self._running(kind)
-        if incident is None:
-            return None
-        return self._submit(kind, lambda: incidents.extend(self.lab, incident.id, MORE_MINUTES))
 
     def _heal_clicked(self) -> Future[HealReport] | None:
         return self._submit("heal", self._heal)

@@ -46,7 +46,7 @@ class Card:
         key: The incident's name in the catalogue, or its id if the catalogue has no card for it.
         title: The heading.
         text: The explanation, since when the incident runs, or why it is not possible.
-        note: The prediction, or when the incident will be undone.
+        note: The prediction.
         button: The button's label.
         tooltip: The button's tooltip.
         enabled: True if the button can be pressed.
@@ -202,7 +202,7 @@ def _running_card(entry: Incident, busy: str, *, is_further: bool = False) -> Ca
     key = entry.id if is_further else entry.kind
     title = str(kind.title) if kind else title_of(entry.kind).capitalize()
     button = kind.undo_button.translate(nodes=nodes) if kind else tr("Thaw ") + nodes
-    card = Card(key, title, _since(entry), _until(entry), button, busy or tr("Undo this one"), enabled=not busy)
+    card = Card(key, title, _since(entry), "", button, busy or tr("Undo this one"), enabled=not busy)
     return replace(card, incident_id=entry.id, is_further=is_further, question=entry.question)
 
 
@@ -221,15 +221,6 @@ def _since(entry: Incident) -> str:
     at = entry.since.astimezone().strftime("%H:%M:%S")
     nodes = entry.where
     return tr("{nodes} since {at}, {age_seconds} ago.", nodes=nodes, at=at, age_seconds=_duration(entry.age_seconds))
-
-
-def _until(entry: Incident) -> str:
-    if entry.until_monotonic is None:
-        return ""
-    remaining_seconds = entry.remaining_seconds
-    if remaining_seconds <= 0:
-        return tr("Its time is over: it is being undone.")
-    return tr("Undone by itself in {left}.", left=_duration(remaining_seconds))
 
 
 def _duration(seconds: float) -> str:

@@ -20,22 +20,18 @@ from labhelpers.lab.nodes.topology import Topology
 
 
 class CardView:
-    """The widgets of one card: its text, its button, and a button for more time.
+    """The widgets of one card: its text and its button.
 
     Args:
         key: The card's key, which is passed to the callbacks.
         on_click: Called at a click on the main button.
-        on_more: Called at a click on the button for more time.
     """
 
-    def __init__(self, key: str, on_click: Callable[[str], Any], on_more: Callable[[str], Any]) -> None:
+    def __init__(self, key: str, on_click: Callable[[str], Any]) -> None:
         self.text = w.HTML()
         self.button = w.Button(description="…").add_class("workshop-go")
-        self.more = w.Button(description=tr("+5 min"), tooltip=tr("Give it five minutes more"))
-        self.more.layout.display = "none"
-        self.widget = w.VBox([self.text, w.HBox([self.button, self.more])]).add_class("workshop-card")
+        self.widget = w.VBox([self.text, w.HBox([self.button])]).add_class("workshop-card")
         self.button.on_click(lambda _: on_click(key))
-        self.more.on_click(lambda _: on_more(key))
 
     def show(self, card: Card, *, busy: bool, pressed: bool) -> None:
         """Update the widgets from a card.
@@ -49,10 +45,9 @@ class CardView:
         self.text.value = card_html(card)
         self.button.description = card.button
         self.button.tooltip = card.tooltip
-        self.button.disabled = self.more.disabled = not pressed and (busy or not card.enabled)
+        self.button.disabled = not pressed and (busy or not card.enabled)
         _mark_busy(self.button, busy or not card.enabled)
         (self.widget.add_class if card.runs else self.widget.remove_class)("runs")
-        self.more.layout.display = None if card.runs else "none"
 
 
 class PanelView:
@@ -61,7 +56,6 @@ class PanelView:
     Args:
         topology: The lab's nodes, which determine the tiles' colours.
         on_card: Called with a card's key at a click on its main button.
-        on_more: Called with a card's key at a click on its button for more time.
         on_heal: Called at a click on Heal.
     """
 
@@ -70,11 +64,10 @@ class PanelView:
         topology: Topology,
         *,
         on_card: Callable[[str], Any],
-        on_more: Callable[[str], Any],
         on_heal: Callable[[], Any],
     ) -> None:
         self._topology = topology
-        self._on_card, self._on_more = on_card, on_more
+        self._on_card = on_card
         self._pressed = ""
         self._lock = threading.Lock()
         self._cards: dict[str, CardView] = {}
@@ -171,7 +164,7 @@ class PanelView:
         keys = [card.key for card in cards]
         if list(self._cards) == keys:
             return
-        self._cards = {key: self._cards.get(key) or CardView(key, self._card_pressed, self._on_more) for key in keys}
+        self._cards = {key: self._cards.get(key) or CardView(key, self._card_pressed) for key in keys}
         extra_cards = [self._cards[card.key].widget for card in cards if card.is_further]
         catalogue_cards = [self._cards[card.key].widget for card in cards if not card.is_further]
         self._first.children = [*extra_cards, *catalogue_cards[:FIRST_CARDS]]
