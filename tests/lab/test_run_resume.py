@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import signal
 import subprocess
@@ -12,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from labhelpers.course.authoring.chapter_source import Cell, Chapter, read_chapter
 from labhelpers.course.authoring.find_chapters import ChapterFile, chapter_files, choose, foundations, read_course
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import open_lab
@@ -19,7 +21,6 @@ from labhelpers.lifecycle.up import ensure_up
 from labhelpers.trainer.batch import runner
 from labhelpers.trainer.batch.chapter_checkpoints import LabCheckpoints
 from labhelpers.trainer.batch.progress import Lines
-from tests.support.small_notebooks import write_notebook
 from tests.support.this_machine import WORKSHOP, leaving_nothing, workshop
 
 LAB = "test-resume"
@@ -107,17 +108,11 @@ def test_runs_repeated_are_summed_up(tmp_path: Path) -> None:
     assert (tmp_path / "summary.html").exists()
 
 
-class Instead(ChapterFile):
-    """A chapter of the course with another notebook, of one cell."""
-
-    def notebook(self, language: str) -> Path:
-        return self.source.with_name(f"{self.number}.ipynb")
-
-
-def instead(directory: Path, number: str, cell: str) -> ChapterFile:
-    file = choose([number], chapter_files())[0]
-    write_notebook(directory / f"{number}.ipynb", "en", cell)
-    return Instead(number, file.name, directory / file.source.name)
+def instead(number: str, code: str) -> tuple[ChapterFile, Chapter]:
+    """A chapter of the course that only loads the magics and runs this code."""
+    [file] = choose([number], chapter_files())
+    cells = (Cell("load", "code", None, "%load_ext labhelpers", {}, 1), Cell("code", "code", None, code, {}, 2))
+    return file, dataclasses.replace(read_chapter(file.source), cells=cells)
 
 
 def test_after_a_failure_the_next_chapter_starts_from_its_checkpoint(tmp_path: Path) -> None:
@@ -127,11 +122,10 @@ def test_after_a_failure_the_next_chapter_starts_from_its_checkpoint(tmp_path: P
         start_states.prepare(lab, "03")
         lab.nodes.run(["all"], "echo left by 03 >/root/mark")
         assert start_states.remember(lab, "03") is not None
-    course = {chapter.number: chapter for chapter in read_course()}
     chapters = [
-        (instead(tmp_path, "03", "%%on e1\nsystemctl start nothing-of-that-name"), course["03"]),
-        (instead(tmp_path, "05", "%%on all\ntrue"), course["05"]),
-        (instead(tmp_path, "04", "%%on all\ngrep 'left by 03' /root/mark"), course["04"]),
+        instead("03", "%%on e1\nsystemctl start nothing-of-that-name"),
+        instead("05", "%%on all\ntrue"),
+        instead("04", "%%on all\ngrep 'left by 03' /root/mark"),
     ]
     batch = runner.run_batch(
         chapters,

@@ -94,6 +94,30 @@ def test_chapters_pass_in_the_language_and_lab_that_were_asked_for(tmp_path: Pat
     assert os.environ.get("WORKSHOP_LAB") != "test-none"
 
 
+def test_what_a_trainee_left_in_the_notebook_is_neither_run_nor_removed(tmp_path: Path) -> None:
+    exercise = ":tags: [exercise]\n\n"
+    add_chapter(tmp_path, "00_first", exercise, "import os\nprint(os.getcwd())")
+    course, [file] = read_course(tmp_path), chapter_files(tmp_path)
+    generate(course, tmp_path)
+    notebook = nbformat.read(file.notebook("en"), as_version=4)
+    notebook.cells[0].source = "patronictl list"
+    notebook.cells.insert(1, nbformat.v4.new_code_cell("1 / 0"))
+    nbformat.write(notebook, file.notebook("en"))
+    record = runner.run_batch(
+        [(file, course[0])],
+        foundations={},
+        lab="test-none",
+        language="en",
+        output=tmp_path / "out",
+        watcher=Silent(),
+        checkpoints=NoCheckpoints(),
+    )
+    assert record.passed, record.chapters[0].reason
+    executed = nbformat.read(tmp_path / "out" / "00_first.ipynb", as_version=4)
+    assert executed.cells[1].outputs[0].text == f"{tmp_path / 'en'}\n"
+    assert nbformat.read(file.notebook("en"), as_version=4) == notebook
+
+
 def test_a_notebook_is_not_written_for_each_cell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labhelpers.course.execution.papermill_engine.SAVE_EVERY_SECONDS", 3600)
     output = tmp_path / "out" / "00_first.ipynb"

@@ -56,6 +56,7 @@ def execute_notebook(
     parameters: Mapping[str, Any] | None = None,
     on_cell: Callable[[CellStarted], None] = lambda cell: None,
     log: Path | None = None,
+    cwd: Path | None = None,
 ) -> ChapterRecord:
     """Execute a notebook on a lab, and save it with its outputs.
 
@@ -63,7 +64,7 @@ def execute_notebook(
     is ``interrupted``.
 
     Args:
-        source: The notebook to execute. Its directory is the kernel's working directory.
+        source: The notebook to execute.
         output: The path for the executed notebook.
         lab: The name of the lab.
         language: The language of the kernel's messages.
@@ -72,6 +73,7 @@ def execute_notebook(
         parameters: The parameters that papermill injects.
         on_cell: A function that is called when a code cell starts.
         log: The file that receives the full text of a failure, if any.
+        cwd: The kernel's working directory; by default that of ``source``.
 
     Returns:
         The results of the notebook and of each code cell.
@@ -83,7 +85,7 @@ def execute_notebook(
     output.parent.mkdir(parents=True, exist_ok=True)
     try:
         with _environment_of(lab, language):
-            _run_papermill(source, output, dict(parameters or {}), progress)
+            _run_papermill(source, output, dict(parameters or {}), progress, cwd or source.parent)
     except (Exception, KeyboardInterrupt) as error:
         failure = error
     seconds = time.monotonic() - start_time
@@ -133,7 +135,7 @@ class _Progress:
         self.is_executing = False
 
 
-def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progress: _Progress) -> None:
+def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progress: _Progress, cwd: Path) -> None:
     import papermill
     from nbclient.exceptions import DeadKernelError
 
@@ -147,7 +149,7 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
                 parameters=parameters,
                 engine_name=papermill_engine.NAME,
                 progress_bar=False,
-                cwd=source.parent,
+                cwd=cwd,
                 start_timeout=KERNEL_START_TIMEOUT_SECONDS,
                 execution_timeout=CELL_TIMEOUT_SECONDS,
                 iopub_timeout=OUTPUT_TIMEOUT_SECONDS,
@@ -216,7 +218,7 @@ def findings(notebook: Mapping[str, Any]) -> tuple[dict[str, Any], ...]:
     Kinds that the report lays out: ``check`` (``name``, ``passed``, ``title``) and ``outage`` (``name``, ``seconds``,
     ``layers`` as pairs of a word and seconds; the rest in :mod:`labhelpers.recording.outage_summary`). Others are in
     ``report.json`` alone. The last value of a ``name`` in a cell counts, so that an output updated in place (or a check
-    run twice) appears once.
+    run twice) appears once. The kind ``status`` only marks an output for the book, and is not returned.
 
     Args:
         notebook: The executed notebook, as nbformat reads it.
@@ -226,6 +228,8 @@ def findings(notebook: Mapping[str, Any]) -> tuple[dict[str, Any], ...]:
         entries = (output.get("metadata", {}).get("workshop") for output in cell.get("outputs", []))
         for position, finding in enumerate(entry for entry in entries if isinstance(entry, Mapping)):
             kind, name = finding.get("kind", "note"), finding.get("name")
+            if kind == "status":
+                continue
             identity = (cell.get("id"), kind, name if name is not None else position)
             result[identity] = {"kind": kind, "cell": cell.get("id"), **finding}
     return tuple(result.values())

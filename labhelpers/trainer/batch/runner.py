@@ -19,8 +19,10 @@ from typing import Any, Protocol, TypeVar
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, tr
+from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.chapter_source import Chapter
 from labhelpers.course.authoring.find_chapters import ChapterFile
+from labhelpers.course.authoring.generate_notebooks import notebook_json
 from labhelpers.course.execution.execute_notebook import CellStarted, execute_notebook, one_sentence
 from labhelpers.course.execution.kernel_setup import ensure_kernels, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
@@ -115,7 +117,7 @@ def run_batch(
     after_each: Callable[[RunRecord], None] = lambda record: None,
     earlier: RunRecord | None = None,
 ) -> RunRecord:
-    """Run chapters in order on one lab.
+    """Run chapters in order on one lab, as their sources define them: edits of the notebooks are ignored.
 
     Ctrl-C (or SIGTERM) stops the running chapter cleanly, and the remaining chapters are recorded as not run.
 
@@ -144,7 +146,8 @@ def run_batch(
     sweep_sockets()
     output.mkdir(parents=True, exist_ok=True)
     with _terminate_is_interrupt():
-        batch = _Batch(foundations, lab, language, output, values, watcher, checkpoints, time.monotonic())
+        chapters = [chapter for _, chapter in chosen]
+        batch = _Batch(chapters, foundations, lab, language, output, values, watcher, checkpoints, time.monotonic())
         return batch.run(chosen, after_each, earlier)
 
 
@@ -152,6 +155,7 @@ def run_batch(
 class _Batch:
     """One call of :func:`run_batch`."""
 
+    chapters: Sequence[Chapter]
     foundations: Mapping[str, frozenset[str]]
     lab: str
     language: Language
@@ -252,10 +256,11 @@ class _Batch:
         executed = self.output / f"{file.name}.ipynb"
         log = self.output / f"{file.name}.log"
         log.unlink(missing_ok=True)
-        notebook = file.notebook(self.language)
-        declared = parameters_of(notebook) if self.parameters else frozenset()
+        # Generated afresh: the file in notebooks/ also holds whatever a trainee has typed into it.
+        write_text(executed, notebook_json(chapter, self.language, self.chapters))
+        declared = parameters_of(executed) if self.parameters else frozenset()
         result = execute_notebook(
-            notebook,
+            executed,
             executed,
             lab=self.lab,
             language=self.language,
@@ -264,6 +269,7 @@ class _Batch:
             parameters={name: value for name, value in self.parameters.items() if name in declared},
             on_cell=lambda cell: self.watcher.cell_started(chapter, cell),
             log=log,
+            cwd=file.notebook(self.language).parent,
         )
         if result.outcome == "passed":
             try:
