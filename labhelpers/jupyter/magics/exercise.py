@@ -15,7 +15,7 @@ from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
 from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.check_results import task_html, task_text
-from labhelpers.jupyter.widgets.output_style_and_updates import MUTED, NotebookCanvas, card, draw_widget, escape
+from labhelpers.jupyter.widgets.output_style_and_updates import MUTED, STATUS, NotebookCanvas, card, draw_widget, escape
 from labhelpers.lab import trainee_progress
 
 if TYPE_CHECKING:
@@ -90,7 +90,7 @@ class ExerciseMagics(WorkshopMagics):
         if self._check(name, 0.0 if in_batch() else TRAINEE_TIMEOUT_SECONDS).passed:
             canvas.draw_success(tr("Already done: the solution is not needed."))
             return
-        _show_note(canvas, tr("{name} does not pass yet: running the solution.", name=name))
+        _show_note(canvas, tr("{name} does not pass yet: running the solution.", name=name), STATUS)
         self.log_progress(trainee_progress.SolutionEntry(name))
         if self._card:
             self._card.close()
@@ -101,7 +101,7 @@ class ExerciseMagics(WorkshopMagics):
         result = self._check(name, timeout)
         if not result.passed:
             raise CheckFailedError([result])
-        NotebookCanvas().draw(task_html(result), task_text(result))
+        NotebookCanvas().draw(task_html(result), task_text(result), report=STATUS)
 
     def _check(self, name: str, timeout: float) -> CheckResult:
         result = run_check(self.session.lab(), name, timeout=timeout, answers=self.session.answers)
@@ -115,5 +115,5 @@ class ExerciseMagics(WorkshopMagics):
         exec(compile(self.shell.transform_cell(cell), f"<solution of {name}>", "exec"), self.names)
 
 
-def _show_note(canvas: NotebookCanvas, text: str) -> None:
-    canvas.draw(card(f'<span style="{MUTED}">{escape(text)}</span>'), text)
+def _show_note(canvas: NotebookCanvas, text: str, report: object = None) -> None:
+    canvas.draw(card(f'<span style="{MUTED}">{escape(text)}</span>'), text, report=report)

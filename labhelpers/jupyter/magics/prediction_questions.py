@@ -53,6 +53,7 @@ class PredictionMagics(WorkshopMagics):
         NotebookCanvas().draw(
             questions.outcome_html(quiz, measured, args.unit, known=args.known),
             questions.outcome_text(quiz, measured, args.unit, known=args.known),
+            report=_report_of(args, quiz, measured),
         )
         if must is not None and not must.is_right(measured):
             raise LabError(
@@ -85,6 +86,16 @@ class OutcomeLine:
     unit: str = ""
     must: str = ""
     known: bool = False
+
+
+def _report_of(args: OutcomeLine, quiz: questions.Quiz | None, measured: Any) -> dict[str, object]:
+    """Return the data from which the book reveals the outcome: the value, and the labels of the right answers."""
+    return {
+        "kind": "outcome",
+        "name": args.key,
+        "measured": None if args.known else questions.measured_text(measured, args.unit),
+        "right": [answer.label for answer in quiz.right_answers(measured)] if quiz else [],
+    }
 
 
 _OPTION = re.compile(r"""--(?P<name>unit|must)\s+(?:"(?P<double>[^"]*)"|'(?P<single>[^']*)'|(?P<plain>\S+))(?:\s+|$)""")

@@ -27,6 +27,9 @@ FAINT = "rgba(128,128,128,0.10)"
 MONO = "font-family:monospace;font-family:var(--jp-code-font-family,monospace)"
 MUTED = "opacity:0.7"
 
+STATUS = {"kind": "status"}
+"""The ``report`` of an output that matters only while the notebook runs. The book leaves such an output out."""
+
 _ESCAPES = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-Z\\-_=>])")
 
 
@@ -141,9 +144,9 @@ class NotebookCanvas:
         self._shown = False
         self._last: Mapping[str, Any] | None = None
 
-    def draw(self, html: str, plain: str) -> None:
-        """Replace the output with this HTML and its plain text form."""
-        self.draw_bundle({"text/html": html, "text/plain": plain})
+    def draw(self, html: str, plain: str, *, report: object = None) -> None:
+        """Replace the output with this HTML and its plain text form; ``report`` is as for ``draw_bundle``."""
+        self.draw_bundle({"text/html": html, "text/plain": plain}, report=report)
 
     def draw_card(self, text: str) -> None:
         """Replace the output with a card that shows a plain text."""

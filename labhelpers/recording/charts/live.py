@@ -210,7 +210,8 @@ class LiveDisplay:
             return
         self._cell = _current_cell()
         if self.figure is None:
-            handle = display({"text/plain": _chart_location_hint()}, raw=True, display_id=True)
+            metadata = {"workshop": {"kind": "status"}}  # the book leaves it out
+            handle = display({"text/plain": _chart_location_hint()}, raw=True, display_id=True, metadata=metadata)
         elif self._panel is not None:
             message = tr("Recording: the chart is in the side panel.") + " " + _chart_location_hint()
             handle = display({"text/plain": message}, raw=True, display_id=True)
