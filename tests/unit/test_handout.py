@@ -61,6 +61,8 @@ def cells_without_a_fold(chapter: str) -> list[str]:
                 above, is_text = (above if is_text else "") + cell.text, True
                 continue
             is_text = False
+            if "exercise" in cell.metadata.get("tags", ()):
+                continue
             if cell.text.startswith(TYPED_ELSEWHERE) and not re.search(r"<details>.*^```bash$", above, re.M | re.S):
                 missing_items.append(f"{language}: {cell.text.splitlines()[0]}")
     return missing_items

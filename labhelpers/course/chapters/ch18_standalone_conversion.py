@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from labhelpers.common.i18n import LazyText
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, run_sql
-from labhelpers.course.toolkit.rest_conditions import LEADS, api, in_shop
+from labhelpers.course.toolkit.rest_conditions import api, in_shop
+from labhelpers.course.toolkit.task_observations import listing
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
@@ -34,7 +35,21 @@ STARTS_AT_BOOT = RepairableFault(
     repair=(Script("node", "systemctl disable -q postgresql postgresql@17-main"),),
 )
 
-_LEADS_SHOP = (in_shop(LEADS), in_shop(api("config", lambda config: config["ttl"])))
+_SHOP_IDENTIFIER = f"{BIN}/pg_controldata /var/lib/postgresql/17/shop | awk '/system identifier/ {{print $NF}}'"
+_CONNECT_AS_APP = "psql -w -h pg-1 -p 5433 -U app -c '' 2>&1"
+_REMOTE_RULES = "rules /etc/patroni/17-shop.yml | grep ^host | grep -vE ' (127|::1)' | tr -s ' '"
+_KEEPS_CONNECTION_LIMIT = api(
+    "config", lambda config: int(config["postgresql"]["parameters"]["max_connections"]) >= 200
+)
+_PARAMETERS = api(
+    "config", lambda config: [f"{name}={value}" for name, value in config["postgresql"]["parameters"].items()]
+)
+
+
+def _explain_identifier(lab: Lab, answer: str) -> str | None:
+    if answer == lab.etcd.get(patroni_key("17-shop", "initialize")):
+        return tr("this is the identifier in the DCS, which comes from the empty instance")
+    return None
 
 
 def _has_forgotten_shop(lab: Lab, node: str) -> bool:
@@ -50,55 +65,56 @@ CHAPTER = ChapterSpec(
         question(
             "shop-identity",
             LazyText("Find the shop's system identifier"),
-            LookupTask("pg-1", "sql 'select system_identifier from pg_control_system()' -p 5433"),
-            LazyText("It is in the control file of the instance."),
-            "psql -p 5433 -c 'select * from pg_control_system()'",
-        ),
-        task(
-            "empty-shop-leads",
-            LazyText("Patroni runs 17-shop on pg-2"),
-            on("pg-2", *_LEADS_SHOP),
-            LazyText("The commands are those of chapter 04, with another name."),
-            "pg_createconfig_patroni --port=…; systemctl start patroni@…",
+            LookupTask("pg-1", _SHOP_IDENTIFIER),
+            LazyText("The identifier is in the instance's control file, which you can read without a server."),
+            "pg_controldata",
+            explain=_explain_identifier,
         ),
         task(
             "shop-open",
             LazyText("The shop lets the application in"),
-            on("pg-1", "psql -w -h pg-1 -p 5433 -U app -c '' 2>&1 | grep 'no password supplied'"),
-            LazyText("PostgreSQL reads /etc/postgresql/17/shop/pg_hba.conf at a reload."),
-            "cp -a; systemctl reload postgresql@17-shop",
+            on("pg-1", f"{_CONNECT_AS_APP} | grep 'no password supplied'"),
+            LazyText("Compare /etc/postgresql/17/shop with the copy in /root/shop-configuration."),
+            "diff -r; cp -a; systemctl reload postgresql@17-shop",
+            observe=listing(
+                LazyText("a new connection as app gets: {values}"),
+                "pg-1",
+                f"{_CONNECT_AS_APP} | sed -n '1s/.*failed: //p'",
+            ),
         ),
         task(
             "shop-forgotten",
-            LazyText("The DCS has forgotten 17-shop"),
+            LazyText("Nothing prevents a new bootstrap of 17-shop"),
             on("e1", _has_forgotten_shop),
-            LazyText("patronictl has a command for it, which takes the cluster's name."),
+            LazyText("A cluster is more than its data directories. Look at what the DCS holds about 17-shop."),
             "patronictl remove",
+            observe=listing(
+                LazyText("the DCS has keys of these clusters: {values}"),
+                "e1",
+                "etcdctl get --prefix --keys-only /postgresql-common/ | cut -s -d / -f 3 | sort -u",
+            ),
         ),
         task(
             "shop-rules",
             LazyText("Patroni's file has a rule for the application"),
-            on(
-                "pg-1",
-                "rules /etc/patroni/17-shop.yml | grep -E '^host(ssl)? +(app|all) +(app|all) ' | grep -vE ' "
-                "(127|::1)|reject'",
-            ),
-            LazyText("The list is below bootstrap.dcs. Keep its indentation."),
+            on("pg-1", f"{_REMOTE_RULES} | grep -E '^host(ssl)? (app|all) (app|all) ' | grep -v reject"),
+            LazyText("The rules are in the list pg_hba, below bootstrap.dcs. Keep the list's indentation."),
             "- host app app samenet scram-sha-256",
+            observe=listing(
+                LazyText("Patroni's file has these rules for remote clients: {values}"), "pg-1", _REMOTE_RULES
+            ),
         ),
         task(
-            "shop-leads",
-            LazyText("pg-1 is the shop's leader"),
-            on("pg-1", *_LEADS_SHOP),
-            LazyText("Leave PostgreSQL running."),
-            "systemctl start patroni@…",
-        ),
-        task(
-            "shop-followed",
-            LazyText("Patroni runs 17-shop on pg-2"),
-            on("pg-2", "active patroni@17-shop"),
-            LazyText("Its configuration is still there, and it has no data."),
-            "systemctl start patroni@…",
+            "shop-limits",
+            LazyText("A restart would keep the shop's limits"),
+            on("pg-1", in_shop(_KEEPS_CONNECTION_LIMIT)),
+            LazyText('List the cluster 17-shop, and read the column "Pending restart reason".'),
+            "patronictl list 17-shop; patronictl edit-config 17-shop -p …",
+            observe=listing(
+                LazyText("parameters in the dynamic configuration: {values}"),
+                "pg-1",
+                lambda lab, node: _PARAMETERS(lab.for_instance("17-shop", 5433), node),
+            ),
         ),
     ),
     challenges=(

@@ -5,10 +5,38 @@ from __future__ import annotations
 import json
 from functools import reduce
 
-from labhelpers.common.i18n import tr
-from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.transient_task_checks import Observation
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.logs import suppress_and_log
+from labhelpers.course.toolkit.rest_conditions import Lookup, api
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, Observation
 from labhelpers.lab.lab import Lab
+
+
+def listing(text: LazyText, nodes: str, source: str | Lookup) -> Observation:
+    """Build the observation that lists values read from some nodes.
+
+    Args:
+        text: The clause, with the placeholder ``{values}``.
+        nodes: The names of nodes or groups, separated by spaces. With several nodes, each one's values follow its name.
+        source: A shell script that prints each value on a line, or a function that uses the lab's clients.
+
+    Returns:
+        A function that fills in the clause. It says "nothing found" for a node that has no value or does not answer.
+    """
+
+    def values_on(lab: Lab, node: str) -> str:
+        with suppress_and_log(LabError):
+            return ", ".join(LookupTask(node, source).answers(lab))
+        return tr("nothing found")
+
+    def observe(lab: Lab) -> str:
+        names = lab.topology.expand(nodes.split())
+        if len(names) == 1:
+            return text.translate(values=values_on(lab, names[0]))
+        return text.translate(values=", ".join(f"{node} ({values_on(lab, node)})" for node in names))
+
+    return observe
 
 
 def current_leader(lab: Lab) -> str:
