@@ -13,8 +13,7 @@ from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
 from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config
-from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, postgres_cell, probe
-from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, postgres_cell, probe, query_rows
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
@@ -85,6 +84,22 @@ TIGHT_LIMIT = RepairableFault(
 )
 """``maximum_lag_on_failover`` is only a few bytes, so every replica exceeds it while a client writes."""
 
+
+def _explain_setting(lab: Lab, answer: str) -> str | None:
+    if answer in ("ttl", "loop_wait", "retry_timeout"):
+        return tr("{name} decides when the leader key expires, and that has already happened", name=answer)
+    if answer.isdecimal():
+        return tr("the answer is the name of the setting, not its value")
+    return None
+
+
+def _slot_limits(lab: Lab) -> str:
+    """Say what each member allows a slot to retain, without naming the parameter that the trainee has to find."""
+    limits = query_rows(lab, lab.topology.postgres, f"show {KEEP}")
+    limits_text = ", ".join(f"{node}: {tr('no limit') if limit == '-1' else limit}" for node, limit in limits)
+    return tr("WAL retention of a slot: {limits}", limits=limits_text)
+
+
 CHAPTER = ChapterSpec(
     "16",
     requires=("start.nodes", "start.healthy", "start.rewind"),
@@ -92,34 +107,20 @@ CHAPTER = ChapterSpec(
     leaves_no_trace=True,
     tasks=(
         question(
-            "lag-limit",
-            LazyText("Find the limit, in bytes"),
-            LookupTask("pg-1", api("config", lambda config: [1048576 if config.get(_LAG) is None else config[_LAG]])),
-            LazyText("Its name begins with maximum_lag."),
-            "sudo -iu postgres patronictl show-config",
-        ),
-        task(
-            "pg-3-stopped",
-            LazyText("Patroni is stopped on pg-3"),
-            on("pg-3", "ended patroni@17-main"),
-            LazyText("The service is called patroni@17-main."),
-            "systemctl stop",
-        ),
-        task(
-            "no-second-start",
-            LazyText("primary_start_timeout is 0"),
-            on("pg-1", api("config", lambda config: str(config["primary_start_timeout"]) == "0")),
-            LazyText("It is a setting of Patroni, at the top of the dynamic configuration."),
-            "patronictl edit-config --force -s …=…",
+            "promotion-limit",
+            LazyText("Find the setting that prevents the promotion"),
+            LookupTask("pg-2", f"log | grep 'exceeds maximum replication lag' >/dev/null && echo {_LAG}"),
+            LazyText("Read the line that Patroni logs before each decision, then the dynamic configuration."),
+            "journalctl -u patroni@17-main -n 10; sudo -iu postgres patronictl show-config",
+            explain=_explain_setting,
         ),
         task(
             "slots-limited",
-            LazyText("A slot keeps 128 MB at most, and primary_start_timeout is gone"),
-            on(
-                "pg-1", f"shows {KEEP} 128MB", api("config", lambda config: config.get("primary_start_timeout") is None)
-            ),
-            LazyText("The value null removes a setting."),
-            "patronictl edit-config --force -p …=… -s …=null",
+            LazyText("On every member, a slot retains 128 MB at most"),
+            on("postgres", f"shows {KEEP} 128MB"),
+            LazyText("Search pg_settings for names that contain slot. Then set the parameter for the whole cluster."),
+            "patronictl edit-config --force -p …=128MB",
+            observe=_slot_limits,
         ),
     ),
     challenges=(
