@@ -11,7 +11,6 @@ import re
 
 from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch09_backups import read_ini
@@ -197,6 +196,14 @@ def _status_at_primary(lab: Lab, node: str) -> list[int | None]:
     return [200]
 
 
+def _explain_status(_: Lab, answer: str) -> str | None:
+    return tr("200 is the leader's answer; ask a replica") if answer == "200" else None
+
+
+def _explain_target(lab: Lab, answer: str) -> str | None:
+    return tr("HAProxy does not list {node} as UP", node=answer) if answer in lab.topology.postgres else None
+
+
 CHAPTER = ChapterSpec(
     "17",
     requires=("start.nodes", "start.healthy", "start.rewind"),
@@ -206,10 +213,10 @@ CHAPTER = ChapterSpec(
             "replica-status",
             LazyText("Find the status that a replica gives at /primary"),
             LookupTask("pg-2", _status_at_primary),
-            LazyText("It is a number of three digits, in the first line of the answer."),
+            LazyText("Send the request yourself. The HTTP status is in the first line of the response."),
             "curl -i pg-2:8008/primary",
+            explain=_explain_status,
         ),
-        shared_tasks.PG_2_LEADS,
         question(
             "proxy-target",
             LazyText("Find the server that HAProxy leads to"),
@@ -218,8 +225,9 @@ CHAPTER = ChapterSpec(
                 'curl -s -m 3 \'localhost:7000/;csv\' | awk -F , \'$1 == "leader" && $2 ~ /^pg/ && $18 == "UP" {print '
                 "$2}'",
             ),
-            LazyText("Its statistics are on port 7000 of backup. Look for UP."),
+            LazyText("In HAProxy's statistics, look for the server whose status is UP."),
             "curl 'backup:7000/;csv' | cut -d, -f1,2,18",
+            explain=_explain_target,
         ),
     ),
     challenges=(

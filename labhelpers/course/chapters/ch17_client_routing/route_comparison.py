@@ -124,14 +124,16 @@ class RoutingExperiment:
             WaitTimeoutError: A client does not commit again in time, or HAProxy does not route to the leader.
         """
         experiment.wait_for_writes(self.session)
-        wait_until(self._all_clients_write, goal=tr("a commit on every way"), timeout=WRITES_TIMEOUT_SECONDS, every=0.5)
+        wait_until(
+            self._all_clients_write, goal=tr("a commit on every route"), timeout=WRITES_TIMEOUT_SECONDS, every=0.5
+        )
         _wait_for_haproxy(self.lab)
         with ThreadPoolExecutor(len(self._idle)) as pool:
             futures = {name: pool.submit(writer.attempt, 1) for name, writer in self._idle.items()}
         self.answers = {name: answer for name, future in futures.items() if (answer := future.result()) is not None}
         self._drop_idle()
         return Comparison(
-            [{tr("way"): str(route.title), tr("idle connection"): self._idle_result(route)} for route in ROUTES]
+            [{tr("route"): str(route.title), tr("idle connection"): self._idle_result(route)} for route in ROUTES]
         )
 
     def count(self, state: IdleState) -> int:
@@ -165,7 +167,7 @@ class RoutingExperiment:
         return {
             tr("incident"): title_of_fault(fault) if fault else NOTHING,
             tr("recording"): self.session.name,
-            tr("way"): str(route.title),
+            tr("route"): str(route.title),
             tr("no commit for"): (outage.waited_words if outage else None) or NOTHING,
             tr("idle connection"): self._idle_result(route),
             tr("public bench"): NOTHING if published is None else seconds(published),
@@ -241,8 +243,8 @@ def start(lab: Lab, name: str) -> RoutingExperiment:
                 idle[route.name].connect()
             except psycopg.Error as error:
                 reason = " ".join(str(error).split())
-                message = LazyText("{way}: no connection ({reason}). Find out why: %check 17.haproxy")
-                raise LabError(message.translate(way=route.title, reason=reason)) from error
+                message = LazyText("{route}: no connection ({reason}). Find out why: %check 17.haproxy")
+                raise LabError(message.translate(route=route.title, reason=reason)) from error
         session = experiment.start(lab, name, others=specs)
         on_failure.pop_all()
     return RoutingExperiment(lab, session, idle)
