@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
-from labhelpers.course.toolkit.rest_conditions import STREAMS, api
+from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api
+from labhelpers.course.toolkit.task_observations import listing
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
@@ -38,7 +38,30 @@ NOT_RESTARTED = RepairableFault(
     repair=(Script("node", f"systemctl restart {UNIT}"),),
 )
 
+_RUNNING_VERSION = api("patroni", lambda status: [status["patroni"]["version"]])
 _RUNS_NEW_PATRONI = api("patroni", lambda status: status["patroni"]["version"] >= "4.1")
+_RUNS_OLD_PATRONI = api("patroni", lambda status: status["patroni"]["version"] < "4.1")
+_INSTALLED_AT = "to_timestamp($(stat -c %Y /var/lib/dpkg/info/patroni.list))"
+_POSTGRES_KEPT_RUNNING = f'holds "select pg_postmaster_start_time() < {_INSTALLED_AT}"'
+_VERSIONS = listing(LazyText("the running versions of Patroni: {values}"), "postgres", _RUNNING_VERSION)
+
+
+def _leads_or_streams(lab: Lab, node: str) -> object:
+    return LEADS(lab, node) or STREAMS(lab, node)
+
+
+def _explain_version(lab: Lab, answer: str) -> str | None:
+    if answer in lab.nodes["pg-1"].try_run("patroni --version").stdout.split()[-1:]:
+        return tr("{version} is the version on disk", version=answer)
+    return None
+
+
+def _observe_restarts(lab: Lab) -> str:
+    is_downgraded = not on("postgres", _RUNS_OLD_PATRONI)(lab)
+    if is_downgraded and (restarted_nodes := on("postgres", _POSTGRES_KEPT_RUNNING)(lab)):
+        return tr("PostgreSQL has stopped since the installation, on {nodes}", nodes=", ".join(restarted_nodes))
+    return _VERSIONS(lab)
+
 
 CHAPTER = ChapterSpec(
     "20",
@@ -46,38 +69,36 @@ CHAPTER = ChapterSpec(
     checks=(running, cluster_findings.alias("20.cluster"), home.alias("20.home")),
     leaves_no_trace=True,
     tasks=(
-        task(
-            "patroni-updated",
-            LazyText("The new Patroni is installed"),
-            on(
-                "postgres",
-                "installed patroni && dpkg --compare-versions $(dpkg-query -W -f '${Version}' patroni) ge 4.1",
-            ),
-            LazyText("apt-get also takes the paths of files."),
-            "apt-get install /srv/packages/…/*.deb",
-        ),
         question(
             "running-version",
             LazyText("Find the version that runs"),
-            LookupTask("pg-1", api("patroni", lambda status: [status["patroni"]["version"]])),
+            LookupTask("pg-1", _RUNNING_VERSION),
             LazyText("Ask the process, not the program on the disk."),
             "curl pg-1:8008/patroni",
+            explain=_explain_version,
         ),
         task(
-            "replicas-updated",
-            LazyText("Both replicas stream with the new Patroni"),
-            on("pg-2 pg-3", STREAMS, _RUNS_NEW_PATRONI),
-            LazyText("patronictl restart would only restart PostgreSQL."),
-            "systemctl daemon-reload; systemctl restart",
+            "members-updated",
+            LazyText("All members run the new Patroni"),
+            on("postgres", _RUNS_NEW_PATRONI, _leads_or_streams),
+            LazyText("Clients do not notice the restart of a replica, and the leader can be made a replica."),
+            "systemctl daemon-reload; systemctl restart patroni@17-main; patronictl switchover",
+            observe=_VERSIONS,
         ),
         task(
-            "first-updated",
-            LazyText("pg-1 streams with the new Patroni"),
-            on("pg-1", STREAMS, _RUNS_NEW_PATRONI),
-            LazyText("Once it is a replica, clients do not notice its restart."),
-            "patronictl switchover; systemctl restart",
+            "only-patroni-restarted",
+            LazyText("The course's Patroni runs again, and PostgreSQL was not restarted"),
+            on(
+                "postgres",
+                _RUNS_OLD_PATRONI,
+                f'[ -z "$({_OUTDATED.format(unit=UNIT)})" ]',
+                _POSTGRES_KEPT_RUNNING,
+                _leads_or_streams,
+            ),
+            LazyText("Every member must have entered maintenance mode before its Patroni stops."),
+            "patronictl pause --wait; dpkg; systemctl restart patroni@17-main",
+            observe=_observe_restarts,
         ),
-        shared_tasks.PAUSED,
     ),
     challenges=(
         Challenge(
