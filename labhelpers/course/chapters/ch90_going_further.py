@@ -1,10 +1,13 @@
-"""Declares chapter 90, "Going further": its only check is that a tag excludes one member from failover."""
+"""Declares chapter 90, "Going further": tags exclude one member from failover and from load balancing."""
 
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
+from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.task_observations import listing
+from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 
 TAG = "nofailover"
@@ -39,4 +42,19 @@ def never_leads(lab: Lab) -> Findings:
     yield Finding("tag-missing", node, observed, f"tags: {TAG}: true", hint, remedy, command)
 
 
-CHAPTER = ChapterSpec("90", checks=(never_leads,))
+_TAGS = api("patroni", lambda status: [f"{name}={value}" for name, value in status["tags"].items()])
+
+CHAPTER = ChapterSpec(
+    "90",
+    checks=(never_leads,),
+    tasks=(
+        task(
+            "no-reads",
+            LazyText("pg-3 runs, and is excluded from load balancing"),
+            on("pg-3", api("health", lambda status: status["tags"]["noloadbalance"])),
+            LazyText("Look for the tag that makes the health check /replica fail."),
+            "noloadbalance; systemctl reload patroni@17-main",
+            observe=listing(LazyText("the tags in effect on pg-3: {values}"), "pg-3", _TAGS),
+        ),
+    ),
+)
