@@ -9,7 +9,7 @@ from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import PAUSED, PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import postgres_cell
 from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
@@ -142,6 +142,14 @@ CHAPTER = ChapterSpec(
             ),
             (PROTECTED_API,),
             ("05.leader", "04.cluster"),
+            guidance=Guidance(
+                hint=LazyText("Compare the section restapi of /etc/patroni/17-main.yml on {node} and on another node."),
+                problem=LazyText("The REST API on {node} requires a password that the other nodes do not have."),
+                repair=LazyText(
+                    "On {node}, remove authentication from the section restapi of /etc/patroni/17-main.yml, then "
+                    "reload Patroni."
+                ),
+            ),
         ),
     ),
 )

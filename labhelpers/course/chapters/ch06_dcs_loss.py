@@ -8,7 +8,7 @@ from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, FROZEN_ETCD_MEMBER
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import all_running, on_cell
 from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
 from labhelpers.course.toolkit.transient_task_checks import state, task
@@ -117,6 +117,13 @@ CHAPTER = ChapterSpec(
             ),
             (FROZEN_ETCD_MEMBER,),
             ("06.arbiters", "06.cluster"),
+            guidance=Guidance(
+                hint=LazyText("Ask every etcd member for its health: etcdctl endpoint health --cluster"),
+                problem=LazyText(
+                    "The etcd process on {arbiter} is stopped by a signal, so the quorum depends on both other members."
+                ),
+                repair=LazyText("On {arbiter}, let the process continue: systemctl kill -s CONT etcd"),
+            ),
         ),
         Challenge(
             "carved-in-stone",
@@ -126,6 +133,13 @@ CHAPTER = ChapterSpec(
             ),
             (NO_SPACE,),
             ("06.arbiters", "06.cluster"),
+            guidance=Guidance(
+                hint=LazyText("On an etcd member, read the last column of etcdctl endpoint status -w table."),
+                problem=LazyText("etcd has a NOSPACE alarm, and refuses every write."),
+                repair=LazyText(
+                    "Check that etcd's database is below its quota, then run on an etcd member: etcdctl alarm disarm"
+                ),
+            ),
         ),
     ),
 )

@@ -17,7 +17,7 @@ from labhelpers.course.chapters.shared_faults import (
 )
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, api, has_hba_rule
 from labhelpers.course.toolkit.transient_task_checks import on, task
@@ -250,6 +250,16 @@ CHAPTER = ChapterSpec(
             ),
             (REWIND_RIGHTS,),
             ("07.rewind", "07.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "pg_rewind needs four functions on the leader. Check that its role may execute pg_ls_dir, "
+                    "pg_stat_file and both forms of pg_read_binary_file."
+                ),
+                problem=LazyText("The rewind role may not execute {function}, so pg_rewind fails."),
+                repair=LazyText(
+                    "On the leader, in the database postgres, grant EXECUTE on {function} to the rewind role."
+                ),
+            ),
         ),
         Challenge(
             "copied-again",
@@ -259,6 +269,16 @@ CHAPTER = ChapterSpec(
             ),
             (REWIND_LOGIN,),
             ("07.rewind", "07.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "Compare the section authentication of /etc/patroni/17-main.yml on {node} and on another node."
+                ),
+                problem=LazyText("Patroni's file on {node} has the wrong user name for pg_rewind: {login}."),
+                repair=LazyText(
+                    "On {node}, copy the rewind user name from another node into /etc/patroni/17-main.yml, then "
+                    "reload Patroni."
+                ),
+            ),
         ),
         Challenge(
             "after-the-storm",

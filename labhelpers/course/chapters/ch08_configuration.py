@@ -14,7 +14,7 @@ from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import read_yaml
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config, run_sql
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.transient_task_checks import on, task
@@ -255,6 +255,16 @@ CHAPTER = ChapterSpec(
             ),
             (ALTERED_SYSTEM,),
             ("08.one-source", "04.cluster"),
+            guidance=Guidance(
+                hint=LazyText("On each PostgreSQL node, read the value and the sourcefile of work_mem in pg_settings."),
+                problem=LazyText(
+                    "ALTER SYSTEM has set work_mem to {value} on one node, where it overrides the dynamic "
+                    "configuration."
+                ),
+                repair=LazyText(
+                    "On the node that differs, run ALTER SYSTEM RESET work_mem, then SELECT pg_reload_conf()."
+                ),
+            ),
         ),
         Challenge(
             "busy-arbiters",
@@ -264,6 +274,19 @@ CHAPTER = ChapterSpec(
             ),
             (SHORT_LEASE,),
             ("08.timeouts", "04.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "See how often Patroni logs an HA loop cycle, and compare that with patronictl show-config."
+                ),
+                problem=LazyText(
+                    "ttl {ttl} and retry_timeout {retry} break the rule loop_wait + 2 × retry_timeout ≤ ttl, so "
+                    "Patroni has shortened loop_wait."
+                ),
+                repair=LazyText(
+                    "Restore values that satisfy the rule: patronictl edit-config -s ttl=30 -s loop_wait=10 -s "
+                    "retry_timeout=10"
+                ),
+            ),
         ),
     ),
     case_study=CaseStudy(

@@ -15,7 +15,7 @@ from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, change_file, run_sql
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, change_file, run_sql
 from labhelpers.course.toolkit.check_helpers import (
     Facts,
     leader_or_first,
@@ -454,12 +454,31 @@ CHAPTER = ChapterSpec(
             (NO_ARCHIVE,),
             ("09.config", "09.archiving", "04.cluster"),
             ARCHIVE,
+            guidance=Guidance(
+                hint=LazyText("On the leader, read pg_stat_archiver, then PostgreSQL's log."),
+                problem=LazyText(
+                    "WAL archiving fails because pg1-path in the leader's /etc/pgbackrest.conf names version "
+                    "{version} instead of 17."
+                ),
+                repair=LazyText(
+                    "Correct pg1-path, then run pgbackrest --stanza=main check. Never delete files from pg_wal."
+                ),
+            ),
         ),
         Challenge(
             "nobody-to-copy",
             LazyText("Last night's backup failed, for the first time in months. It did not know which node to copy."),
             (ANOTHER_SCOPE,),
             ("09.leader-script", "04.cluster"),
+            guidance=Guidance(
+                hint=LazyText("On the node backup, run ~postgres/leader.sh and read the script."),
+                problem=LazyText(
+                    "leader.sh on the node backup looks for the leader key of the scope {scope} instead of 17-main."
+                ),
+                repair=LazyText(
+                    "Set SCOPE to 17-main in ~postgres/leader.sh, and check that the script prints the leader's name."
+                ),
+            ),
         ),
         Challenge(
             "restore-drill",

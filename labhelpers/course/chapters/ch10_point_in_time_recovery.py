@@ -12,7 +12,7 @@ from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import read
 from labhelpers.course.chapters.ch09_backups import read_stanza, stores_archiving
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config, run_sql
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe, run_probes
 from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
@@ -343,12 +343,30 @@ CHAPTER = ChapterSpec(
             ),
             (RECOVERY_TARGET,),
             ("10.config-kept", "10.cluster"),
+            guidance=Guidance(
+                hint=LazyText("Look for recovery settings in patronictl show-config."),
+                problem=LazyText("The dynamic configuration gives every replica a recovery_target_time in {year}."),
+                repair=LazyText(
+                    "Remove the target: patronictl edit-config -s postgresql.recovery_conf.recovery_target_time=null"
+                ),
+            ),
         ),
         Challenge(
             "missing-customer",
             LazyText("Customer {customer} has not been able to log in since the restore. The other 999 can."),
             (DELETED_ROW,),
             ("10.rows", "10.cluster"),
+            guidance=Guidance(
+                hint=LazyText("In the database app, look for the row {customer} of the table customers."),
+                problem=LazyText(
+                    "The row {customer} was deleted from the table customers, and the replicas have replayed the "
+                    "deletion."
+                ),
+                repair=LazyText(
+                    "Insert the row again on the leader, like its neighbours. Restoring the whole cluster would lose "
+                    "every later commit."
+                ),
+            ),
         ),
         Challenge(
             "handed-over",

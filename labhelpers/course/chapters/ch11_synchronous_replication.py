@@ -9,7 +9,14 @@ from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, acceptance_tests, isolated_leader
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, edit_config
+from labhelpers.course.toolkit.challenge_spec import (
+    A_REPLICA,
+    Challenge,
+    Guidance,
+    RepairableFault,
+    Script,
+    edit_config,
+)
 from labhelpers.course.toolkit.check_helpers import postgres_cell
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
@@ -20,8 +27,8 @@ def settings(lab: Lab) -> Findings:
     """Check that ``synchronous_mode`` is off."""
     if Settings.from_config(lab.patroni.config()).synchronous != "off":
         expected = tr("synchronous_mode off")
-        hint = tr("The chapter turns it on for one experiment.")
-        remedy = tr("Turn it off again.")
+        hint = tr("synchronous_mode is on, so commits wait for a replica. See patronictl show-config.")
+        remedy = tr("Remove synchronous_mode with patronictl edit-config. A lower node count is not enough.")
         command = postgres_cell(HOME, "patronictl edit-config --force -s synchronous_mode=null")
         yield Finding("synchronous-left", HOME, "synchronous_mode: true", expected, hint, remedy, command)
 
@@ -69,11 +76,25 @@ CHAPTER = ChapterSpec(
         Challenge(
             "waiting-application",
             LazyText(
-                "Whenever a replica hangs, the application hangs too. Before last week's experiments, nobody noticed "
-                "it."
+                "Since last week's experiments, the application hangs whenever a replica hangs. The shop accepts "
+                "losing its last orders in a failover, but no commit may ever wait for a replica."
             ),
             (SYNCHRONOUS,),
             ("11.settings", "11.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "Read sync_state in pg_stat_replication on the leader, and the synchronous settings in "
+                    "patronictl show-config."
+                ),
+                problem=LazyText(
+                    "synchronous_mode is on, so every commit waits for a replica. With a lower "
+                    "synchronous_node_count it still waits for one."
+                ),
+                repair=LazyText(
+                    "This shop prefers losing its last orders to waiting, so remove synchronous_mode, "
+                    "synchronous_mode_strict and synchronous_node_count with patronictl edit-config."
+                ),
+            ),
         ),
         Challenge(
             "sold-twice",
@@ -83,6 +104,18 @@ CHAPTER = ChapterSpec(
             ),
             (TWO_PRIMARIES,),
             ("06.writers", "11.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "On each PostgreSQL node, run SELECT pg_is_in_recovery() and systemctl status patroni@17-main."
+                ),
+                problem=LazyText(
+                    "Patroni has died on {node}, and somebody has promoted its PostgreSQL by hand: a split brain."
+                ),
+                repair=LazyText(
+                    "Stop PostgreSQL on {node} with pg_ctl, move its data directory away to keep its orders, then "
+                    "start Patroni there."
+                ),
+            ),
         ),
     ),
     case_study=CaseStudy(

@@ -14,7 +14,7 @@ from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch11_synchronous_replication import settings
 from labhelpers.course.chapters.shared_faults import UNIT, change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, probe
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
@@ -130,6 +130,13 @@ CHAPTER = ChapterSpec(
             ),
             (FROZEN_PATRONI,),
             ("12.alive", "12.cluster"),
+            guidance=Guidance(
+                hint=LazyText("On {node}, look at the state of Patroni's process: ps -eo pid,stat,args | grep patroni"),
+                problem=LazyText("Patroni on {node} is stopped by a signal, so its member key has expired."),
+                repair=LazyText(
+                    "On {node}, let Patroni continue: systemctl kill --kill-whom=main -s CONT patroni@17-main"
+                ),
+            ),
         ),
         Challenge(
             "passed-over",
@@ -138,6 +145,14 @@ CHAPTER = ChapterSpec(
             ),
             (NO_WATCHDOG,),
             ("12.watchdog", "12.cluster"),
+            guidance=Guidance(
+                hint=LazyText("Ask Patroni on {node} for its status: curl -s http://{node}:8008/patroni | jq"),
+                problem=LazyText("Patroni on {node} requires the watchdog {device}, which does not exist."),
+                repair=LazyText(
+                    "The lab has no watchdog device. On {node}, remove the section watchdog from "
+                    "/etc/patroni/17-main.yml, then reload Patroni."
+                ),
+            ),
         ),
     ),
 )

@@ -10,7 +10,7 @@ from labhelpers.course.chapters.ch11_synchronous_replication import settings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, isolated_leader
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, probe
 from labhelpers.lab.lab import Lab
 
@@ -91,6 +91,13 @@ CHAPTER = ChapterSpec(
             ),
             (ONE_ETCD_MEMBER_LEFT,),
             ("13.network", "13.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "From {node}, try to reach each etcd member, for example with curl http://e1:2379/health."
+                ),
+                problem=LazyText("{node} has blackhole routes to every etcd member except {arbiter}."),
+                repair=LazyText("On {node}, remove the routes: ip route flush type blackhole"),
+            ),
         ),
         Challenge(
             "second-choice",
@@ -100,6 +107,13 @@ CHAPTER = ChapterSpec(
             ),
             (CLOSED_API,),
             ("13.network", "13.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "From the leader, try to reach the REST API of {node}: curl -m 3 http://{node}:8008/patroni"
+                ),
+                problem=LazyText("A firewall rule on {node} drops the other nodes' connections to port 8008."),
+                repair=LazyText("On {node}, remove the rule: nft delete table inet {table}"),
+            ),
         ),
     ),
     case_study=CaseStudy(

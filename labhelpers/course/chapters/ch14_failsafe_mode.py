@@ -9,7 +9,7 @@ from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
 from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
@@ -37,7 +37,7 @@ def settings(lab: Lab) -> Findings:
     """Check that ``failsafe_mode`` is off."""
     if Settings.from_config(lab.patroni.config()).failsafe:
         hint = tr("Which line of patronictl show-config is new?")
-        remedy = tr("Turn it off again.")
+        remedy = tr("Remove failsafe_mode with patronictl edit-config.")
         command = postgres_cell(HOME, "patronictl edit-config --force -s failsafe_mode=null")
         yield Finding("failsafe-left", HOME, "failsafe_mode: true", tr("failsafe_mode off"), hint, remedy, command)
 
@@ -83,6 +83,18 @@ CHAPTER = ChapterSpec(
             ),
             (FAILSAFE,),
             ("14.settings", "14.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "In patronictl show-config, look for a setting that lets the leader continue without the DCS."
+                ),
+                problem=LazyText(
+                    "failsafe_mode is on, so a leader that loses etcd stays the primary while it reaches all other "
+                    "members."
+                ),
+                repair=LazyText(
+                    "The drill expects a failover, so turn the mode off: patronictl edit-config -s failsafe_mode=null"
+                ),
+            ),
         ),
         Challenge(
             "long-weekend",

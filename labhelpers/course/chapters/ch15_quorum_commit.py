@@ -13,7 +13,7 @@ from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, isolated_leader
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, run_sql
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import members_with, primary_among
 from labhelpers.course.toolkit.transient_task_checks import on, task
@@ -137,6 +137,20 @@ CHAPTER = ChapterSpec(
             ),
             (ABSENT_STANDBY,),
             ("15.commits", "15.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "On the leader, read wait_event in pg_stat_activity, and the sourcefile of "
+                    "synchronous_standby_names in pg_settings."
+                ),
+                problem=LazyText(
+                    "ALTER SYSTEM has set synchronous_standby_names to {name} on the leader, so commits wait for a "
+                    "standby that does not exist."
+                ),
+                repair=LazyText(
+                    "On the leader, run ALTER SYSTEM RESET synchronous_standby_names, then SELECT pg_reload_conf()."
+                ),
+            ),
+            stops_writes=True,
         ),
         Challenge(
             "confirmed-and-gone",
@@ -146,6 +160,14 @@ CHAPTER = ChapterSpec(
             ),
             (ASYNCHRONOUS_COMMIT,),
             ("15.promise", "15.cluster"),
+            guidance=Guidance(
+                hint=LazyText("Roles and databases can have their own settings. List them in psql with \\drds."),
+                problem=LazyText(
+                    "synchronous_commit is off for the application's sessions, so commits are acknowledged before "
+                    "they are on disk."
+                ),
+                repair=LazyText("On the leader, run: alter {whose} reset synchronous_commit"),
+            ),
         ),
     ),
     case_study=CaseStudy(

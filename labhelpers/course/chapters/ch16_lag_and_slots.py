@@ -12,7 +12,7 @@ from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
 from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, postgres_cell, probe, query_rows
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
@@ -132,6 +132,13 @@ CHAPTER = ChapterSpec(
             ),
             (TIGHT_LIMIT,),
             ("16.settings", "16.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "In patronictl show-config, look for a limit that excludes a replica from the leader race."
+                ),
+                problem=LazyText("maximum_lag_on_failover is {limit} bytes, so under load no replica may take over."),
+                repair=LazyText("Restore the default: patronictl edit-config -s maximum_lag_on_failover=1048576"),
+            ),
         ),
         Challenge(
             "hungry-disk",
@@ -141,6 +148,14 @@ CHAPTER = ChapterSpec(
             ),
             (UNREAD_SLOT,),
             ("16.slots", "16.cluster"),
+            guidance=Guidance(
+                hint=LazyText("On the leader, look for an inactive slot in pg_replication_slots."),
+                problem=LazyText("The permanent slot {slot} has no consumer, and retains WAL."),
+                repair=LazyText(
+                    "Remove the slot with patronictl edit-config -s slots.{slot}=null. If you only drop it in SQL, "
+                    "Patroni creates it again."
+                ),
+            ),
         ),
     ),
 )

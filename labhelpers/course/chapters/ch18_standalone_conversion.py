@@ -6,7 +6,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, run_sql
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script, run_sql
 from labhelpers.course.toolkit.rest_conditions import api, in_shop
 from labhelpers.course.toolkit.task_observations import listing
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
@@ -123,6 +123,15 @@ CHAPTER = ChapterSpec(
             LazyText("{node} was reinstalled on a new disk. Its Patroni starts, and is gone a few seconds later."),
             (FOREIGN_DATA,),
             ("18.cluster",),
+            guidance=Guidance(
+                hint=LazyText("On {node}, read why Patroni exits: journalctl -u patroni@17-main -n 20"),
+                problem=LazyText(
+                    "The data directory on {node} belongs to a new instance, with another system identifier."
+                ),
+                repair=LazyText(
+                    "On {node}, move /var/lib/postgresql/17/main away and start Patroni, which then copies the leader."
+                ),
+            ),
         ),
         Challenge(
             "early-riser",
@@ -132,6 +141,13 @@ CHAPTER = ChapterSpec(
             ),
             (STARTS_AT_BOOT,),
             ("04.disabled", "18.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "On {node}, see which units start at boot: systemctl is-enabled postgresql postgresql@17-main"
+                ),
+                problem=LazyText("Debian's own PostgreSQL units are enabled on {node}."),
+                repair=LazyText("On {node}, disable both: systemctl disable postgresql postgresql@17-main"),
+            ),
         ),
     ),
 )

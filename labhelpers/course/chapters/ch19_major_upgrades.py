@@ -5,7 +5,7 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, run_sql
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.rest_conditions import LEADS, api, in_shop
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
@@ -148,12 +148,22 @@ CHAPTER = ChapterSpec(
             LazyText("Since the upgrade, no new row goes into the table invoices. All the old ones are there."),
             (SEQUENCE_BEHIND,),
             ("19.sequences", "19.cluster"),
+            guidance=Guidance(
+                hint=LazyText("In the database app, run INSERT INTO invoices DEFAULT VALUES, and read the error."),
+                problem=LazyText("The sequence of invoices has restarted at 1, so it returns numbers that are taken."),
+                repair=LazyText("In the database app, run: SELECT setval('invoices_id_seq', max(id)) FROM invoices"),
+            ),
         ),
         Challenge(
             "slow-monday",
             LazyText("Since the upgrade, queries on the table articles get bad plans. Its rows have not changed."),
             (NO_STATISTICS,),
             ("19.statistics", "19.cluster"),
+            guidance=Guidance(
+                hint=LazyText("In the database app, look for the table articles in pg_stats."),
+                problem=LazyText("The table articles has no planner statistics, and autovacuum is off for it."),
+                repair=LazyText("On the leader, collect the statistics: vacuumdb --all --analyze-only"),
+            ),
         ),
     ),
 )

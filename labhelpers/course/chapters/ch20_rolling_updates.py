@@ -7,7 +7,7 @@ from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api
 from labhelpers.course.toolkit.task_observations import listing
@@ -108,6 +108,17 @@ CHAPTER = ChapterSpec(
             ),
             (NOT_RESTARTED,),
             ("20.running", "20.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "On each PostgreSQL node, compare Patroni's start time with its installation time in "
+                    "/var/log/dpkg.log."
+                ),
+                problem=LazyText("Patroni on {node} was not restarted after its package was installed."),
+                repair=LazyText(
+                    "On {node}, run systemctl restart patroni@17-main. patronictl restart would restart only "
+                    "PostgreSQL."
+                ),
+            ),
         ),
         Challenge(
             "quiet-since-patch-day",

@@ -11,7 +11,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, edit_config
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api, primary_among
 from labhelpers.course.toolkit.transient_task_checks import on, task
@@ -103,12 +103,32 @@ CHAPTER = ChapterSpec(
             ),
             (STANDBY_CLUSTER,),
             ("21.writes", "21.cluster"),
+            guidance=Guidance(
+                hint=LazyText("Read the leader's role in patronictl list."),
+                problem=LazyText(
+                    "The dynamic configuration has a section standby_cluster, so the leader is a read-only standby "
+                    "leader."
+                ),
+                repair=LazyText(
+                    "Make sure that no other site accepts writes, then promote this one: patronictl edit-config -s "
+                    "standby_cluster=null"
+                ),
+            ),
+            stops_writes=True,
         ),
         Challenge(
             "closed-branch",
             LazyText("The second site was closed last month. Since then, the disks here have been filling up."),
             (SLOT_OF_A_SITE,),
             ("16.slots", "21.cluster"),
+            guidance=Guidance(
+                hint=LazyText("On the leader, look for an inactive slot in pg_replication_slots."),
+                problem=LazyText("The permanent slot {slot} has no consumer, and retains WAL."),
+                repair=LazyText(
+                    "Remove the slot with patronictl edit-config -s slots.{slot}=null. If you only drop it in SQL, "
+                    "Patroni creates it again."
+                ),
+            ),
         ),
     ),
 )

@@ -12,7 +12,7 @@ from labhelpers.course.chapters.ch03_etcd import RESTARTS
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
 from labhelpers.course.toolkit.transient_task_checks import on, task
@@ -114,6 +114,11 @@ CHAPTER = ChapterSpec(
             (FOURTH_ETCD_MEMBER,),
             ("22.members", "22.cluster"),
             RESTARTS,
+            guidance=Guidance(
+                hint=LazyText("On an etcd member, count the lines of etcdctl member list."),
+                problem=LazyText("A fourth etcd member was added and never started, so the quorum is three."),
+                repair=LazyText("Remove the unstarted member with etcdctl member remove and its ID."),
+            ),
         ),
         Challenge(
             "six-months",
@@ -124,6 +129,13 @@ CHAPTER = ChapterSpec(
             (NO_COMPACTION,),
             ("03.compaction", "22.cluster"),
             RESTARTS,
+            guidance=Guidance(
+                hint=LazyText("Compare /etc/default/etcd on the three etcd members."),
+                problem=LazyText("etcd on {node} has no automatic compaction."),
+                repair=LazyText(
+                    "On {node}, add ETCD_AUTO_COMPACTION_RETENTION=1h to /etc/default/etcd, then restart etcd."
+                ),
+            ),
         ),
     ),
 )

@@ -107,6 +107,34 @@ class RepairableFault:
 
 
 @dataclass(frozen=True, slots=True)
+class Guidance:
+    """The three hints that a shift gives for a fault. Its report repeats the last two.
+
+    A trainee on call has no chapter open, so each text must make sense without one. ``{name}`` is a drawn value.
+
+    Attributes:
+        hint: Where to look.
+        problem: What is wrong.
+        repair: A good repair, as it is done in a terminal.
+    """
+
+    hint: LazyText
+    problem: LazyText
+    repair: LazyText
+
+    def texts(self, values: Mapping[str, str]) -> tuple[str, ...]:
+        """Fill in the three texts.
+
+        Args:
+            values: The drawn values, by name.
+
+        Returns:
+            The hint, the problem and the repair, in the current language.
+        """
+        return tuple(text.translate(**values) for text in (self.hint, self.problem, self.repair))
+
+
+@dataclass(frozen=True, slots=True)
 class Challenge:
     """A challenge: faults that the trainee has to find and repair from their symptom.
 
@@ -116,6 +144,8 @@ class Challenge:
         faults: The faults, in the order of their injection.
         checks: The names of the checks that pass before the challenge and after its repair.
         repair_test: The test that the repaired lab must pass.
+        guidance: The hints for a shift. None for a challenge with several faults, which takes too long for one page.
+        stops_writes: True if a client that is connected to the leader can no longer commit.
         chapter: The number of the chapter that declares it, set by ``ChapterSpec``.
     """
 
@@ -124,6 +154,8 @@ class Challenge:
     faults: tuple[RepairableFault, ...]
     checks: tuple[str, ...]
     repair_test: RepairTest = SWITCHOVERS
+    guidance: Guidance | None = None
+    stops_writes: bool = False
     chapter: str = ""
 
     def symptom(self, values: Mapping[str, str]) -> str:

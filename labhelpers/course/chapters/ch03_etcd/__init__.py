@@ -13,7 +13,7 @@ from labhelpers.course.chapters.ch03_etcd.validate_etcd_config import EtcdFault,
 from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS, change_etcd_file
 from labhelpers.course.chapters.shared_faults import change_patroni_file as change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, change_file
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, probe
 from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
@@ -369,6 +369,16 @@ CHAPTER = ChapterSpec(
             (ANOTHER_PORT,),
             ("03.config", "03.cluster", "03.enabled"),
             RESTARTS,
+            guidance=Guidance(
+                hint=LazyText(
+                    "On {node}, compare the addresses and ports on which etcd listens with those of another member: "
+                    "ss -ltnp"
+                ),
+                problem=LazyText("etcd on {node} listens for remote clients on port {port} instead of 2379."),
+                repair=LazyText(
+                    "On {node}, set port 2379 in ETCD_LISTEN_CLIENT_URLS of /etc/default/etcd, then restart etcd."
+                ),
+            ),
         ),
         Challenge(
             "reinstalled-arbiter",
@@ -379,6 +389,15 @@ CHAPTER = ChapterSpec(
             (FOUNDED_ALONE,),
             ("03.config", "03.cluster", "03.enabled"),
             RESTARTS,
+            guidance=Guidance(
+                hint=LazyText("Compare the output of etcdctl member list on {node} and on another etcd member."),
+                problem=LazyText("etcd on {node} has lost its data, and has started a separate cluster of one member."),
+                repair=LazyText(
+                    "Stop etcd on {node} and move its data away. On another member, run etcdctl member remove and "
+                    "member add. Then start {node} with all three members in ETCD_INITIAL_CLUSTER and the state "
+                    "existing."
+                ),
+            ),
         ),
     ),
 )

@@ -11,9 +11,9 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni import validate_patroni_config
 from labhelpers.course.chapters.ch04_patroni.cluster import client, cluster_findings, profile
 from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import PatroniFault, read_yaml, replication_login
-from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
+from labhelpers.course.chapters.shared_faults import DATA, REPLICATION_PASSWORD
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import (
     list_installed,
     on_cell,
@@ -263,10 +263,17 @@ def _application_from(network: str) -> Script:
     )
 
 
+# pg_hba.conf applies only to new connections.
+_DISCONNECT_APPLICATION = f"""\
+until grep -qF $network {DATA}/pg_hba.conf; do sleep 0.5; done
+psql -X -c "select pg_reload_conf()" -c "select pg_sleep(1)" \\
+  -c "select pg_terminate_backend(pid) from pg_stat_activity where usename = 'app'"
+"""
+
 ANOTHER_NETWORK = RepairableFault(
     cause="configuration",
     draws={"network": ("192.168.56.0/24", "172.16.4.0/24", "192.168.1.0/24")},
-    injection=(_application_from("$network"),),
+    injection=(_application_from("$network"), Script("leader", _DISCONNECT_APPLICATION, "postgres")),
     repair=(_application_from("samenet"),),
 )
 
@@ -306,6 +313,14 @@ CHAPTER = ChapterSpec(
             ),
             (REPLICATION_PASSWORD,),
             ("04.replication", "04.cluster"),
+            guidance=Guidance(
+                hint=LazyText("Read the last lines of PostgreSQL's log on {node}, in /var/log/postgresql."),
+                problem=LazyText("Patroni's file on {node} has a wrong password for the replication role."),
+                repair=LazyText(
+                    "On {node}, copy the replication password from another node into /etc/patroni/17-main.yml, then "
+                    "restart Patroni."
+                ),
+            ),
         ),
         Challenge(
             "locked-out",
@@ -315,6 +330,20 @@ CHAPTER = ChapterSpec(
             ),
             (ANOTHER_NETWORK,),
             ("04.client", "04.cluster"),
+            guidance=Guidance(
+                hint=LazyText(
+                    "PostgreSQL logs why it refuses a connection. Read its log on the leader, in /var/log/postgresql."
+                ),
+                problem=LazyText(
+                    "The pg_hba rule for app in the dynamic configuration allows only {network}, which is not the "
+                    "application's network."
+                ),
+                repair=LazyText(
+                    "With patronictl edit-config, replace {network} by samenet. Do not edit pg_hba.conf, which "
+                    "Patroni overwrites."
+                ),
+            ),
+            stops_writes=True,
         ),
     ),
 )

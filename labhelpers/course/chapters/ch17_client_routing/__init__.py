@@ -16,7 +16,14 @@ from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch09_backups import read_ini
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, change_file
+from labhelpers.course.toolkit.challenge_spec import (
+    A_REPLICA,
+    Challenge,
+    Guidance,
+    RepairableFault,
+    Script,
+    change_file,
+)
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
@@ -239,6 +246,13 @@ CHAPTER = ChapterSpec(
             ),
             (WRONG_HEALTH_CHECK,),
             ("17.haproxy", "17.cluster"),
+            guidance=Guidance(
+                hint=LazyText("On the node backup, read the health check (httpchk) in /etc/haproxy/haproxy.cfg."),
+                problem=LazyText("HAProxy's health check asks for {path}, to which replicas also answer 200."),
+                repair=LazyText(
+                    "In /etc/haproxy/haproxy.cfg, let every httpchk ask for /primary, then reload HAProxy."
+                ),
+            ),
         ),
         Challenge(
             "since-tuesday",
@@ -248,6 +262,14 @@ CHAPTER = ChapterSpec(
             ),
             (POOLER_BYPASSES_HAPROXY,),
             ("17.pooler", "17.cluster"),
+            guidance=Guidance(
+                hint=LazyText("On the node backup, read the section databases of /etc/pgbouncer/pgbouncer.ini."),
+                problem=LazyText("PgBouncer connects directly to {node}, which is a replica."),
+                repair=LazyText(
+                    "In /etc/pgbouncer/pgbouncer.ini, send app to HAProxy (host=127.0.0.1 port=5001), then restart "
+                    "PgBouncer."
+                ),
+            ),
         ),
     ),
     case_study=CaseStudy(

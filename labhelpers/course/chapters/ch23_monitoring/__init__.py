@@ -14,7 +14,7 @@ from labhelpers.course.chapters.shared_faults import UNIT as UNIT
 from labhelpers.course.chapters.shared_faults import change_etcd_file as change_etcd_file
 from labhelpers.course.chapters.shared_faults import change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, edit_config
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.challenge_spec import Script as Script
 from labhelpers.course.toolkit.challenge_spec import change_file as change_file
 from labhelpers.course.toolkit.check_helpers import on_cell, postgres_cell, query_rows
@@ -111,12 +111,24 @@ CHAPTER = ChapterSpec(
             ),
             (NEVER_LEADS,),
             ("23.candidates", "23.cluster"),
+            guidance=Guidance(
+                hint=LazyText("Read the column Tags of patronictl list."),
+                problem=LazyText("{node} has the tag nofailover, so it never takes part in the leader race."),
+                repair=LazyText("On {node}, remove nofailover from /etc/patroni/17-main.yml, then reload Patroni."),
+            ),
         ),
         Challenge(
             "yesterdays-report",
             LazyText("Reports on the replicas lack today's orders. Both stream, and no alert fires."),
             (DELAYED_REPLAY,),
             ("23.replay", "23.cluster"),
+            guidance=Guidance(
+                hint=LazyText("On the leader, compare flush_lsn with replay_lsn in pg_stat_replication."),
+                problem=LazyText("The dynamic configuration delays the replay on every replica by {delay}."),
+                repair=LazyText(
+                    "Remove the delay: patronictl edit-config -s postgresql.recovery_conf.recovery_min_apply_delay=null"
+                ),
+            ),
         ),
     ),
 )

@@ -7,7 +7,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, edit_config, run_sql
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.check_helpers import on_cell as on_cell
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
@@ -161,6 +161,16 @@ CHAPTER = ChapterSpec(
             (SLOT_STAYS,),
             ("24.slots", "24.cluster"),
             SLOT_COPIES,
+            guidance=Guidance(
+                hint=LazyText(
+                    "Compare pg_replication_slots on the three PostgreSQL nodes, including the column failover."
+                ),
+                problem=LazyText("The logical slot parcels is not a failover slot, so it exists only on the leader."),
+                repair=LazyText(
+                    "On the leader, run: psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT parcels "
+                    "(failover)'"
+                ),
+            ),
         ),
         Challenge(
             "ready-on-paper",
@@ -171,6 +181,18 @@ CHAPTER = ChapterSpec(
             (SLOT_NOT_COPIED,),
             ("24.slots", "24.cluster"),
             SLOT_COPIES,
+            guidance=Guidance(
+                hint=LazyText(
+                    "Compare pg_replication_slots on the three PostgreSQL nodes, including the column failover."
+                ),
+                problem=LazyText(
+                    "sync_replication_slots and hot_standby_feedback are off, so the replicas do not copy the slot "
+                    "parcels."
+                ),
+                repair=LazyText(
+                    "Turn both on: patronictl edit-config -p sync_replication_slots=on -p hot_standby_feedback=on"
+                ),
+            ),
         ),
     ),
 )
