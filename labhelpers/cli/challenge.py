@@ -66,15 +66,15 @@ def challenge(
         "commits. That takes up to five minutes."
     ),
     examples={
-        "case-study 11": tr("what the customer asks"),
+        "case-study 11": tr("what the customer asks, and whether the lab is ready"),
         "case-study 11 --test": tr("have your settings tested"),
-        "case-study --reset": tr("back to the course's settings"),
+        "case-study --reset": tr("undo your changes"),
     },
 )
 @lab_option
 @click.option("--test", is_flag=True, help=tr("Inject three faults, and evaluate the result."))
 @seed_option
-@click.option("--reset", is_flag=True, help=tr("Give Patroni the course's settings again."))
+@click.option("--reset", is_flag=True, help=tr("Undo your changes since the case study began."))
 @click.argument("chapter", required=False, help=tr("A chapter's number; without it, the case studies are listed."))
 def case_study(lab: str, test: bool, seed: int | None, reset: bool, chapter: str | None) -> int:
     from labhelpers.course.challenges.case_study_runner import answer

@@ -23,6 +23,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.state_files import set_aside_of, write, write_text
 from labhelpers.course.authoring.errors import NothingToResumeError
+from labhelpers.course.challenges.case_study_reset import Baseline, read_baseline
 from labhelpers.course.challenges.state import ChallengeRecord, read_challenge
 from labhelpers.course.execution.results import RunRecord
 from labhelpers.course.oncall import state
@@ -164,6 +165,7 @@ FILES = [
     Kept("saves/0a1b2c3d.json", SNAPSHOT, read_snapshots, [SNAPSHOT], []),
     Kept(f"journal/{ENTRY.id}.json", ENTRY, lambda paths: Journal(paths.journal).entries(), [ENTRY], []),
     Kept("shift.json", state.ShiftState(1, 45, ("07",), False, "0a1b2c3d", "mine", 6), state.last),
+    Kept("current/case-study.json", Baseline("11", 1e9, {"ttl": 30}, [], {"pg-1": {}}), read_baseline),
     Kept("challenge.json", CHALLENGE, read_challenge),
     Kept("recordings/moved.json", LabChange("goto"), change_seen, damaged=LabChange("down", done=True)),
     Kept("test-commits-17-main.json", UsedXids("1.5", 700, 704), next_xid, 700, 704),

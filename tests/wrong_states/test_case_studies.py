@@ -7,8 +7,13 @@ from typing import Any
 
 import pytest
 
+from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges import case_study_runner
 from labhelpers.course.challenges.case_study_catalogue import CASE_STUDIES
+from labhelpers.course.challenges.case_study_reset import reset_settings
+from labhelpers.course.chapters.shared_faults import PATRONI
+from labhelpers.course.execution import start_states
+from labhelpers.course.toolkit.challenge_spec import Script, run_scripts, run_sql
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
 
@@ -46,8 +51,37 @@ def test_a_lost_order_is_named_and_is_really_missing(lab: Lab) -> None:
     with lab.postgres.connect(attributes="read-write") as leader:
         rows = leader.execute("select sequence from commits where client = %s", [order.client]).fetchall()
     assert (order.sequence - 1,) in rows and (order.sequence,) not in rows
-    case_study_runner.reset_settings(lab)
+    assert "synchronous_mode is off" in verdict.explanation
+    assert verdict.page and "<svg" in verdict.page.read_text(encoding="utf-8")
+    assert "no record of the settings" in reset_settings(lab)
     assert lab.patroni.config()["ttl"] == 30
+
+
+def test_a_reset_undoes_a_change_wherever_it_was_made(lab: Lab) -> None:
+    def settings() -> tuple[object, ...]:
+        _, rows = lab.postgres.query("pg-2", "select current_setting('work_mem'), current_setting('lock_timeout')")
+        return lab.patroni.config(), rows, lab.nodes["pg-2"].read(PATRONI).strip()
+
+    before = settings()
+    assert case_study_runner.answer(lambda: lab, print, "08", test=False, reset=False, seed=None)
+    lab.patroni.patch_config(SHORT | {"postgresql": {"parameters": {"synchronous_commit": "remote_apply"}}})
+    changes = [
+        run_sql("alter role app set lock_timeout = '7s'"),
+        Script("pg-2", "psql -X -c \"alter system set work_mem = '9MB'\" -c 'select pg_reload_conf()'", "postgres"),
+        Script("pg-2", f"echo '# changed' >>{PATRONI}"),
+    ]
+    run_scripts(lab, changes, {})
+    wait_until(lambda: settings()[1] == [("9MB", "7s")], goal="the changes", timeout=20)
+    assert case_study_runner.answer(lambda: lab, print, "08", test=False, reset=False, seed=None)
+    assert "synchronous_commit: remote_apply → unset" in reset_settings(lab)
+    wait_until(lambda: settings() == before, goal="the former settings", timeout=20)
+
+
+def test_a_case_study_names_the_missing_chapter_before_any_work(lab: Lab) -> None:
+    start_states.goto(lab, "05", keep=False)
+    messages: list[str] = []
+    assert not case_study_runner.answer(lambda: lab, messages.append, "11", test=False, reset=False, seed=None)
+    assert "work of chapter 07" in messages[-1] and "goto 11" in messages[-1] and "%hint" not in messages[-1]
 
 
 @pytest.mark.long
@@ -56,6 +90,7 @@ def test_too_long_an_outage_is_refused(lab: Lab, chapter: str, settings: dict[st
     lab.patroni.patch_config({"ttl": 30, **settings})
     verdict = case_study_runner.judge(lab, CASE_STUDIES[chapter], CASE_STUDIES[chapter].always[trial])
     assert verdict.is_late and not verdict.passed, str(verdict)
+    assert "Likely cause" in verdict.explanation, verdict.explanation
 
 
 @pytest.mark.long

@@ -6,19 +6,25 @@ import secrets
 import statistics
 import time
 from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
 
 from labhelpers import incidents, recording
 from labhelpers.common.command_hints import command_hint
-from labhelpers.common.errors import LabError
+from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
+from labhelpers.course.challenges import case_study_failure
 from labhelpers.course.challenges.case_study_catalogue import CASE_STUDIES, find
+from labhelpers.course.challenges.case_study_reset import remember_settings, reset_settings
 from labhelpers.course.challenges.case_study_verdict import Verdict, is_trial_over, longest_pause
 from labhelpers.course.challenges.state import require_no_challenge
-from labhelpers.course.checks import CheckFailedError, check_in_order
+from labhelpers.course.chapters.ch17_client_routing import HAPROXY
+from labhelpers.course.checks import check_in_order
 from labhelpers.course.toolkit.case_study_spec import TRIALS, AcceptanceTest, CaseStudy
+from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.lab.lab import Lab
-from labhelpers.recording.batch_parameters import DEFAULT_TTL_SECONDS, set_lease
 from labhelpers.recording.client_impact import await_commit, pauses_of
 from labhelpers.recording.record_types import Attempt
 from labhelpers.recording.session import Session
@@ -26,52 +32,65 @@ from labhelpers.recording.workload_launcher import Client
 from labhelpers.simulation.patroni_settings import Settings
 
 Say = Callable[[str], None]
+ShowPage = Callable[[Path], None]
 
 READY_TIMEOUT_SECONDS = 90.0
 NO_TIMEOUT_SECONDS = 3600.0
-CHOICES = (
-    "synchronous_mode",
-    "synchronous_mode_strict",
-    "synchronous_node_count",
-    "failsafe_mode",
-    "primary_start_timeout",
-    "pause",
-)
-"""The settings that a trainee may change for a case study, besides the lease. The chapters expect them unset."""
+OVERTIME_SECONDS = 20.0
+"""Seconds for which an outage is watched beyond the customer's limit, so that the chart shows how it ends."""
 
 
 def answer(
-    open_lab: Callable[[], Lab], say: Say, chapter: str | None, *, test: bool, reset: bool, seed: int | None
+    open_lab: Callable[[], Lab],
+    say: Say,
+    chapter: str | None,
+    *,
+    test: bool,
+    reset: bool,
+    seed: int | None,
+    show_page: ShowPage | None = None,
 ) -> bool:
     """Carry out ``workshop case-study`` or its magic: list, show, test or reset.
 
     Args:
-        open_lab: Opens the lab; called only to test or to reset.
+        open_lab: Opens the lab; not called for the list.
         say: Shows a message to the trainee.
         chapter: The number of the case study's chapter; None to list all case studies.
         test: Run the acceptance tests.
-        reset: Only restore the course's settings.
+        reset: Only restore the settings from before the case study.
         seed: The seed that selects the tests; None for a random seed.
+        show_page: Displays the HTML page with the chart of a failed test; None to give only its path.
 
     Returns:
-        False if an acceptance test failed, otherwise True.
+        False if the lab is not ready or an acceptance test failed, otherwise True.
 
     Raises:
         LabError: The chapter has no case study, or the lab is not fit for the request.
     """
     if reset:
-        reset_settings(open_lab())
-        say(tr("Patroni has the course's settings again."))
+        lab = open_lab()
+        require_no_challenge(lab)
+        say(reset_settings(lab))
         return True
     if chapter is None:
         say("\n".join(f"{number}  {study.wish}" for number, study in CASE_STUDIES.items()))
         return True
     case_study = find(chapter)
     say(tr("The customer: “{wish}”", wish=case_study.wish))
+    number = f"{chapter:0>2}"
+    try:
+        lab = open_lab()
+        require_ready(lab, number)
+        remember_settings(lab, number)
+    except LabError as error:
+        if test:
+            raise
+        say(str(error))  # a reader who only looks at the chapter's last cell gets no error
+        return False
     passed = True
     if test:
         seed = secrets.randbelow(10_000) if seed is None else seed
-        passed = accept(open_lab(), case_study, seed, say)
+        passed = accept(lab, case_study, seed, say, show_page)
         retry_command = command_hint(f"case-study {chapter} --test --seed {seed}")
         say(
             tr("The customer accepts your work.")
@@ -82,11 +101,61 @@ def answer(
         say(
             tr("Choose your settings, then have them tested: {test}", test=command_hint(f"case-study {chapter} --test"))
         )
+    if not (test and passed):
+        say(_where_to_change(lab, case_study))
     say(tr("Before the next chapter: {reset}", reset=command_hint("case-study --reset")))
     return passed
 
 
-def accept(lab: Lab, case_study: CaseStudy, seed: int, say: Say) -> bool:
+def require_ready(lab: Lab, chapter: str) -> None:
+    """Refuse a lab that lacks what a case study needs.
+
+    Args:
+        lab: The lab to inspect.
+        chapter: The number of the case study's chapter, in two digits.
+
+    Raises:
+        LabError: A challenge is in the lab, a node does not run, or the work of a chapter is missing. The message says
+            how to get the lab ready.
+    """
+    require_no_challenge(lab)
+    failures = [result for result in check_in_order(lab, find(chapter).needs) if not result.passed]
+    if not failures:
+        return
+    finding, missing_chapter = failures[0].findings[0], failures[-1].check.chapter
+    problem = f"{finding.node}: {finding.observed}"
+    if finding.key in NODE_AWAY:
+        heal = command_hint("heal", lab.name)
+        raise LabError(
+            tr("This case study needs all nodes ({problem}). Bring them back: {heal}", problem=problem, heal=heal)
+        )
+    message = tr(
+        "This case study needs the work of chapter {chapter} ({problem}). Finish that chapter first, or let the "
+        "workshop prepare the lab: {command}",
+        chapter=missing_chapter,
+        problem=problem,
+        # A chapter's start state has the work of the earlier chapters that it needs, but not its own.
+        command=command_hint(f"{'run' if missing_chapter == chapter else 'goto'} {chapter}", lab.name),
+    )
+    raise LabError(message)
+
+
+def _where_to_change(lab: Lab, case_study: CaseStudy) -> str:
+    text = tr(
+        "Patroni's settings are in the dynamic configuration. In a terminal: {ssh}, then {edit}",
+        ssh=command_hint(f"ssh {lab.topology.postgres[0]}", lab.name),
+        edit="sudo -iu postgres patronictl edit-config",
+    )
+    if case_study.proxy_port:
+        text += "\n" + tr(
+            "HAProxy's settings are in {path} on the node {node}. Apply them with systemctl reload haproxy.",
+            path=HAPROXY,
+            node=lab.topology.backup[0],
+        )
+    return text
+
+
+def accept(lab: Lab, case_study: CaseStudy, seed: int, say: Say, show_page: ShowPage | None = None) -> bool:
     """Run the drawn acceptance tests, up to the first that fails.
 
     Args:
@@ -94,22 +163,23 @@ def accept(lab: Lab, case_study: CaseStudy, seed: int, say: Say) -> bool:
         case_study: The customer's requirement.
         seed: The seed that selects the tests and their order.
         say: Shows each test and its verdict.
+        show_page: Displays the HTML page with the chart of a failed test; None to give only its path.
 
     Returns:
         True if all tests passed.
 
     Raises:
-        LabError: The lab is not fit for the tests.
+        LabError: The cluster does not become ready, or cannot be healed.
     """
-    require_no_challenge(lab)
-    lab.patroni.wait_for_healthy(timeout=READY_TIMEOUT_SECONDS)
-    if failures := [result for result in check_in_order(lab, case_study.needs) if not result.passed]:
-        raise CheckFailedError(failures)
     for number, trial in enumerate(case_study.draw(seed), start=1):
         say(f"{number}/{TRIALS} {incidents.kind_of(trial.incident).title} …")
         verdict = judge(lab, case_study, trial)
         say(f"    {verdict}")
         if not verdict.passed:
+            say(f"    {verdict.explanation}")
+            say("    " + tr("The chart: {page}", page=verdict.page))
+            if show_page and verdict.page:
+                show_page(verdict.page)
             return False
     return True
 
@@ -123,7 +193,7 @@ def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
         trial: The test to run.
 
     Returns:
-        The measured outage and loss.
+        The measured outage and loss; after a failure also its explanation and its page.
 
     Raises:
         LabError: The cluster does not become ready, or cannot be healed.
@@ -138,27 +208,21 @@ def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
         _await_renewal(lab)
         commit_seconds = statistics.median(attempt.seconds for attempt in _commits(session))
         with incidents.incident(lab, trial.incident, *trial.nodes.format(**roles).split()):
-            outage = _longest_outage(session, trial)
+            outage_seconds = _longest_outage(session, trial)
+            if outage_seconds > trial.longest_seconds:
+                with suppress_and_log(WaitTimeoutError):
+                    await_commit(session, OVERTIME_SECONDS)
+            outage = session.outage()
     report = incidents.heal(lab)
     if not report.ok:
         raise LabError(str(report))
     lost = set(session.account()[0].lost)
     lost_commits = tuple(attempt for attempt in _commits(session) if attempt.sequence in lost)
-    return Verdict(trial, outage, lost_commits, commit_seconds, case_study.may_lose)
-
-
-def reset_settings(lab: Lab) -> None:
-    """Undo the trainee's choices in the dynamic configuration.
-
-    Args:
-        lab: The lab whose settings are reset.
-
-    Raises:
-        LabError: A challenge is in the lab, or Patroni cannot be reconfigured.
-    """
-    require_no_challenge(lab)
-    lab.patroni.patch_config(dict.fromkeys(CHOICES))
-    set_lease(lab, DEFAULT_TTL_SECONDS)
+    verdict = Verdict(trial, outage_seconds, lost_commits, commit_seconds, case_study.may_lose)
+    if verdict.passed:
+        return verdict
+    verdict = replace(verdict, explanation=case_study_failure.explain(verdict, outage, session.settings))
+    return replace(verdict, page=case_study_failure.write_page(session, verdict))
 
 
 def _commits(session: Session) -> list[Attempt]:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from pathlib import Path
 
 from labhelpers.common.i18n import decimal, seconds, tr
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest
@@ -26,6 +27,8 @@ class Verdict:
         lost: The acknowledged commits that the leader does not have.
         commit_seconds: The median duration of a commit before the fault.
         may_lose: True if the customer accepts lost commits.
+        explanation: For a failed test, what happened and the likely cause.
+        page: For a failed test, the HTML page with its chart.
     """
 
     trial: AcceptanceTest
@@ -33,6 +36,8 @@ class Verdict:
     lost: tuple[Attempt, ...]
     commit_seconds: float
     may_lose: bool
+    explanation: str = ""
+    page: Path | None = None
 
     @property
     def is_late(self) -> bool:
