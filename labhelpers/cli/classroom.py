@@ -246,13 +246,21 @@ def challenge(classroom: Classroom, hosts: list[str], seed: int, name: str) -> i
 @hosts_argument()
 @shift_options
 def shift(
-    classroom: Classroom, hosts: list[str], minutes: int | None, seed: int | None, chapters: str | None, exam: bool
+    classroom: Classroom,
+    hosts: list[str],
+    minutes: int | None,
+    seed: int | None,
+    chapters: str | None,
+    exam: bool,
+    real_time: bool,
 ) -> int:
-    from labhelpers.course.oncall import commands
+    from labhelpers.course.oncall import schedule
 
-    chapter_list = ",".join(commands.chapters_in(chapters or commands.FIRST_YEAR))
+    chapter_numbers = schedule.chapters_in(chapters or schedule.FIRST_YEAR)
+    minutes = schedule.choose_minutes(chapter_numbers, minutes)
     seed = secrets.randbelow(10_000) if seed is None else seed
-    options = f"--minutes {minutes or commands.MINUTES} --seed {seed} --chapters {chapter_list}{' --exam' * exam}"
+    options = f"--minutes {minutes} --seed {seed} --chapters {','.join(chapter_numbers)}"
+    options += " --exam" * exam + " --real-time" * real_time
     return _run_on_hosts(classroom, hosts, "shift", "--no-wait", *options.split())
 
 

@@ -24,16 +24,27 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add the options that define a shift, for one trainee or for a class.
 
     Args:
-        command: The command's function, which receives ``minutes``, ``seed``, ``chapters`` and ``exam``.
+        command: The command's function, which receives ``minutes``, ``seed``, ``chapters``, ``exam`` and
+            ``real_time``.
 
     Returns:
         The decorated function.
     """
     for option in (
+        click.option("--real-time", is_flag=True, help=tr("Keep quiet periods of several minutes between the pages.")),
         click.option("--exam", is_flag=True, help=tr("No hints, no heal and no goto.")),
-        click.option("--chapters", metavar="LIST", help=tr("Only their faults, such as 03-09,11. Default: 03-17.")),
+        click.option(
+            "--chapters",
+            metavar="LIST",
+            help=tr("Only their faults, such as 03-09,11. Default: the chapters done; for a class, 03-17."),
+        ),
         seed_option,
-        click.option("--minutes", metavar="N", type=click.IntRange(3, 120), help=tr("How long it lasts. Default: 45.")),
+        click.option(
+            "--minutes",
+            metavar="N",
+            type=click.IntRange(3, 120),
+            help=tr("How long it may last. Default: 45, or less with few chapters."),
+        ),
     ):
         command = option(command)
     return command
@@ -42,13 +53,13 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
 @workshop_command(
     tr("Be on call: answer the pager, find the cause, repair it."),
     tr(
-        "A snapshot is taken first. A shop writes continuously, and faults occur at random times. The shift "
+        "A snapshot is taken first. A shop writes continuously, and one fault follows another. The shift "
         "continues if you close the terminal; the same command returns to it."
     ),
     tr("During a shift, the commands that you type on the nodes are recorded for its report."),
     examples={
         "shift": tr("begin one, or return to it"),
-        "shift --exam --seed 7": tr("the same exam for everybody"),
+        "shift --exam --seed 7 --chapters 03-11": tr("the same exam for everybody"),
         "shift --cause network": tr("name the cause"),
         "shift --give-up": tr("put the lab back"),
     },
@@ -71,17 +82,18 @@ def shift(
     seed: int | None,
     chapters: str | None,
     exam: bool,
+    real_time: bool,
 ) -> None:
-    from labhelpers.course.oncall import commands
+    from labhelpers.course.oncall import commands, schedule
     from labhelpers.lab import exam_mode
     from labhelpers.lab.lab import open_lab
 
-    chapter_numbers = commands.chapters_in(chapters or commands.FIRST_YEAR)
+    chapter_numbers = schedule.chapters_in(chapters) if chapters else None
     opened_lab = open_lab(lab)
     paths = opened_lab.paths
     warn_if_unfinished(lab)
     if cause is not None:
-        commands.name_cause(paths, cause)
+        click.echo(commands.name_cause(paths, cause))
     if action == "hint":
         click.echo(commands.hint(paths))
     elif action == "report":
@@ -90,15 +102,15 @@ def shift(
         with steps() as progress:
             result = commands.give_up(opened_lab, progress=progress)
         click.echo(result.describe())
-    elif action or cause:
-        if action:
-            (commands.hurry if action == "next" else commands.acknowledge)(paths)
+    elif action:
+        (commands.hurry if action == "next" else commands.acknowledge)(paths)
         click.echo(tr("Noted."))
-    else:
-        if minutes or chapters or exam or seed is not None or not (no_wait or commands.has_news(paths)):
-            minutes = minutes or commands.MINUTES
+    elif cause is None:
+        if minutes or chapters or exam or real_time or seed is not None or not (no_wait or commands.has_news(paths)):
             with steps() as progress:
-                commands.begin(opened_lab, minutes, seed, chapter_numbers, exam=exam, progress=progress)
+                commands.begin(
+                    opened_lab, minutes, seed, chapter_numbers, exam=exam, real_time=real_time, progress=progress
+                )
         try:
             commands.listen(paths, click.echo, wait=not no_wait)
         except KeyboardInterrupt:

@@ -2,24 +2,31 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from labhelpers.common import state_files
-from labhelpers.common.errors import UsageError
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.challenges.case_study_catalogue import CASE_STUDIES
 from labhelpers.course.challenges.catalogue import CHALLENGES
+from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import find_check
-from labhelpers.course.oncall import commands, state
-from labhelpers.course.oncall.commands import FIRST_YEAR, chapters_in
+from labhelpers.course.oncall import commands, host_commands, state
+from labhelpers.course.oncall.feedback import Feedback
 from labhelpers.course.oncall.outage_attribution import Count, divide
-from labhelpers.course.oncall.scenarios import CASES, CAUSES, FALSE_ALERT, draw
-from labhelpers.course.oncall.state import Call, Harm
+from labhelpers.course.oncall.points import explain
+from labhelpers.course.oncall.scenarios import CASES, CAUSES, FALSE_ALERT
+from labhelpers.course.oncall.schedule import FIRST_YEAR, chapters_done, chapters_in, choose_minutes, draw, pages_in
+from labhelpers.course.oncall.state import Call, Harm, ShellCommand
+from labhelpers.course.toolkit.finding import Finding
 from labhelpers.incidents import CATALOGUE
-from labhelpers.recording.record_types import Attempt
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.lab.trainee_progress import CheckEntry, Line, SolutionEntry
+from labhelpers.recording.record_types import Attempt, NodeChange
 
 WELL_DONE = Call("?", 10, 50, 400, noticed_at=60, repaired_at=100, closed_at=110, answer="etcd", causes=("etcd",))
 
@@ -29,7 +36,9 @@ def commit(number: int, timeline: int) -> Attempt:
 
 
 def test_each_case_can_be_made_judged_and_named() -> None:
-    assert set(CHALLENGES) < set(CASES) <= {*CHALLENGES, *CATALOGUE, FALSE_ALERT}
+    assert {name for name, challenge in CHALLENGES.items() if len(challenge.faults) == 1} < set(CASES)
+    assert {name for name, case in CASES.items() if not case.challenge} <= {*CATALOGUE, FALSE_ALERT}
+    assert all(len(case.challenge.faults) == 1 for case in CASES.values() if case.challenge)
     assert {cause for case in CASES.values() for cause in case.causes} == set(CAUSES)
     assert all(find_check(name) for case in CASES.values() for name in case.checks)
 
@@ -40,6 +49,92 @@ def test_a_seed_draws_the_same_shift_of_the_chapters_taught() -> None:
     assert draw(1, 6, taught) == draw(1, 6, taught) != draw(2, 6, taught)
     assert {case.chapter for call in draw(1, 6, taught) for case in call} == {"", *taught}
     assert [call[0].name for call in draw(1, 6, chapters_in(FIRST_YEAR))].count(FALSE_ALERT) == 1
+
+
+@pytest.mark.usefixtures("english")
+def test_each_page_has_three_hints_that_need_no_chapter() -> None:
+    for case in CASES.values():
+        values = case.challenge.draw(0, load_topology("main"), "pg-1") if case.challenge else {"nodes": "e1", "lxc": ""}
+        hints = case.guidance.texts(values)
+        assert len(set(hints)) == 3
+        assert not [hint for hint in hints if re.search(r"chapter|%|[{}]|^(It|They|This is)\b", hint)]
+
+
+@pytest.mark.parametrize("chapters", ["05", "07", "05,07", "05,07,11", "03-06", "06", FIRST_YEAR])
+def test_half_of_the_pages_stop_writes_and_no_fault_is_needed_twice(chapters: str) -> None:
+    numbers = chapters_in(chapters)
+    count = pages_in(choose_minutes(numbers, None))
+    for seed in range(20):
+        names: list[str] = []
+        for candidates in draw(seed, count, numbers):
+            names.append(next(case.name for case in candidates if case.name not in names))
+        assert CASES[names[0]].stops_writes and 2 * sum(CASES[name].stops_writes for name in names) >= count
+        assert {CASES[name].chapter for name in names} <= {*numbers, ""}
+
+
+@pytest.mark.usefixtures("english")
+def test_too_few_chapters_shorten_the_shift_or_say_what_to_do() -> None:
+    assert (choose_minutes(("05", "07"), None), choose_minutes(("05", "07", "11"), None)) == (30, 45)
+    with pytest.raises(LabError, match="Use --minutes 30"):
+        choose_minutes(("05", "07"), 45)
+    for chapters in ((), ("03",)):
+        with pytest.raises(LabError, match=r"Do chapter 05 .*shift --chapters 03-11"):
+            choose_minutes(chapters, None)
+
+
+def test_a_chapter_is_done_only_with_its_checks_and_its_tasks() -> None:
+    def checks(number: str) -> list[Line]:
+        return [CheckEntry(check.name, True, chapter=number) for check in load_chapter(number).checks]
+
+    def tasks(number: str) -> list[Line]:
+        first, *others = load_chapter(number).tasks
+        return [
+            SolutionEntry(first.name, chapter=number),
+            *(CheckEntry(task.name, True, chapter=number) for task in others),
+        ]
+
+    assert chapters_done([*checks("05"), *tasks("05"), *checks("06"), *tasks("07"), *checks("07")[1:]]) == ("05",)
+
+
+SYNCHRONOUS = Finding("synchronous-left", "pg-1", "synchronous_mode: true", "synchronous_mode off", "?", "Remove it.")
+
+
+@pytest.mark.usefixtures("english")
+@pytest.mark.parametrize("exam", [False, True])
+def test_a_partial_repair_is_told_once_what_is_missing(exam: bool) -> None:
+    call, feedback = Call("?", 0, 5, 400, noticed_at=9), Feedback("abc", [SYNCHRONOUS], {"count": 2}, exam=exam)
+    for count in (2, 2, 1, 1, 1):
+        feedback.update(call, [SYNCHRONOUS], {"count": count})
+    [notice] = call.notices
+    assert "not complete" in notice and ("synchronous_mode: true" in notice) != exam
+
+
+@pytest.mark.usefixtures("english")
+def test_hints_follow_the_fault_and_a_repeated_one_is_free() -> None:
+    call, feedback = Call("?", 0, 5, 400), Feedback(("look", "problem", "repair"), [SYNCHRONOUS], None, exam=False)
+    stopped = Finding("patroni-stopped", "pg-2", "Patroni is inactive", "active", "?", "Start Patroni.")
+    for finding in (*[SYNCHRONOUS] * 4, stopped):
+        call.hints += 1
+        feedback.update(call, [finding], None)
+    assert call.hint_texts == [
+        "look",
+        "problem",
+        "repair",
+        "pg-2: Patroni is inactive (expected: active). Start Patroni.",
+    ]
+    assert call.hints == call.hints_given == 4
+
+
+def test_a_thaw_after_the_page_is_a_command_on_the_host() -> None:
+    changes = [NodeChange(100, "e3", "running"), NodeChange(110, "e3", "frozen"), NodeChange(150, "e3", "running")]
+    assert host_commands.infer(changes, began=100, since=20) == {ShellCommand(50, "host", "lxc-unfreeze e3")}
+
+
+@pytest.mark.usefixtures("english")
+def test_the_report_shows_wrong_answers_and_hints() -> None:
+    lines = explain(replace(WELL_DONE, answers=["proxy", "etcd"], hints=1, hint_texts=["Look at e3."]))
+    assert [line.figure for line in lines] == ["1/1", "3/3", "4/4", "2/2", "-1"]
+    assert "proxy ✗, etcd ✓" in lines[1].reason and lines[4].reason == "Look at e3."
 
 
 @pytest.mark.parametrize("text", ["", "01", "09-03", "03-x", "03,"])
@@ -87,6 +182,7 @@ def test_an_orphans_commits_are_the_faults_and_those_that_the_leader_had_are_the
 )
 def test_part_of_the_work_earns_part_of_the_points(change: dict[str, Any], points: int) -> None:
     assert replace(WELL_DONE, **change).earned() == points
+    assert sum(line.points for line in explain(replace(WELL_DONE, **change))) == points
 
 
 @pytest.mark.parametrize("chapter", CASE_STUDIES)

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from labhelpers.course.execution import start_states
-from labhelpers.course.oncall.scenarios import draw
+from labhelpers.course.oncall.schedule import draw
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
 from tests.wrong_states.terminal import terminal
@@ -47,8 +47,6 @@ def paged(lab: Lab) -> Iterator[None]:
     lab.patroni.wait_for_healthy(timeout=90)
     pager = terminal("workshop", lab.name, *f"shift --exam --minutes 10 --chapters 07 --seed {SEED}".split())
     try:
-        pager.expect_exact("--next", timeout=TIMEOUT_SECONDS)
-        workshop(lab, "shift", "--next")
         pager.expect_exact("PAGE 1: A test order got no answer.", timeout=TIMEOUT_SECONDS)
         pager.close(force=True)
         lab.patroni.wait_for_leader("pg-2", "pg-3")
@@ -92,6 +90,7 @@ def test_a_good_repair_earns_all_points(lab: Lab) -> None:
     call, page = result(lab, "--cause", "machine")
     assert call["points"] == 10 and call["noticed_at"] < call["named_at"]
     assert "<code>sudo -iu postgres patronictl list</code>" in page and "--norc" not in page
+    assert "<code>lxc-unfreeze pg-1</code>" in page and "The node pg-1 is frozen." in page
 
 
 def test_a_bad_repair_pays_for_what_it_has_destroyed(lab: Lab) -> None:

@@ -23,71 +23,51 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.checks import check_in_order
-from labhelpers.course.oncall import report, state
-from labhelpers.course.oncall.scenarios import CASES, CAUSES
+from labhelpers.course.oncall import report, schedule, state
+from labhelpers.course.oncall.scenarios import CAUSES
 from labhelpers.course.oncall.state import Call, ShiftState, changing
-from labhelpers.lab import exam_mode
+from labhelpers.lab import exam_mode, trainee_progress
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.recording.recording_lock import take_lock
 
-MINUTES, MINUTES_A_CALL = 45, 7.5
-FIRST_YEAR = "03-17"
 ANSWER_TIMEOUT_SECONDS = 60.0
 LOG = "shift.log"
 
 
-def chapters_in(text: str) -> tuple[str, ...]:
-    """Parse the value of ``--chapters``.
-
-    Args:
-        text: Chapters and ranges with commas between them, such as ``03-09,11``.
-
-    Returns:
-        The sorted numbers of those chapters that have scenarios.
-
-    Raises:
-        UsageError: A part names no such chapter.
-    """
-    available, selected = sorted({case.chapter for case in CASES.values()} - {""}), set[str]()
-    for part in text.split(","):
-        first, _, last = part.strip().partition("-")
-        matches = {chapter for chapter in available if f"{first:0>2}" <= chapter <= f"{last or first:0>2}"}
-        if not matches or not (first + last).isdecimal():
-            raise UsageError(tr("{part!r} names no chapter with faults. For example: --chapters 03-09,11", part=part))
-        selected |= matches
-    return tuple(sorted(selected))
-
-
 def begin(
     lab: Lab,
-    minutes: int,
+    minutes: int | None,
     seed: int | None,
-    chapters: Sequence[str],
+    chapters: Sequence[str] | None,
     *,
     exam: bool,
+    real_time: bool = False,
     progress: ProgressCallback = no_progress,
 ) -> None:
     """Take a snapshot of the lab, and start the process that runs the shift.
 
     Args:
         lab: The lab, whose cluster must be healthy.
-        minutes: The shift's duration, which determines the number of calls.
+        minutes: The shift's duration, which determines the number of calls; None for the default.
         seed: The seed from which the scenarios are drawn; None for a random one.
-        chapters: The numbers of the chapters whose scenarios may occur.
+        chapters: The numbers of the chapters whose scenarios may occur; None for those that the trainee has done.
         exam: Refuse hints, heal and goto during the shift.
+        real_time: Spread the pages over the whole duration, with quiet periods between them.
         progress: Receives the progress of the snapshot.
 
     Raises:
-        LabError: A shift, a challenge or a recording is under way, the cluster is not healthy, or the shift failed to
-            start.
+        LabError: A shift, a challenge or a recording is under way, the chapters have too few faults, the cluster is
+            not healthy, or the shift failed to start.
     """
     if exam_mode.holder(lab.paths):
         raise LabError(exam_mode.reminder())
     require_no_challenge(lab)
     _require_not_interrupted(lab.paths)
+    chapters = chapters or schedule.chapters_done(trainee_progress.read(lab.paths))
+    minutes = schedule.choose_minutes(chapters, minutes)
     for result in check_in_order(lab, ("04.cluster", "04.client")):
         for finding in result.findings:
             message = tr(
@@ -101,7 +81,14 @@ def begin(
     snapshot = operations.keep_to_return(lab, progress=progress)
     seed = secrets.randbelow(10_000) if seed is None else seed
     shift = ShiftState(
-        seed, minutes, tuple(chapters), exam, snapshot.id, snapshot.name, max(1, round(minutes / MINUTES_A_CALL))
+        seed,
+        minutes,
+        tuple(chapters),
+        exam,
+        snapshot.id,
+        snapshot.name,
+        schedule.pages_in(minutes),
+        real_time=real_time,
     )
     state_files.write(state.path_of(lab.paths), shift)
     with (lab.paths.log / LOG).open("ab") as log:
@@ -182,30 +169,49 @@ def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) ->
 
 def _news(shift: ShiftState) -> Iterator[str]:
     yield tr(
-        "You are on call for {minutes} minutes (seed {seed}). Work in another terminal, in new shells: {ssh}. "
-        "What you type on the nodes goes into the report.",
+        "You are on call for up to {minutes} minutes. Pages: {pages}, from chapters {chapters} (seed {seed}).",
         minutes=shift.minutes,
+        pages=shift.planned,
+        chapters=", ".join(shift.chapters),
         seed=shift.seed,
+    )
+    yield tr(
+        "Work in another terminal, in new shells: {ssh}. What you type on the nodes goes into the report.",
         ssh=command_hint("ssh NODE"),
     )
     yield tr("After each page, repair the fault and say what it was: {cause}", cause=command_hint("shift --cause WORD"))
     yield "\n".join(f"  {word:14} {meaning}" for word, meaning in CAUSES.items())
-    yield tr("To go on without waiting: {next}", next=command_hint("shift --next"))
+    if not shift.exam:
+        yield tr("A hint costs a point: {hint}", hint=command_hint("shift --hint"))
+    yield tr("To leave a page to a colleague: {next}", next=command_hint("shift --next"))
+    yield _announce(shift, 1)
     for number, call in enumerate(shift.calls, start=1):
         at, due = (time.strftime("%X", time.localtime(shift.began + moment)) for moment in (call.paged_at, call.due_at))
         yield "\n" + tr(
             "{at} PAGE {number}: {page} You have until {due}.", at=at, number=number, page=call.page, due=due
         )
-        if call.closed_at is not None and call.repaired_at is None:
-            yield tr("Page {number}: a colleague takes over.", number=number) + f" {report.describe_cause(call)}"
-        elif call.closed_at is not None:
-            elapsed = duration(call.closed_at - call.paged_at)
-            yield (
-                tr("Page {number}: closed after {took}.", number=number, took=elapsed)
-                + f" {report.describe_cause(call)}"
+        yield from (tr("Page {number}: {notice}", number=number, notice=notice) for notice in call.notices)
+        if call.closed_at is None:
+            continue
+        if call.repaired_at is None:
+            closing = tr("Page {number}: a colleague takes over.", number=number)
+        else:
+            closing = tr(
+                "Page {number}: closed after {took}.", number=number, took=duration(call.closed_at - call.paged_at)
             )
+        yield f"{closing} " + tr("The problem was: {problem}", problem=call.found)
+        if number < shift.planned and not shift.is_over:
+            yield _announce(shift, number + 1)
     if len(shift.calls) == shift.planned and not shift.open_call and not shift.is_over:
         yield tr("That was the last page. The report is being written.")
+
+
+def _announce(shift: ShiftState, number: int) -> str:
+    if shift.real_time:
+        return tr(
+            "Page {number} may take minutes. To skip the wait: {next}", number=number, next=command_hint("shift --next")
+        )
+    return tr("Page {number} comes in about a minute, or sooner.", number=number)
 
 
 @contextmanager
@@ -238,12 +244,15 @@ def acknowledge(paths: LabPaths) -> None:
         _notice_open_call(shift)
 
 
-def name_cause(paths: LabPaths, cause: str) -> None:
+def name_cause(paths: LabPaths, cause: str) -> str:
     """Record the cause that the trainee names. The last answer before the call is closed counts.
 
     Args:
         paths: The lab's paths.
         cause: A key of ``CAUSES``.
+
+    Returns:
+        The confirmation, which says whether the repair is still missing.
 
     Raises:
         UsageError: The cause is unknown.
@@ -254,6 +263,10 @@ def name_cause(paths: LabPaths, cause: str) -> None:
     with _running(paths) as shift:
         call = _notice_open_call(shift)
         call.answer, call.named_at = cause, shift.now
+        call.answers.append(cause)
+    if call.repaired_at is None:
+        return tr("Noted. The page closes once the repair is complete; the last check still found a problem.")
+    return tr("Noted.")
 
 
 def hurry(paths: LabPaths) -> None:

@@ -12,8 +12,10 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import duration, language, tr
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.oncall.scenarios import CAUSES, FALSE_ALERT
-from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, Harm, ShellCommand, ShiftState
+from labhelpers.course.oncall.host_commands import HOST
+from labhelpers.course.oncall.points import describe_harm, explain
+from labhelpers.course.oncall.scenarios import FALSE_ALERT
+from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, ShellCommand, ShiftState
 from labhelpers.recording.record_types import Mark
 
 if TYPE_CHECKING:
@@ -21,19 +23,21 @@ if TYPE_CHECKING:
 
 AROUND_SECONDS = 15.0
 """Seconds that a chart shows before the fault and after the call."""
+UNLISTED_COMMANDS = ("clear", "exit", "logout", "reset")
+"""Commands that only concern the terminal."""
 
 
-def describe_cause(call: Call) -> str:
-    """Return the sentence that reveals the cause of a call.
+def heading(number: int, call: Call) -> str:
+    """Return the heading of a call in the report.
 
     Args:
+        number: The call's number, from 1.
         call: A closed call.
 
     Returns:
-        The causes that count as right, and what was wrong.
+        The number and the points.
     """
-    causes = "; ".join(str(CAUSES.get(cause, cause)) for cause in call.causes)
-    return tr("The cause: {causes}.", causes=f"{causes} ({call.found})" if call.found else causes)
+    return tr("Page {number}: {points} of {most} points", number=number, points=call.points, most=POINTS)
 
 
 def verdict(shift: ShiftState) -> str:
@@ -52,32 +56,22 @@ def verdict(shift: ShiftState) -> str:
     return f"{points} " + tr("Outage: {outage}. The budget of five minutes is spent.", outage=outage)
 
 
-def figures(call: Call) -> dict[str, str]:
-    """Return the figures of a call, formatted for the report.
+def facts(call: Call) -> dict[str, str]:
+    """Return what happened in a call, apart from the trainee's work.
 
     Args:
         call: A closed call.
 
     Returns:
-        The values by their translated labels. Times count from the page.
+        The texts by their translated labels, without those that an older shift did not record.
     """
-
-    def after(moment: float | None) -> str:
-        return "—" if moment is None else duration(moment - call.paged_at)
-
-    def harm(cost: Harm) -> str:
-        lost = "?" if cost.lost is None else cost.lost
-        return tr("{outage} without writes, commits lost: {lost}", outage=duration(cost.seconds), lost=lost)
-
-    answer = f" ({call.answer} {'✓' if call.answer in call.causes else '✗'})" if call.answer else ""
-    return {
-        tr("noticed after"): after(call.noticed_at),
-        tr("named after"): after(call.named_at) + answer,
-        tr("repaired after"): after(None if call.case == FALSE_ALERT else call.repaired_at),
-        tr("by the fault"): harm(call.by_fault),
-        tr("by the repair"): harm(call.by_repair),
-        tr("points earned"): f"{call.points}/{POINTS}",
+    texts = {
+        tr("The alert"): call.page,
+        tr("The problem"): call.found,
+        tr("Cost of the fault"): describe_harm(call.by_fault),
+        tr("A good repair"): call.good_repair,
     }
+    return {label: text for label, text in texts.items() if text}
 
 
 def text(paths: LabPaths, shift: ShiftState) -> str:
@@ -94,8 +88,9 @@ def text(paths: LabPaths, shift: ShiftState) -> str:
     for number, call in enumerate(shift.calls, start=1):
         lines += [
             "",
-            f"{number}. {describe_cause(call)}",
-            *(f"   {name:20}{value}" for name, value in figures(call).items()),
+            heading(number, call),
+            *(f"  {name:27}{value}" for name, value in facts(call).items()),
+            *(f"  {line.title:21}{line.figure:>4}  {line.reason}" for line in explain(call)),
         ]
     page = tr("The report: {page}", page=page_of(paths, shift))
     restore_hint = tr(
@@ -123,12 +118,13 @@ def write(paths: LabPaths, shift: ShiftState, recording: Recording) -> None:
     Args:
         paths: The lab's paths.
         shift: The state of a shift that is over.
-        recording: The shift's recording, which gets a mark for each page and each command.
+        recording: The shift's recording, which gets a mark for each page and each completed repair.
     """
-    labels = {command.at: str(number) for number, command in enumerate(shift.commands, start=1)}
-    for at, label in (labels | {call.paged_at: tr("pager") for call in shift.calls}).items():
-        moment = recording.begin + at
-        recording.add(Mark(moment, f"shift-{at}", "shift", (), label, label, is_incident=False))
+    for call in shift.calls:
+        repaired_at = None if call.case == FALSE_ALERT else call.repaired_at
+        for at, label in ((call.paged_at, tr("page sent")), (repaired_at, tr("all checks pass"))):
+            if at is not None:
+                recording.add(Mark(recording.begin + at, f"shift-{at}", "shift", (), label, label, is_incident=False))
     ends = [*(call.fault_at for call in shift.calls[1:]), shift.now]
     calls = [
         (call, _picture(recording, call, end), _commands(shift, begin, end))
@@ -136,14 +132,18 @@ def write(paths: LabPaths, shift: ShiftState, recording: Recording) -> None:
     ]
     template = environment(language(), "labhelpers.course.oncall").get_template("shift.html.j2")
     page = template.render(
-        shift=shift, calls=calls, verdict=verdict(shift), describe_cause=describe_cause, figures=figures
+        shift=shift, calls=calls, verdict=verdict(shift), heading=heading, facts=facts, explain=explain, host=HOST
     )
     state_files.write_text(page_of(paths, shift), page)
     state_files.write(page_of(paths, shift).with_suffix(".json"), shift)
 
 
-def _commands(shift: ShiftState, begin: float, end: float) -> list[tuple[int, ShellCommand]]:
-    return [(number, command) for number, command in enumerate(shift.commands, start=1) if begin <= command.at < end]
+def _commands(shift: ShiftState, begin: float, end: float) -> list[ShellCommand]:
+    return [
+        command
+        for command in shift.commands
+        if begin <= command.at < end and command.text.strip() not in UNLISTED_COMMANDS
+    ]
 
 
 def _picture(recording: Recording, call: Call, latest: float) -> str:

@@ -1,7 +1,9 @@
 """Runs a shift in its own process.
 
 A shift is divided into calls of equal length. Each has a quiet period, the fault, the page (the alert), and the
-trainee's work. A fault that is not repaired when the call ends is repaired automatically (by "a colleague"), so that
+trainee's work. The quiet period takes a few seconds, unless the shift runs in real time.
+
+A fault that is not repaired when the call ends is repaired automatically (by "a colleague"), so that
 the next fault meets a healthy cluster.
 """
 
@@ -16,14 +18,15 @@ from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.challenges.catalogue import CHALLENGES
-from labhelpers.course.challenges.engine import next_hint
 from labhelpers.course.checks import run_check
-from labhelpers.course.oncall import report, shell_history, state
+from labhelpers.course.oncall import host_commands, report, shell_history, state
+from labhelpers.course.oncall.feedback import Feedback, describe
 from labhelpers.course.oncall.outage_attribution import Count, divide
-from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT, OnCallScenario, draw
+from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT, OnCallScenario
+from labhelpers.course.oncall.schedule import draw
 from labhelpers.course.oncall.state import POINTS, Call, changing
 from labhelpers.course.toolkit.challenge_spec import run_scripts
+from labhelpers.course.toolkit.check_helpers import lxc_option
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.incidents.engine import LONGEST_MINUTES
 from labhelpers.lab import exam_mode, trainee_progress
@@ -32,7 +35,11 @@ from labhelpers.recording.client_impact import await_commit, pauses_of
 from labhelpers.recording.session import Session
 
 QUIET_SHARE = (0.02, 0.15)
-"""The part of a call's time that passes before its fault."""
+"""The part of a call's time that passes before its fault, in real time."""
+BREAK_SECONDS = 5.0
+"""The quiet period otherwise."""
+BLOCKED_SECONDS = 12.0
+"""Seconds without a commit after which the pager reports an outage: more than one HA loop cycle."""
 POLL_SECONDS = 3.0
 EFFECT_TIMEOUT_SECONDS = 60.0
 ELECTION_SECONDS = 10.0
@@ -98,8 +105,8 @@ class ShiftRunner:
         rng, share_seconds = random.Random(shift.seed), 60 * shift.minutes / shift.planned
         due_at = 0.0
         for candidates in draw(shift.seed, shift.planned, shift.chapters):
-            quiet_seconds = share_seconds * rng.uniform(*QUIET_SHARE)
-            self._wait_quietly(max(due_at, shift.now) + quiet_seconds)
+            quiet_seconds = share_seconds * rng.uniform(*QUIET_SHARE) if shift.real_time else BREAK_SECONDS
+            self._wait_quietly(max(due_at if shift.real_time else 0.0, shift.now) + quiet_seconds)
             due_at = self._run_call(self._choose(candidates), share_seconds - quiet_seconds)
 
     def _wait_quietly(self, until: float) -> None:
@@ -110,26 +117,34 @@ class ShiftRunner:
     def _choose(self, candidates: Sequence[OnCallScenario]) -> OnCallScenario:
         used_names = {call.case for call in self._shift.calls}
         possible = (
-            scenario
-            for scenario in candidates
-            if scenario.name not in used_names and self._first_finding(scenario) is None
+            scenario for scenario in candidates if scenario.name not in used_names and not self._findings(scenario)
         )
         return next(possible, CASES[FALSE_ALERT])
 
-    def _first_finding(self, scenario: OnCallScenario) -> Finding | None:
+    def _findings(self, scenario: OnCallScenario) -> tuple[Finding, ...]:
+        """Return the findings of the scenario's first failing check."""
         self._session.check()
-        return next((finding for name in scenario.checks for finding in run_check(self._lab, name).findings), None)
+        return next(filter(None, (run_check(self._lab, name).findings for name in scenario.checks)), ())
+
+    def _config(self, scenario: OnCallScenario) -> object:
+        """Return the dynamic configuration if the fault is there, so that a partial repair of it is noticed."""
+        if "configuration" in scenario.causes:
+            with suppress_and_log(LabError):
+                return self._lab.patroni.config()
+        return None
 
     def _run_call(self, scenario: OnCallScenario, seconds: float) -> float:
         """Run one call from the fault to its points, and return the time at which it was due."""
         fault_at = self._shift.now
-        values, description = self._inject(scenario)
+        values = self._inject(scenario)
+        hints = scenario.guidance.texts(values)
+        feedback = Feedback(hints, self._findings(scenario), self._config(scenario), exam=self._shift.exam)
         at_page = self._count_losses() or Count()
         with changing(self._lab.paths) as shift:
             due_at = max(fault_at + seconds, shift.now + seconds / 2)
             shift.calls.append(Call(scenario.page.translate(**values), fault_at, shift.now, due_at))
             shift.hurry = False
-        while not self._update_call(scenario, description):
+        while not self._update_call(scenario, values, feedback):
             time.sleep(POLL_SECONDS)
         try:
             self._repair(scenario, values)
@@ -137,49 +152,61 @@ class ShiftRunner:
             self._attribute_harm(at_page)
         return due_at
 
-    def _inject(self, scenario: OnCallScenario) -> tuple[dict[str, str], str]:
-        """Inject the fault, wait for its effect, and return the drawn values and a description of the fault."""
+    def _inject(self, scenario: OnCallScenario) -> dict[str, str]:
+        """Inject the fault, wait for its effect, and return the values for the scenario's texts and scripts."""
         lab = self._lab
         if scenario.name == FALSE_ALERT:
-            return {}, ""
-        if challenge := CHALLENGES.get(scenario.name):
+            return {}
+        if challenge := scenario.challenge:
             values = challenge.draw(self._shift.seed, lab.topology, lab.patroni.known_leader())
             run_scripts(lab, challenge.injection, values)
-            finding = wait_until(
-                lambda: self._first_finding(scenario), goal=scenario.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0
-            )
-            return values, tr("seen from {node}: {message}", node=finding.node, message=finding.observed)
-        incident = incidents.inject(lab, scenario.name, minutes=LONGEST_MINUTES)
-        # Like a real pager, give the cluster time to recover by itself.
-        time.sleep(self._session.settings.timing.ttl_seconds + ELECTION_SECONDS)
-        return {}, tr("{title}: {where}", title=incidents.kind_of(scenario.name).title, where=incident.where)
+            wait_until(lambda: self._findings(scenario), goal=scenario.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0)
+        else:
+            incident = incidents.inject(lab, scenario.name, minutes=LONGEST_MINUTES)
+            values = {"nodes": ", ".join(incident.nodes), "lxc": lxc_option(lab)}
+            if incidents.kind_of(scenario.name).target in ("leader", "postgres"):
+                # Like a real pager, give the cluster time to fail over.
+                time.sleep(self._session.settings.timing.ttl_seconds + ELECTION_SECONDS)
+                return values
+        if scenario.stops_writes:
+            with suppress_and_log(WaitTimeoutError):  # a setting such as failsafe_mode may protect the client
+                wait_until(self._is_client_blocked, goal=scenario.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0)
+        return values
 
-    def _update_call(self, case: OnCallScenario, description: str) -> bool:
+    def _is_client_blocked(self) -> bool:
+        commits = (
+            attempt for attempt in reversed(self._session.recording.attempts) if attempt.outcome == "acknowledged"
+        )
+        return time.monotonic() - next(commits).finished > BLOCKED_SECONDS
+
+    def _update_call(self, scenario: OnCallScenario, values: dict[str, str], feedback: Feedback) -> bool:
         """Bring the open call up to date, and return whether it is now closed."""
         earlier_shift = self._shift  # a request to go on counts only for a poll that began after it
-        finding, commands = self._first_finding(case), shell_history.so_far(self._lab, earlier_shift.began)
+        findings, config, records = self._findings(scenario), self._config(scenario), self._session.recording
+        commands = shell_history.so_far(self._lab, earlier_shift.began)
+        commands |= host_commands.infer(records.node_changes, records.begin, earlier_shift.calls[-1].paged_at)
         with changing(self._lab.paths) as shift:
             call = shift.calls[-1]
             shift.commands = sorted({*shift.commands, *commands}, key=lambda command: command.at)
             command_times = [command.at for command in shift.commands if command.at > call.paged_at]
             call.noticed_at = min(filter(None, (call.noticed_at, *command_times)), default=None)
-            call.repaired_at = None if finding else call.repaired_at or shift.now
-            if call.hints > call.hints_given:
-                call.hint = next_hint(finding, call.hints - 1) if finding else tr("Everything looks right now.")
-                call.hints_given = call.hints
-            if earlier_shift.hurry or shift.now > call.due_at or (earlier_shift.calls[-1].answer and not finding):
-                call.closed_at, call.case, call.causes, call.found = shift.now, case.name, case.causes, description
+            call.repaired_at = None if findings else call.repaired_at or shift.now
+            feedback.update(call, findings, config)
+            if earlier_shift.hurry or shift.now > call.due_at or (earlier_shift.calls[-1].answer and not findings):
+                call.closed_at, call.case, call.causes = shift.now, scenario.name, scenario.causes
+                _, call.found, call.good_repair = scenario.guidance.texts(values)
+                call.missing = describe(findings[0]) if findings else ""
         return call.closed_at is not None
 
     def _repair(self, scenario: OnCallScenario, values: dict[str, str]) -> None:
-        if scenario.name in CHALLENGES and self._first_finding(scenario):
-            for script in CHALLENGES[scenario.name].solution:
+        if scenario.challenge and self._findings(scenario):
+            for script in scenario.challenge.solution:
                 with suppress_and_log(LabError):  # the trainee may have done this step; the checks below decide
                     run_scripts(self._lab, [script], values)
         incidents.heal(self._lab)
         try:
             wait_until(
-                lambda: not self._first_finding(scenario),
+                lambda: not self._findings(scenario),
                 goal=scenario.name,
                 timeout=EFFECT_TIMEOUT_SECONDS,
                 every=POLL_SECONDS,

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 from labhelpers.common import state_files
 from labhelpers.common.command_hints import command_hint
@@ -20,7 +21,26 @@ BUDGET_SECONDS = 300.0
 NOTICE_SECONDS = 120.0
 HARMLESS_SECONDS = 15.0
 """The longest outage of a harmless repair, which may need a switchover or a restart."""
-POINTS = 10
+
+
+class Score(NamedTuple):
+    """The points of one call, before hints are deducted.
+
+    Attributes:
+        response: For reacting within ``NOTICE_SECONDS``.
+        diagnosis: For naming the cause.
+        repair: For a complete repair.
+        safety: For a repair that loses no commit, and stops writes for ``HARMLESS_SECONDS`` at most.
+    """
+
+    response: int = 0
+    diagnosis: int = 0
+    repair: int = 0
+    safety: int = 0
+
+
+FULL_SCORE = Score(response=1, diagnosis=3, repair=4, safety=2)
+POINTS = sum(FULL_SCORE)
 
 
 @dataclass(slots=True)
@@ -38,11 +58,11 @@ class Harm:
 
 @dataclass(frozen=True, slots=True)
 class ShellCommand:
-    """A command that the trainee typed on a node.
+    """A command that the trainee typed.
 
     Attributes:
         at: The time at which it was typed.
-        node: The node's name.
+        node: The node's name, or ``host``.
         text: The command line.
     """
 
@@ -55,8 +75,8 @@ class ShellCommand:
 class Call:
     """One page and what followed.
 
-    A time is None until it has come. ``case``, ``causes`` and ``found`` reveal the fault, so they are empty until the
-    call is closed.
+    A time is None until it has come. ``case``, ``causes``, ``found``, ``good_repair`` and ``missing`` reveal the fault,
+    so they are empty until the call is closed.
 
     Attributes:
         page: The message that the trainee got.
@@ -77,6 +97,11 @@ class Call:
         by_fault: The harm that the fault did.
         by_repair: The harm that the repair did.
         points: The points earned.
+        answers: All causes that the trainee named, in order.
+        hint_texts: The hints that were given, in order.
+        notices: What the trainee was told about the progress of the repair, in order.
+        good_repair: A description of a good repair.
+        missing: What was still wrong when the call was closed; empty after a complete repair.
     """
 
     page: str
@@ -97,22 +122,28 @@ class Call:
     by_fault: Harm = field(default_factory=Harm)
     by_repair: Harm = field(default_factory=Harm)
     points: int = 0
+    answers: list[str] = field(default_factory=list)
+    hint_texts: list[str] = field(default_factory=list)
+    notices: list[str] = field(default_factory=list)
+    good_repair: str = ""
+    missing: str = ""
 
-    def earned(self) -> int:
-        """Return the points that the trainee has earned for this call.
-
-        Noticing within two minutes earns 1, the cause 3, the repair 4, and 2 more if it did no harm; a hint costs 1. A
-        page that was not noticed earns nothing, even if there was nothing to repair.
-
-        Returns:
-            The points, from 0 to ``POINTS``.
-        """
+    def score(self) -> Score:
+        """Return the points by criterion. A page that was not noticed earns none, even if it was a false alert."""
         if self.noticed_at is None:
-            return 0
+            return Score()
         is_repaired = self.repaired_at is not None
         is_harmless = is_repaired and self.by_repair.lost == 0 and self.by_repair.seconds <= HARMLESS_SECONDS
-        is_prompt = self.noticed_at - self.paged_at <= NOTICE_SECONDS
-        return max(0, is_prompt + 3 * (self.answer in self.causes) + 4 * is_repaired + 2 * is_harmless - self.hints)
+        return Score(
+            FULL_SCORE.response * (self.noticed_at - self.paged_at <= NOTICE_SECONDS),
+            FULL_SCORE.diagnosis * (self.answer in self.causes),
+            FULL_SCORE.repair * is_repaired,
+            FULL_SCORE.safety * is_harmless,
+        )
+
+    def earned(self) -> int:
+        """Return the points of this call, from 0 to ``POINTS``: its score, less 1 for each hint."""
+        return max(0, sum(self.score()) - self.hints)
 
 
 @dataclass(slots=True)
@@ -134,7 +165,8 @@ class ShiftState:
         problem: Why the shift ended early; otherwise empty.
         recording: The path of the shift's recording.
         calls: The calls so far, oldest first.
-        commands: The commands that the trainee typed on the nodes, in time order.
+        commands: The commands that the trainee typed, in time order.
+        real_time: True if a page that is closed early is followed by a quiet period for the rest of its time.
     """
 
     seed: int
@@ -152,6 +184,7 @@ class ShiftState:
     recording: str = ""
     calls: list[Call] = field(default_factory=list)
     commands: list[ShellCommand] = field(default_factory=list)
+    real_time: bool = False
 
     @property
     def now(self) -> float:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 from IPython.core.magic import line_magic, magics_class
 from IPython.core.magic_arguments import argument
+from IPython.display import HTML, display
 
 from labhelpers.course.challenges.commands import answer
 from labhelpers.course.challenges.state import reminder
@@ -36,7 +39,7 @@ class ChallengeMagics(WorkshopMagics):
     @argument("chapter", nargs="?", metavar="NN", help="a chapter; without it they are listed")
     @argument("--test", action="store_true", help="break the cluster in three ways, and judge it")
     @argument("--seed", type=int, help="draw the same faults as somebody else")
-    @argument("--reset", action="store_true", help="give Patroni the course's settings again")
+    @argument("--reset", action="store_true", help="undo your changes since the case study began")
     @line_magic
     def case_study(self, line: str) -> None:
         """Tell what a customer asks for, or test whether your settings give it."""
@@ -44,29 +47,38 @@ class ChallengeMagics(WorkshopMagics):
 
         args = parse(self.case_study, line)
         case_study_runner.answer(
-            self.session.lab, print, args.chapter, test=args.test, reset=args.reset, seed=args.seed
+            self.session.lab,
+            print,
+            args.chapter,
+            test=args.test,
+            reset=args.reset,
+            seed=args.seed,
+            show_page=_show_page,
         )
 
     @with_arguments
-    @argument("--minutes", type=int, choices=range(3, 121), metavar="N", help="how long (default: 45)")
+    @argument("--minutes", type=int, choices=range(3, 121), metavar="N", help="how long at most (default: 45)")
     @argument("--seed", type=int, help="draw the same faults as somebody else")
-    @argument("--chapters", metavar="LIST", help="only their faults (default: 03-17)")
+    @argument("--chapters", metavar="LIST", help="only their faults (default: the chapters done)")
     @argument("--exam", action="store_true", help="no hints, no heal and no goto")
+    @argument("--real-time", action="store_true", help="keep quiet periods of several minutes between the pages")
     @line_magic
     def shift(self, line: str) -> None:
         """Begin a shift on call, or return to it. This cell is the pager; you work in a terminal."""
-        from IPython.display import HTML, display
-
-        from labhelpers.course.oncall import commands, report, state
+        from labhelpers.course.oncall import commands, report, schedule, state
 
         args = parse(self.shift, line)
-        chapters, lab = commands.chapters_in(args.chapters or commands.FIRST_YEAR), self.session.lab()
+        chapters, lab = schedule.chapters_in(args.chapters) if args.chapters else None, self.session.lab()
         if not commands.has_news(lab.paths):
-            commands.begin(lab, args.minutes or commands.MINUTES, args.seed, chapters, exam=args.exam)
+            commands.begin(lab, args.minutes, args.seed, chapters, exam=args.exam, real_time=args.real_time)
         try:
             commands.listen(lab.paths, print)
         except KeyboardInterrupt:
             print(exam_mode.reminder())
             return
-        page = escape(report.page_of(lab.paths, state.read(lab.paths)).read_text(encoding="utf-8"))
-        display(HTML(f'<div><iframe srcdoc="{page}" style="width:100%;height:40em;border:0"></iframe></div>'))
+        _show_page(report.page_of(lab.paths, state.read(lab.paths)))
+
+
+def _show_page(path: Path) -> None:
+    page = escape(path.read_text(encoding="utf-8"))
+    display(HTML(f'<div><iframe srcdoc="{page}" style="width:100%;height:48em;border:0"></iframe></div>'))

@@ -1,0 +1,103 @@
+"""Explains the points of one call, line by line, for the reports."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from labhelpers.common.i18n import duration, tr
+from labhelpers.course.oncall.scenarios import FALSE_ALERT
+from labhelpers.course.oncall.state import FULL_SCORE, HARMLESS_SECONDS, Call, Harm
+
+
+@dataclass(frozen=True, slots=True)
+class PointsLine:
+    """One line of a call's score.
+
+    Attributes:
+        title: What the points are for.
+        points: The points earned; negative for a hint.
+        most: The most that could be earned; None for a deduction or a correction.
+        reason: What the trainee did.
+    """
+
+    title: str
+    points: int
+    most: int | None
+    reason: str
+
+    @property
+    def figure(self) -> str:
+        """The points as text, such as ``0/3`` or ``-1``."""
+        return f"{self.points:+}" if self.most is None else f"{self.points}/{self.most}"
+
+
+def explain(call: Call) -> list[PointsLine]:
+    """List every point that a call has earned, missed or lost.
+
+    Args:
+        call: A closed call.
+
+    Returns:
+        Lines whose points add up to ``call.earned()``.
+    """
+    score, most = call.score(), FULL_SCORE
+    hints = [*call.hint_texts, *[""] * (call.hints - len(call.hint_texts))]  # older shifts kept only the number
+    lines = [
+        PointsLine(tr("Response"), score.response, most.response, _response(call)),
+        PointsLine(tr("Diagnosis"), score.diagnosis, most.diagnosis, _diagnosis(call)),
+        PointsLine(tr("Repair"), score.repair, most.repair, _repair(call)),
+        PointsLine(tr("Safe repair"), score.safety, most.safety, _safety(call)),
+        *(PointsLine(tr("Hint {number}", number=number), -1, None, hint) for number, hint in enumerate(hints, start=1)),
+    ]
+    if correction := call.earned() - sum(line.points for line in lines):
+        lines.append(PointsLine(tr("Correction"), correction, None, tr("A page never counts less than 0.")))
+    return lines
+
+
+def describe_harm(harm: Harm) -> str:
+    """Return the cost of a fault or of a repair as text.
+
+    Args:
+        harm: The measured cost.
+
+    Returns:
+        The outage and the number of lost commits.
+    """
+    lost = tr("not counted") if harm.lost is None else harm.lost
+    return tr("{outage} without writes, commits lost: {lost}", outage=duration(harm.seconds), lost=lost)
+
+
+def _response(call: Call) -> str:
+    if call.noticed_at is None:
+        return tr("You did not react to the page, so it earns nothing.")
+    return tr("You reacted after {time}; the limit is two minutes.", time=duration(call.noticed_at - call.paged_at))
+
+
+def _diagnosis(call: Call) -> str:
+    accepted = tr(" or ").join(call.causes)
+    answers = [
+        f"{answer} {'✓' if answer in call.causes else '✗'}" for answer in call.answers or [call.answer] if answer
+    ]
+    if not answers:
+        return tr("You named no cause. Accepted: {accepted}.", accepted=accepted)
+    return tr(
+        "You named: {answers}. The last answer counts. Accepted: {accepted}.",
+        answers=", ".join(answers),
+        accepted=accepted,
+    )
+
+
+def _repair(call: Call) -> str:
+    if call.repaired_at is None:
+        return tr("A colleague had to finish the repair. Still wrong: {missing}", missing=call.missing or "?")
+    if call.case == FALSE_ALERT:
+        return tr("There was nothing to repair, and the cluster stayed healthy.")
+    return tr("All checks passed after {time}.", time=duration(call.repaired_at - call.paged_at))
+
+
+def _safety(call: Call) -> str:
+    return tr(
+        "Cost of your actions: {harm}. A complete repair is safe if it loses no commit and costs {limit} at most.",
+        harm=describe_harm(call.by_repair),
+        limit=duration(HARMLESS_SECONDS),
+    )
