@@ -28,12 +28,9 @@ class CheckFailedError(LabError):
     def __init__(self, results: Iterable[CheckResult]) -> None:
         self.results = tuple(result for result in results if not result.passed)
         summary = "; ".join(
-            f"{result.check.name} — {': '.join(filter(None, (finding.node, finding.observed)))}"
-            for result in self.results
-            for finding in result.findings[:1]
+            f"{result.check.title} — {finding.summary}" for result in self.results for finding in result.findings[:1]
         )
-        first = self.results[0].check.name
-        super().__init__(tr("{said}. Next hint: %hint {first}", said=summary, first=first))
+        super().__init__(tr("Not yet: {summary}. For the next hint, run %hint in a new cell.", summary=summary))
 
 
 PROPAGATION_TIMEOUT_SECONDS = 3.0

@@ -113,7 +113,7 @@ def test_quorum_explorer_answers_the_sliders(page: Page) -> None:
 def test_a_task_notices_what_was_done_elsewhere_and_gives_hints_until_then(page: Page, lab: Lab) -> None:
     with incidents.incident(lab, "etcd-node-lost"):
         card = run_cell(page, TASK)
-        expect(card).to_contain_text("○ Your goal")
+        expect(card).to_contain_text("○ Task")
         card.get_by_role("button", name="Hint").click()
         expect(card).to_contain_text("not on a node")
         expect(card).not_to_contain_text("lxc-unfreeze")

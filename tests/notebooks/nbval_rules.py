@@ -140,7 +140,8 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
             item.raise_cell_error(text.strip())  # type: ignore[attr-defined]
     source = item.cell.source if is_notebook_cell(item) else ""  # type: ignore[attr-defined]
     # nbval keeps only the first version of an output, so it can't tell what a solution has shown.
-    if source.startswith("%task") and (problem := complaint(source, item.test_outputs)):  # type: ignore[attr-defined]
+    is_card = source.startswith("%task") and course_language(item.path)
+    if is_card and (problem := complaint(item.path.name[:2], source, item.test_outputs)):  # type: ignore[attr-defined]
         pytest.fail(problem)
 
 

@@ -38,6 +38,7 @@ from tests.support.labs import session_lab
 from tests.support.leaked_secrets import leaks, leaks_in_git, secrets_of
 from tests.support.notebook_selection import selected_chapters
 from tests.support.portrait import Portrait, changes, portrait
+from tests.support.prediction_positions import is_usually_last, right_positions
 from tests.support.screen import open_lines
 from tests.support.small_notebooks import write_notebook
 from tests.support.tasks import complaint
@@ -133,8 +134,14 @@ def executed(course: Course) -> list[tuple[Path, Any]]:
 
 
 def test_each_task_was_open_before_its_solution(course: Course) -> None:
-    cells = [cell for _, notebook in executed(course) for cell in notebook.cells if cell.get("outputs")]
-    assert [problem for cell in cells if (problem := complaint(cell.source, cell.outputs))] == []
+    cells = [(path.name[:2], cell) for path, notebook in executed(course) for cell in notebook.cells]
+    problems = [complaint(chapter, cell.source, cell.outputs) for chapter, cell in cells if cell.get("outputs")]
+    assert list(filter(None, problems)) == []
+
+
+def test_the_right_prediction_is_not_usually_the_last(course: Course) -> None:
+    positions = [position for _, notebook in executed(course) for position in right_positions(notebook)]
+    assert not is_usually_last(positions), [position for position in positions if position.is_last]
 
 
 def test_the_outputs_are_what_the_prose_says(course: Course) -> None:

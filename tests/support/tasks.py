@@ -8,20 +8,33 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from labhelpers.course.authoring.chapter_source import read_chapter
+from labhelpers.course.authoring.chapter_tasks import tasks_of
+from labhelpers.course.authoring.find_chapters import chapter_files, choose
 from labhelpers.course.checks import find_check
+from labhelpers.course.toolkit.check_spec import TASK, Check
 from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
 
-BY_CHANCE = "%task task.pg-1-follows"
+BY_CHANCE = "task.pg-1-follows"
 """A thawed leader does not always diverge, as chapter 07 says."""
 
 
-def complaint(source: str, outputs: Sequence[Mapping[str, Any]]) -> str:
-    """Return the problem with this cell, or "" if there is none."""
+def check_of(chapter: str, source: str) -> Check:
+    """Return the check of a ``%task`` or ``%%solution`` cell in a chapter's notebook."""
+    [file] = choose([chapter], chapter_files())
+    return find_check(tasks_of(read_chapter(file.source), "en")[int(source.split()[1]) - 1].check)
+
+
+def complaint(chapter: str, source: str, outputs: Sequence[Mapping[str, Any]]) -> str:
+    """Return the problem with this cell of a chapter's notebook, or "" if there is none."""
+    if not source.startswith(("%task ", "%%solution ")):
+        return ""
+    check = check_of(chapter, source)
     texts = [text for output in outputs if (text := output.get("data", output).get("text/plain"))]
-    if source.startswith("%task task.") and source != BY_CHANCE and not texts[-1].startswith("○"):
-        return f"{source} passes before anybody has done it"
-    if source.startswith("%%solution") and isinstance(find_check(source.split()[1]), QuestionCheck):
+    if source.startswith("%task") and check.chapter == TASK and check.name != BY_CHANCE and texts[-1][0] != "○":
+        return f"{check.name} passes before anybody has done it"
+    if source.startswith("%%solution") and isinstance(check, QuestionCheck):
         answer = texts[-1].split()[-1]
         if answer not in "".join(texts[:-1]):
-            return f"{source.split()[1]}: the solution does not show {answer}"
+            return f"{check.name}: the solution does not show {answer}"
     return ""

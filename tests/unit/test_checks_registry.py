@@ -130,13 +130,13 @@ def test_hints_come_one_after_the_other() -> None:
     assert "systemctl enable" not in first + second
     assert "Enable the service" in second
     assert "systemctl enable etcd" in third
-    assert "systemctl enable" not in failed_html(result, 0, 4, hints=1)
+    assert "systemctl enable" not in failed_html(result, hints=1)
 
 
 def test_a_failed_check_names_node_and_next_hint() -> None:
     error = CheckFailedError([run_check(lab(answering(enabled="disabled")), "03.enabled")])
     assert "e1" in str(error)
-    assert "%hint 03.enabled" in str(error)
+    assert "%hint" in str(error) and "03.enabled" not in str(error)
 
 
 def test_a_lab_before_chapter_03_may_start_it() -> None:
@@ -185,11 +185,17 @@ def test_a_chapter_without_checks_is_no_error(capsys: pytest.CaptureFixture[str]
         CliRunner().invoke(check_command, ["77"], standalone_mode=False, catch_exceptions=False)
 
 
-def test_the_progress_says_whose_it_is() -> None:
-    result = run_check(lab(answering(commands="etcd etcdctl curl jq ping", unit="x")), "03.packages")
-    assert "1/4 passed in this notebook" in result_text(result, 1, done=1, total=4)
+def test_several_checks_show_their_progress_once_and_no_internal_name(monkeypatch: pytest.MonkeyPatch) -> None:
+    bundles: list[dict[str, str]] = []
+    monkeypatch.setattr("IPython.display.display", lambda bundle, **_: bundles.append(bundle))
+    monkeypatch.setattr(Check, "run", lambda check, _: CheckResult(check, ()))
+    CourseMagics(None, NotebookSession(lab=lab)).check("02")
+    total = len(checks_of("02"))
+    for text in bundles[-1].values():
+        assert text.count("passed in this notebook") == 1 and f"{total}/{total} passed" in text
+        assert "02.nodes" not in text
 
 
 def test_findings_are_shown_as_text_not_markup() -> None:
     finding = Finding("k", "e1", "<b>x</b>", "y", "h")
-    assert "<b>x" not in failed_html(CheckResult(find_check("03.config"), (finding,)), 0, 1, hints=1)
+    assert "<b>x" not in failed_html(CheckResult(find_check("03.config"), (finding,)), hints=1)

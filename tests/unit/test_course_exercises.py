@@ -7,11 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_source import Chapter, read_chapter
+from labhelpers.course.authoring.chapter_tasks import notebook_cells, tasks_of
 from labhelpers.course.authoring.find_chapters import read_course
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import checks_of, find_check, run_check
-from labhelpers.course.toolkit.transient_task_checks import LookupTask
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, QuestionCheck
 from tests.support import scripted_lab
 from tests.support.tasks import complaint
 
@@ -68,6 +70,25 @@ def test_a_task_that_cannot_fail_and_an_answer_that_nothing_shows_are_noticed() 
     def shown(*texts: str) -> list[dict[str, object]]:
         return [{"data": {"text/plain": text}} for text in texts]
 
-    assert complaint("%task task.paused", shown("✓ paused")) and not complaint("%task task.paused", shown("○ paused"))
-    assert complaint("%%solution task.ttl", shown("ttl: 20", "The answer: 30"))
-    assert not complaint("%%solution task.ttl", shown("ttl: 30", "The answer: 30"))
+    [(chapter, task), *_] = (
+        (chapter.number, task.number)
+        for chapter in CHAPTERS
+        for task in tasks_of(chapter, "en")
+        if isinstance(find_check(task.check), QuestionCheck)
+    )
+    assert complaint(chapter, f"%task {task}", shown("✓ Task"))
+    assert not complaint(chapter, f"%task {task}", shown("○ Task"))
+    assert complaint(chapter, f"%%solution {task}", shown("ttl: 20", "The answer: 30"))
+    assert not complaint(chapter, f"%%solution {task}", shown("ttl: 30", "The answer: 30"))
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_a_notebook_numbers_its_tasks_and_leaves_the_solutions_to_their_cards(language: Language) -> None:
+    for chapter in CHAPTERS:
+        tasks, cells = tasks_of(chapter, language), notebook_cells(chapter, language, has_cards=True)
+        numbers = [str(task.number) for task in tasks]
+        for magic in ("%task ", "%%solution "):
+            assert [cell.text.split()[1] for cell in cells if cell.text.startswith(magic)] == numbers, chapter.name
+        assert all(task.solution_markdown for task in tasks), chapter.name
+        assert not any(task.prose in cells for task in tasks), chapter.name
+        assert len(notebook_cells(chapter, language, has_cards=False)) == len(list(chapter.cells_in(language)))

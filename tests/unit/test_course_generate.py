@@ -11,7 +11,7 @@ from nbformat import NotebookNode
 
 from labhelpers.course.authoring.errors import InvalidSourcesError, UnknownChapterError
 from labhelpers.course.authoring.find_chapters import chapter_files, choose, foundations, read_course
-from labhelpers.course.authoring.generate_notebooks import differences, generate
+from labhelpers.course.authoring.generate_notebooks import PREDICT_CAPTION, differences, generate
 
 CHAPTER = """\
 ---
@@ -154,11 +154,15 @@ print("Pourquoi ?")
     english, french = (
         [cell.source for cell in read(tmp_path / language / "03_etcd.ipynb").cells[:-1]] for language in ("en", "fr")
     )
-    assert english == ["Why ? `a : b`", "%%predict term\nquestion: Why ?", 'print("Pourquoi ?")']
+    assert english == [
+        "Why ? `a : b`",
+        f"%%predict term  # {PREDICT_CAPTION.translate('en')}\nquestion: Why ?",
+        'print("Pourquoi ?")',
+    ]
     narrow = "\u202f"
     assert french == [
         f"Pourquoi{narrow}? `a : b`",
-        f"%%predict term\nquestion: Pourquoi{narrow}?",
+        f"%%predict term  # {PREDICT_CAPTION.translate('fr')}\nquestion: Pourquoi{narrow}?",
         'print("Pourquoi ?")',
     ]
 

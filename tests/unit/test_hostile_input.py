@@ -13,7 +13,7 @@ from IPython.core.interactiveshell import InteractiveShell
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.waiting import bounded, wait_until
 from labhelpers.jupyter.magics.arguments import duration
-from labhelpers.jupyter.magics.errors import explain_missing_names
+from labhelpers.jupyter.magics.errors import explain_cell_errors
 from labhelpers.lab.lab import Lab
 from tests.support.scripted_lab import topology
 
@@ -47,7 +47,7 @@ def test_secret_stays_in_its_directory(name: str) -> None:
 
 def test_missing_name_is_a_sentence_and_the_cell_still_fails() -> None:
     shell = InteractiveShell()
-    explain_missing_names(shell)
+    explain_cell_errors(shell)
     out = io.StringIO()
     with contextlib.redirect_stdout(out), contextlib.redirect_stderr(out):
         result = shell.run_cell("outage.seconds")
@@ -59,7 +59,7 @@ def test_missing_name_is_a_sentence_and_the_cell_still_fails() -> None:
 
 def test_missing_name_in_a_function_elsewhere_keeps_its_traceback() -> None:
     shell = InteractiveShell()
-    explain_missing_names(shell)
+    explain_cell_errors(shell)
     shell.user_ns["elsewhere"] = eval("lambda: missing", {})
     out = io.StringIO()
     with contextlib.redirect_stdout(out), contextlib.redirect_stderr(out):

@@ -41,9 +41,9 @@ def test_a_wrong_option_is_our_own_error_and_names_the_form(line: str) -> None:
 
 
 def test_usage_names_a_magic_with_its_own_number_of_percent_signs() -> None:
-    with pytest.raises(UsageError, match=r"^%%solution: .*Usage: %%solution CHECK"):
+    with pytest.raises(UsageError, match=r"^%%solution: .*Usage: %%solution TASK"):
         parse(ExerciseMagics.solution, "")
-    with pytest.raises(UsageError, match=r"^%task: .*Usage: %task CHECK"):
+    with pytest.raises(UsageError, match=r"^%task: .*Usage: %task TASK"):
         parse(ExerciseMagics.task, "")
 
 

@@ -148,9 +148,23 @@ def test_an_outcome_other_than_the_chapter_teaches_fails_in_one_sentence(
     if passes:
         magics.outcome(line)
     else:
-        with pytest.raises(LabError, match="clusters"):
+        with pytest.raises(LabError, match="clusters: measured"):
             magics.outcome(line)
-    assert "measured" in capsys.readouterr().out
+    assert ("measured" in capsys.readouterr().out) == passes
+
+
+def test_a_run_that_did_not_go_as_planned_is_not_graded(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("WORKSHOP_BATCH", "0")
+    quiz = parse_question("timelines", "question: By how much?\nanswers: [by one: 1, one for each node: 2]")
+    quiz.touched = True
+    magics: Any = PredictionMagics(None, NotebookSession(predictions={"timelines": quiz}))
+    magics.log_progress = pytest.fail
+    magics.outcome("timelines --must 1 2")
+    output = capsys.readouterr().out
+    assert "not graded" in output and "one for each node" not in output and "as predicted" not in output
+    assert not quiz.closed
 
 
 def test_a_must_that_is_no_condition_is_said_before_anything_is_measured() -> None:

@@ -17,10 +17,12 @@ from labhelpers.common.french_typography import french
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.chapter_source import Cell, Chapter
+from labhelpers.course.authoring.chapter_tasks import notebook_cells
 from labhelpers.course.authoring.exercise_prompt import with_prompt
 from labhelpers.course.authoring.kernelspecs import KERNELS
 
 NAVIGATION_ID = "navigation"
+PREDICT_CAPTION = LazyText("▶ run this cell (Shift+Enter) to see the question")
 PREVIOUS, NEXT = LazyText("Previous"), LazyText("Next")
 
 
@@ -33,17 +35,20 @@ def other(language: Language) -> Language:
     return "fr" if language == "en" else "en"
 
 
-def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter]) -> str:
+def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter], *, for_batch: bool = False) -> str:
     """Return the text of a chapter's ``.ipynb`` file.
 
     Args:
         chapter: The chapter to convert.
         language: The language of the notebook.
         course: All chapters in order, for the links to the previous and the next one.
+        for_batch: Keep the prose of the solutions, because an executed notebook has no interactive cards to show it.
     """
     import nbformat
 
-    cells = [_notebook_cell(chapter, cell, language) for cell in chapter.cells_in(language)]
+    cells = [
+        _notebook_cell(chapter, cell, language) for cell in notebook_cells(chapter, language, has_cards=not for_batch)
+    ]
     cells.append(_markdown(NAVIGATION_ID, _navigation(chapter, language, course), {"tags": ["navigation"]}))
     notebook = nbformat.from_dict(
         {
@@ -71,6 +76,8 @@ def _notebook_cell(chapter: Chapter, cell: Cell, language: Language) -> dict[str
     text = french(cell.text) if cell.lang == "fr" else cell.text
     if text and "exercise" in metadata.get("tags", ()):
         text = with_prompt(text, language)
+    if text.startswith("%%predict "):  # the first line is all that a folded cell shows
+        text = text.replace("\n", f"  # {PREDICT_CAPTION.translate(language)}\n", 1)
     if cell.kind == "code":
         return {
             "cell_type": "code",

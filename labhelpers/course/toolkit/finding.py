@@ -28,6 +28,11 @@ class Finding:
     second: str = ""
     command: str = ""
 
+    @property
+    def summary(self) -> str:
+        """The node, if there is one, and the observed state."""
+        return f"{self.node}: {self.observed}" if self.node else self.observed
+
 
 Findings = Iterator[Finding]
 """The problems that a check yields, from cause to consequence."""

@@ -1,7 +1,7 @@
 """Declares the checks of tasks whose result does not last until the chapter's end, such as a frozen node.
 
 Their names begin with ``task.``, and any chapter may use them. They judge the result, never the method. Each has two
-hints: where to look, and the ``tool`` to use. The third is the chapter's solution.
+hints: where to look, and the ``tool`` to use.
 """
 
 from __future__ import annotations
@@ -13,10 +13,12 @@ from dataclasses import dataclass, replace
 from labhelpers.common.errors import LabError, ServiceUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.output_buffer import shortened
+from labhelpers.course.toolkit.answer_matching import match_answer
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, lxc_option, run_probes
 from labhelpers.course.toolkit.check_spec import TASK, Check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.rest_conditions import Condition, Lookup
+from labhelpers.course.toolkit.rest_conditions import LEADS, Condition, Lookup
 from labhelpers.lab.lab import Lab
 
 TOOLS = """\
@@ -38,6 +40,19 @@ Goal = Callable[["Lab"], list[str]]
 Observation = Callable[["Lab"], str]
 """A function that describes the lab's present state in a translated clause, such as "pg-3 is the leader"."""
 
+LONGEST_QUOTED_ANSWER = 60
+
+
+@dataclass(frozen=True, slots=True)
+class _DescribedGoal:
+    """A goal that can describe the lab from its failing nodes, for a task that has no observation of its own."""
+
+    failing_nodes: Goal
+    describe: Callable[[Lab, list[str]], str]
+
+    def __call__(self, lab: Lab) -> list[str]:
+        return self.failing_nodes(lab)
+
 
 def on(nodes: str, *conditions: str | Condition) -> Goal:
     """Build the goal that conditions hold on several nodes.
@@ -57,7 +72,26 @@ def on(nodes: str, *conditions: str | Condition) -> Goal:
             passing = passing and _nodes_where(lab, passing, condition)
         return [node for node in names if node not in passing]
 
-    return failing_nodes
+    def describe(lab: Lab, failing: list[str]) -> str:
+        if absent := [node for node in failing if lab.containers.state(node) != "running"]:
+            return _describe_states(lab, absent)
+        if LEADS in conditions and (leader := lab.patroni.leader()) not in failing:
+            return tr("{found} is the leader", found=leader) if leader else tr("there is no leader")
+        if passing := [node for node in lab.topology.expand(nodes.split()) if node not in failing]:
+            return tr("done on {done}, not yet on {open}", done=", ".join(passing), open=", ".join(failing))
+        return tr("not done yet (checked on {nodes})", nodes=", ".join(failing))
+
+    return _DescribedGoal(failing_nodes, describe)
+
+
+def _describe_states(lab: Lab, nodes: list[str]) -> str:
+    clauses = {
+        "running": LazyText("{node} is running"),
+        "frozen": LazyText("{node} is frozen"),
+        "stopped": LazyText("{node} is stopped"),
+    }
+    other = LazyText("{node} is not running")
+    return ", ".join(clauses.get(lab.containers.state(node), other).translate(node=node) for node in nodes)
 
 
 def _nodes_where(lab: Lab, nodes: list[str], condition: str | Condition) -> list[str]:
@@ -82,7 +116,9 @@ def state(nodes: str, expected: str) -> Goal:
     Returns:
         A function that returns the nodes in another state.
     """
-    return lambda lab: [node for node in nodes.split() if lab.containers.state(node) != expected]
+    return _DescribedGoal(
+        lambda lab: [node for node in nodes.split() if lab.containers.state(node) != expected], _describe_states
+    )
 
 
 def task(
@@ -96,7 +132,8 @@ def task(
         goal: Returns the nodes on which it does not hold yet.
         hint: The first hint: where to look.
         tool: The second hint: the command to use.
-        observe: Describes what the lab shows now, for the card of the unfinished task.
+        observe: Describes what the lab shows now, for the card of the unfinished task. By default, a goal from
+            :func:`on` or :func:`state` names the leader, the nodes' states, or the nodes on which it does not hold.
 
     Returns:
         The check ``task.<name>``.
@@ -104,8 +141,13 @@ def task(
 
     def body(lab: Lab) -> Iterator[Finding]:
         tool_for_lab = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), tool)
-        for node in goal(lab):
-            yield _unfinished_finding(node, observe(lab) if observe else tr("not done yet"), title, hint, tool_for_lab)
+        if not (failing := goal(lab)):
+            return
+        if observe:
+            observed = observe(lab)
+        else:
+            observed = goal.describe(lab, failing) if isinstance(goal, _DescribedGoal) else tr("not done yet")
+        yield _unfinished_finding(observed, title, hint, tool_for_lab)
 
     return Check(f"{TASK}.{name}", title, body)
 
@@ -188,7 +230,8 @@ def question(
         lookup: Finds the right answers.
         hint: The first hint: where to look.
         tool: The second hint: the command to use.
-        explain: Given the lab and a wrong answer, returns why it is wrong, or None if it has no explanation.
+        explain: Given the lab and a wrong answer, returns why it is wrong, or None if it has no explanation. The
+            answer is in lower case. Of a pasted line, it is the one node, address or number that the line contains.
 
     Returns:
         The check ``task.<name>``.
@@ -196,19 +239,16 @@ def question(
 
     def judge(lab: Lab, answer: str = "") -> Iterator[Finding]:
         if not answer:
-            yield _unfinished_finding("", tr("no answer yet"), title, hint, tool)
-        elif _normalise(answer) not in map(_normalise, lookup.answers(lab)):
-            reason = explain and explain(lab, _normalise(answer))
-            yield _unfinished_finding("", reason or tr("it is not {answer}", answer=answer), title, hint, tool)
+            yield _unfinished_finding(tr("no answer yet"), title, hint, tool)
+            return
+        match = match_answer(answer, lookup.answers(lab), {node.name: node.address for node in lab.topology.nodes})
+        if not match.is_right:
+            reason = explain(lab, match.value) if explain and not match.is_ambiguous else None
+            refusal = tr("it is not {answer}", answer=shortened(match.value, LONGEST_QUOTED_ANSWER))
+            yield _unfinished_finding(reason or match.problem or refusal, title, hint, tool)
 
     return QuestionCheck(f"{TASK}.{name}", title, judge, lookup, judge)
 
 
-def _normalise(answer: str) -> str:
-    """Return the answer without quotes, capitals, or the unit that the question has named."""
-    return re.sub(r"^(\d+)\s*(s|seconde?s?|bytes|octets)$", r"\1", answer.strip(" \t\"'`.").casefold())
-
-
-def _unfinished_finding(node: str, observed: str, title: LazyText, hint: LazyText, tool: str) -> Finding:
-    last_hint = tr("Unfold the solution below the empty cell.")
-    return Finding("task-open", node, observed, str(title), str(hint), tr("Use: {tool}", tool=tool), last_hint)
+def _unfinished_finding(observed: str, title: LazyText, hint: LazyText, tool: str) -> Finding:
+    return Finding("task-open", "", observed, str(title), str(hint), tr("Use: {tool}", tool=tool))

@@ -7,8 +7,8 @@
     %watch NODE … -- COMMAND        a command again and again, in place, until something holds
     %%predict KEY   %outcome KEY …  think first, then compare
     %check NAME     %hint NAME      is it right, and if not, what now
-    %task CHECK     %answer TEXT    the trainee's turn
-    %%solution CHECK                a task's solution, while the check fails
+    %task NUMBER    %answer TEXT    the trainee's turn
+    %%solution NUMBER               a task's solution, if the task is not done
     %goto CHAPTER                   start anywhere
     %challenge NAME                 repair a fault from its symptom
     %case_study NN  %shift          configure the cluster for a customer; be on call
@@ -33,7 +33,7 @@ def load(ipython: Any) -> None:
     from labhelpers.jupyter.magics.base import NotebookSession
     from labhelpers.jupyter.magics.chapter_commands import CourseMagics
     from labhelpers.jupyter.magics.completion import make_matcher
-    from labhelpers.jupyter.magics.errors import explain_missing_names
+    from labhelpers.jupyter.magics.errors import explain_cell_errors
     from labhelpers.jupyter.magics.exercise import ExerciseMagics
     from labhelpers.jupyter.magics.file_cell import FileMagics
     from labhelpers.jupyter.magics.practice_commands import ChallengeMagics
@@ -46,7 +46,7 @@ def load(ipython: Any) -> None:
     configure_logging()
     if is_typed(ipython):
         trainee_progress.begin()
-    explain_missing_names(ipython)
+    explain_cell_errors(ipython)
     session = getattr(ipython, "workshop_session", None) or NotebookSession()
     ipython.workshop_session = session
     magics_by_name: dict[str, Any] = {}

@@ -68,6 +68,15 @@ def split(line: str) -> list[str]:
         raise UsageError(tr("The line has an unclosed quote: {line}", line=line)) from error
 
 
+def without_comment(line: str) -> str:
+    """Remove the caption that the generator appends to the first line of a folded cell.
+
+    Args:
+        line: The text after the magic's name.
+    """
+    return line.partition(" #")[0]
+
+
 def parse(magic: Callable[..., Any], line: str) -> argparse.Namespace:
     """Parse the line of a magic.
 

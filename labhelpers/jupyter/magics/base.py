@@ -32,6 +32,7 @@ class NotebookSession:
     Attributes:
         chapter: The number of the chapter that ``%chapter`` opened.
         task: The name of the check of the task that the trainee works on.
+        failed_check: The name of the check that has just failed, for ``%hint``.
         answers: The trainee's last answer to each question, by the name of its check.
         predictions: The questions of ``%%predict``, by key.
         hints_given: The level of the last ``%hint``, by the name of its check.
@@ -41,6 +42,7 @@ class NotebookSession:
 
     chapter: str | None = None
     task: str | None = None
+    failed_check: str | None = None
     answers: dict[str, str] = field(default_factory=dict)
     predictions: dict[str, Quiz] = field(default_factory=dict)
     hints_given: dict[str, int] = field(default_factory=dict)

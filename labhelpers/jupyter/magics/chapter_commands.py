@@ -175,6 +175,7 @@ class CourseMagics(WorkshopMagics):
             return
         lab = self.session.lab()
         require_no_challenge(lab)
+        self.session.failed_check = None
         results: list[CheckResult] = []
         html, plain = "", []
         canvas = NotebookCanvas()
@@ -184,15 +185,17 @@ class CourseMagics(WorkshopMagics):
             self.log_progress(result.to_progress_entry())
             passed_count, total = self._progress(result)
             if result.passed:
-                html += check_results.passed_html(result, passed_count, total)
+                html += check_results.passed_html(result)
             elif first_failure:
-                html += check_results.failed_html(result, passed_count, total, hints=1)
+                html += check_results.failed_html(result, hints=1)
+                self.session.failed_check = result.check.name
             else:  # most often a consequence: repair the first, then check again
                 html += check_results.not_yet_html(result)
             brief = not (result.passed or first_failure)
-            plain.append(check_results.result_text(result, 1, done=passed_count, total=total, brief=brief))
+            plain.append(check_results.result_text(result, 1, brief=brief))
             report = [check_results.report_of(item) for item in results]
-            canvas.draw_bundle({"text/html": html, "text/plain": "\n".join(plain)}, report=report)
+            text = "\n".join([*plain, check_results.progress_text(passed_count, total)])
+            canvas.draw(html + check_results.progress_html(passed_count, total), text, report=report)
         if any(not result.passed for result in results):
             raise CheckFailedError(results)
 
@@ -201,12 +204,12 @@ class CourseMagics(WorkshopMagics):
         "name",
         nargs="?",
         metavar="NAME",
-        help="the check that failed; without it, the present task's, or the first of the open chapter that fails",
+        help="a check; without it, the one that has just failed, the present task's, or the chapter's first that fails",
     )
     @line_magic
     def hint(self, line: str) -> None:
         """Show the next hint for a check that fails: first where to look, then what to do, then the command."""
-        checks = self._checks(parse(self.hint, line).name or self.session.task)
+        checks = self._checks(parse(self.hint, line).name or self.session.failed_check or self.session.task)
         if not checks:
             return
         lab = self.session.lab()

@@ -14,7 +14,6 @@ from labhelpers.jupyter.widgets.output_style_and_updates import (
     GOOD,
     MONO,
     MUTED,
-    WARN,
     bar,
     card,
     escape,
@@ -55,43 +54,52 @@ def _so_far(done: int, total: int) -> str:
     return tr("{done}/{total} passed in this notebook", done=done, total=total)
 
 
-def _name_and_progress(result: CheckResult, done: int, total: int) -> str:
-    return (
-        f' <span style="{MUTED};{MONO};font-size:0.9em">{escape(result.check.name)}</span>'
-        f'<span style="float:right">{bar(done, total)} <span style="{MUTED}">{_so_far(done, total)}</span></span>'
-    )
+def progress_html(done: int, total: int) -> str:
+    """Render the line that follows the results of ``%check``.
+
+    Args:
+        done: The number of the chapter's checks that have passed.
+        total: The number of all its checks.
+    """
+    return f'<div style="padding:0 15px">{bar(done, total)} <span style="{MUTED}">{_so_far(done, total)}</span></div>'
 
 
-def passed_html(result: CheckResult, done: int, total: int) -> str:
+def progress_text(done: int, total: int) -> str:
+    """Render the line that follows the results of ``%check``, as plain text.
+
+    Args:
+        done: The number of the chapter's checks that have passed.
+        total: The number of all its checks.
+    """
+    return f"{plain_bar(done, total)} {_so_far(done, total)}"
+
+
+def passed_html(result: CheckResult) -> str:
     """Render a check that has passed.
 
     Args:
         result: The check's result.
-        done: The number of the chapter's checks that have passed.
-        total: The number of all its checks.
 
     Returns:
-        The HTML of a one-line card with a progress bar.
+        The HTML of a one-line card.
     """
     title = f'<span style="color:{GOOD};font-weight:600">✓</span> {escape(result.check.title)}'
-    return card(title + _name_and_progress(result, done, total), GOOD)
+    return card(title, GOOD)
 
 
-def failed_html(result: CheckResult, done: int, total: int, hints: int) -> str:
+def failed_html(result: CheckResult, hints: int) -> str:
     """Render a check that has failed.
 
     Args:
         result: The check's result.
-        done: The number of the chapter's checks that have passed.
-        total: The number of all its checks.
         hints: How many of each finding's hints are shown, from 0 to 3; the third is the command.
 
     Returns:
-        The HTML of a card with a progress bar and the first findings.
+        The HTML of a card with the first findings.
     """
     title = f'<span style="color:{BAD};font-weight:600">✗</span> <b>{escape(result.check.title)}</b>'
     findings = merged(result.findings)
-    html = f'<div style="margin:0 0 4px 0">{title}{_name_and_progress(result, done, total)}</div>'
+    html = f'<div style="margin:0 0 4px 0">{title}</div>'
     html += "".join(finding_html(finding, hints) for finding in findings[:SHOWN_FINDINGS])
     if len(findings) > SHOWN_FINDINGS:
         text = tr("… and {more} more; begin with the first.", more=len(findings) - SHOWN_FINDINGS)
@@ -108,8 +116,7 @@ def not_yet_html(result: CheckResult) -> str:
     Returns:
         The HTML of a one-line card without findings.
     """
-    name = f'<span style="{MONO};font-size:0.9em">{escape(result.check.name)}</span>'
-    return card(f'<span style="{MUTED}">✗ {escape(result.check.title)} {name}</span>')
+    return card(f'<span style="{MUTED}">✗ {escape(result.check.title)}</span>')
 
 
 def finding_html(finding: Finding, hints: int) -> str:
@@ -139,28 +146,23 @@ def finding_html(finding: Finding, hints: int) -> str:
     return f'<div style="padding:3px 0 5px 18px">{rows}</div>'
 
 
-def result_text(
-    result: CheckResult, hints: int, *, done: int | None = None, total: int | None = None, brief: bool = False
-) -> str:
+def result_text(result: CheckResult, hints: int, *, brief: bool = False) -> str:
     """Render a check's result as plain text, for terminals and for readers without HTML.
 
     Args:
         result: The check's result.
         hints: How many of each finding's hints are shown, from 0 to 3; the third is the command.
-        done: The number of the chapter's checks that have passed.
-        total: The number of all its checks. The progress is shown only if both numbers are given.
         brief: Leave out the findings.
 
     Returns:
         A line for the check, followed by its first findings.
     """
-    progress = f"  {plain_bar(done, total)} {_so_far(done, total)}" if done is not None and total is not None else ""
     mark = "✓" if result.passed else "✗"
-    lines = [f"{mark} {result.check.name}  {result.check.title}{progress}"]
+    lines = [f"{mark} {result.check.title}"]
     if brief:
         return lines[0]
     for finding in merged(result.findings)[:SHOWN_FINDINGS]:
-        lines.append(f"    {finding.node}: {finding.observed}")
+        lines.append(f"    {finding.summary}")
         lines.append(f"        {tr('expected:')} {finding.expected}")
         hint_texts = [finding.hint, finding.second][: min(hints, 2)]
         lines += [f"        → {hint}" for hint in hint_texts if hint]
@@ -170,34 +172,6 @@ def result_text(
     if hidden_count > 0:
         lines.append(tr("    … and {more} more", more=hidden_count))
     return "\n".join(lines)
-
-
-def task_text(result: CheckResult) -> str:
-    """Render a task as plain text.
-
-    Args:
-        result: The result of the task's check.
-
-    Returns:
-        One line with the goal, and whether it is reached.
-    """
-    title = str(result.check.title)
-    return f"✓ {title}" if result.passed else tr("○ Your goal: {title}", title=title)
-
-
-def task_html(result: CheckResult, findings: Sequence[Finding] = (), hints: int = 0) -> str:
-    """Render a task as a card.
-
-    Args:
-        result: The result of the task's check.
-        findings: The findings to show below the goal.
-        hints: How many of each finding's hints are shown, from 0 to 3.
-
-    Returns:
-        The HTML of the card.
-    """
-    findings_html = "".join(finding_html(finding, hints) for finding in findings)
-    return card(f"<b>{escape(task_text(result))}</b>{findings_html}", GOOD if result.passed else WARN)
 
 
 def report_of(result: CheckResult) -> dict[str, object]:

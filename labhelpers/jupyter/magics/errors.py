@@ -1,13 +1,15 @@
-"""The errors that only the magics raise, and a plain message for a variable that no cell has set yet."""
+"""The errors that only the magics raise, and plain messages for common mistakes in Python cells."""
 
 from __future__ import annotations
 
+import linecache
 from collections.abc import Iterable
 from types import TracebackType
 from typing import Any
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
+from labhelpers.jupyter.magics.command_advice import first_line_advice
 
 
 class CellInterruptedError(LabError):
@@ -33,28 +35,38 @@ class WrongStateError(LabError):
     """The lab is not in the state that the chapter starts from."""
 
 
-def explain_missing_names(ipython: Any) -> None:
-    """Show a cell's ``NameError`` as one sentence from now on; papermill and nbval still see the cell fail.
+def explain_cell_errors(ipython: Any) -> None:
+    """From now on, show one sentence for a missing variable, and for shell or SQL in a Python cell.
+
+    Papermill and nbval still see the cell fail.
 
     Args:
         ipython: The kernel's interactive shell.
     """
-    ipython.set_custom_exc((NameError,), _show_name_error)
+    ipython.set_custom_exc((NameError, SyntaxError), _show_cell_error)
 
 
-def _show_name_error(
-    ipython: Any, kind: type[NameError], error: NameError, trace: TracebackType, tb_offset: int | None = None
+def _show_cell_error(
+    ipython: Any, kind: type[Exception], error: Exception, trace: TracebackType, tb_offset: int | None = None
 ) -> list[str] | None:
-    innermost = trace
-    while innermost.tb_next is not None:
-        innermost = innermost.tb_next
-    if innermost.tb_frame.f_globals is not ipython.user_ns:  # not in the cell itself: the traceback has to show where
+    message = None
+    if isinstance(error, SyntaxError):
+        message = first_line_advice("".join(linecache.getlines(error.filename or "")))
+    elif isinstance(error, NameError) and _is_raised_in_cell(ipython, trace):
+        name = error.name or str(error)
+        message = first_line_advice(name) or tr(
+            "NameError: this notebook has no {name} yet. A cell above makes it: run that one first, then this one.",
+            name=name,
+        )
+    if message is None:
         ipython.showtraceback((kind, error, trace), tb_offset=tb_offset)
         return None
-    name = error.name or str(error)
-    message = tr(
-        "NameError: this notebook has no {name} yet. A cell above makes it: run that one first, then this one.",
-        name=name,
-    )
     ipython._showtraceback(kind, error, [message])
     return [message]
+
+
+def _is_raised_in_cell(ipython: Any, trace: TracebackType) -> bool:
+    """Return whether the cell itself raised the error. Otherwise a traceback has to show where it was."""
+    while trace.tb_next is not None:
+        trace = trace.tb_next
+    return trace.tb_frame.f_globals is ipython.user_ns

@@ -9,12 +9,13 @@ from typing import Any
 from IPython.core.magic import cell_magic, line_magic, magics_class, no_var_expand
 from IPython.core.magic_arguments import argument
 
+from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.jupyter.magics.arguments import parse, with_arguments
+from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_comment
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.widgets import prediction_question as questions
-from labhelpers.jupyter.widgets.output_style_and_updates import NotebookCanvas
+from labhelpers.jupyter.widgets.output_style_and_updates import WARN, NotebookCanvas, card, escape
 
 
 @magics_class
@@ -26,7 +27,7 @@ class PredictionMagics(WorkshopMagics):
     @cell_magic
     def predict(self, line: str, cell: str) -> None:
         """Ask for a prediction. The cell is YAML: question, answers, default."""
-        args = parse(self.predict, line)
+        args = parse(self.predict, without_comment(line))
         quiz = questions.parse_question(args.key, cell)
         previous_quiz = self.session.predictions.get(args.key)
         if previous_quiz is not None and previous_quiz.touched and previous_quiz.answers == quiz.answers:
@@ -41,12 +42,15 @@ class PredictionMagics(WorkshopMagics):
 
         %outcome KEY [--known] [--unit U] [--must CONDITION] EXPRESSION
 
-        With --must the cell fails where the value is not what the chapter says. With --known the value is called the
-        answer, since nothing was measured.
+        A value that does not satisfy --must comes from a run that did not go as planned: the prediction stays open and
+        is not graded, and a batch fails. With --known the value is called the answer, since nothing was measured.
         """
         args = split_outcome(line)
         must = questions.condition_of(f"%outcome {args.key}", args.must) if args.must else None
         measured = evaluate(args.expression, self.names)
+        if must is not None and not must.is_right(measured):
+            _report_unplanned_run(args, measured)
+            return
         quiz = self.session.predictions.get(args.key)
         if quiz is not None:
             questions.close(quiz)
@@ -55,16 +59,6 @@ class PredictionMagics(WorkshopMagics):
             questions.outcome_text(quiz, measured, args.unit, known=args.known),
             report=_report_of(args, quiz, measured),
         )
-        if must is not None and not must.is_right(measured):
-            raise LabError(
-                tr(
-                    "%outcome {key}: measured {measured}, and after the cells above it must be {must}. Did they all"
-                    " run, in order? From the start of the chapter: %goto and its number.",
-                    key=args.key,
-                    measured=questions.measured_text(measured, args.unit),
-                    must=args.must,
-                )
-            )
         if quiz is not None and (answer := questions.to_progress_entry(quiz, measured, args.unit)):
             self.log_progress(answer)
 
@@ -86,6 +80,27 @@ class OutcomeLine:
     unit: str = ""
     must: str = ""
     known: bool = False
+
+
+def _report_unplanned_run(args: OutcomeLine, measured: Any) -> None:
+    """Tell a trainee that the run is not graded, without giving the answer away; in a batch, fail."""
+    value = questions.measured_text(measured, args.unit)
+    if in_batch():
+        raise LabError(
+            tr(
+                "%outcome {key}: measured {measured}, and after the cells above it must be {must}. Did they all"
+                " run, in order? From the start of the chapter: %goto and its number.",
+                key=args.key,
+                measured=value,
+                must=args.must,
+            )
+        )
+    text = tr(
+        "Your prediction is not graded: this run did not go as planned, so its result ({measured}) is not the answer "
+        "to the question. A step may have been repeated or skipped. Read on for the expected result.",
+        measured=value,
+    )
+    NotebookCanvas().draw(card(escape(text), WARN), text)
 
 
 def _report_of(args: OutcomeLine, quiz: questions.Quiz | None, measured: Any) -> dict[str, object]:

@@ -15,11 +15,12 @@ from labhelpers.common.output_buffer import CommandResult
 from labhelpers.course.authoring.exercise_prompt import is_untouched
 from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
+from labhelpers.jupyter.magics.command_advice import output_advice
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.node_output import Block, BlocksView
 from labhelpers.jupyter.magics.prompt_answers import typed
 from labhelpers.jupyter.magics.run_host_script import run_on_host
-from labhelpers.jupyter.widgets.output_style_and_updates import Canvas, NotebookCanvas, colour_of
+from labhelpers.jupyter.widgets.output_style_and_updates import WARN, Canvas, NotebookCanvas, card, colour_of, escape
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -84,6 +85,7 @@ def run_on_nodes(
 
     Raises:
         CommandFailedError: The script failed on a node. Raised after all blocks are shown.
+        UsageError: The script failed because it was run as the wrong user, or because it needs a terminal.
         CommandSucceededError: The script succeeded on a node although a failure was expected.
         CellInterruptedError: A person stopped the cell.
     """
@@ -107,6 +109,11 @@ def run_on_nodes(
             raise CellInterruptedError(running_nodes) from None
         for result in results:
             view.finish(result.node, result.exited, result.error, result.seconds)
+    advice = None if failure_expected else output_advice(results, user=user, has_answers=answers is not None)
+    if advice and any(result.failed for result in results):
+        raise UsageError(advice)
+    if advice:  # patronictl exits with 0 when it has no configuration
+        NotebookCanvas().draw(card(escape(advice), WARN), advice)
     _raise_on_unexpected_result(results, failure_expected)
 
 

@@ -257,7 +257,7 @@ class _Batch:
         log = self.output / f"{file.name}.log"
         log.unlink(missing_ok=True)
         # Generated afresh: the file in notebooks/ also holds whatever a trainee has typed into it.
-        write_text(executed, notebook_json(chapter, self.language, self.chapters))
+        write_text(executed, notebook_json(chapter, self.language, self.chapters, for_batch=True))
         declared = parameters_of(executed) if self.parameters else frozenset()
         result = execute_notebook(
             executed,

@@ -1,0 +1,71 @@
+"""A command in the wrong kind of cell gets one sentence that says how to run it."""
+
+from __future__ import annotations
+
+import pytest
+from IPython.core.interactiveshell import InteractiveShell
+
+from labhelpers.common.errors import CommandFailedError, UsageError
+from labhelpers.jupyter.magics.errors import explain_cell_errors
+from labhelpers.jupyter.magics.shell_cells import run_on_nodes
+from tests.support.scripted_lab import RecordingCanvas, lab
+
+
+@pytest.fixture(scope="module")
+def shell() -> InteractiveShell:
+    shell = InteractiveShell()
+    explain_cell_errors(shell)
+    return shell
+
+
+@pytest.mark.parametrize(
+    ("code", "first_line"),
+    [
+        ("patronictl list", "%%on pg-1 --user postgres"),
+        ("patronictl", "%%on pg-1 --user postgres"),
+        ("patronictl --help", "%%on pg-1 --user postgres"),
+        ("# who leads?\nsudo -iu postgres patronictl list", "%%on pg-1"),
+        ("sudo lxc-freeze -n pg-1", "%%host"),
+        ("SELECT\n  * FROM pg_stat_replication;", "%%sql leader"),
+        ("select pg_is_in_recovery()", "%%sql leader"),
+    ],
+)
+def test_shell_or_sql_in_a_python_cell_gets_one_sentence_and_fails(
+    shell: InteractiveShell, code: str, first_line: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert not shell.run_cell(code).success
+    [sentence] = capsys.readouterr().out.strip().splitlines()
+    assert sentence.startswith("This is a Python cell") and first_line in sentence
+
+
+@pytest.mark.parametrize("code", ["print(1 2)", "ip = (", "show(1 2)"])
+def test_a_mistake_in_python_keeps_pythons_message(
+    shell: InteractiveShell, code: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert not shell.run_cell(code).success
+    output = capsys.readouterr().out
+    assert "SyntaxError" in output and "Python cell" not in output
+
+
+def test_patronictl_as_root_is_explained_although_it_succeeds(capsys: pytest.CaptureFixture[str]) -> None:
+    nodes = lab({"pg-1": (0, "", "WARNING - Listing members: No cluster names were provided\n")})
+    run_on_nodes(nodes, ["pg-1"], "patronictl list", RecordingCanvas())
+    assert "add --user postgres" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("stderr", "advice"),
+    [
+        ("Aborted!\n", "--force"),
+        ("Error: Editor exited with return code 1\n", "-s NAME=VALUE"),
+        ("postgres is not in the sudoers file.\n", "leave sudo out"),
+    ],
+)
+def test_a_command_that_needs_a_terminal_or_root_is_explained(stderr: str, advice: str) -> None:
+    with pytest.raises(UsageError, match=advice):
+        run_on_nodes(lab({"pg-1": (1, "", stderr)}), ["pg-1"], "…", RecordingCanvas(), user="postgres")
+
+
+def test_a_prompt_that_the_cell_answered_is_an_ordinary_failure() -> None:
+    with pytest.raises(CommandFailedError):
+        run_on_nodes(lab({"pg-1": (1, "", "Aborted!\n")}), ["pg-1"], "…", RecordingCanvas(), answers=["n"])

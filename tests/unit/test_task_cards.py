@@ -1,0 +1,135 @@
+"""A task's card says what it sees, and the solution runs only for a trainee who has asked for it."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from labhelpers.common.i18n import LazyText
+from labhelpers.course.authoring.chapter_source import parse_chapter
+from labhelpers.course.toolkit.transient_task_checks import Goal, on, state, task
+from labhelpers.jupyter.magics import exercise, task_card
+from labhelpers.jupyter.magics.base import NotebookSession
+from labhelpers.jupyter.magics.exercise import ExerciseMagics, TaskNotDoneError
+from tests.support import scripted_lab
+from tests.support.scripted_lab import ScriptedContainers
+
+SOURCE = """---
+title: {en: T, fr: T}
+---
+```{code-cell} ipython3
+%task task.pg-1-frozen
+```
++++ {"lang": "en"}
+<details><summary>Solution</summary>
+
+Use `lxc-freeze`.
+</details>
+
++++ {"lang": "fr"}
+<details><summary>Solution</summary>
+
+Utilisez `lxc-freeze`.
+</details>
+"""
+
+
+@dataclass
+class Notebook:
+    """The magics behind a JupyterLab, on a lab in which the task is to freeze pg-1."""
+
+    states: dict[str, str] = field(default_factory=dict)
+    magics: Any = None
+
+    def send(self, seconds: float, magic: str, *arguments: str) -> None:
+        date = datetime.datetime.fromtimestamp(seconds, datetime.UTC)
+        self.magics.shell.get_parent = lambda: {"header": {"date": date}, "metadata": {"cellId": "1"}}
+        getattr(self.magics, magic)(*arguments)
+
+    def run_solution(self, seconds: float) -> None:
+        self.send(seconds, "solution", "1  # caption", "states['pg-1'] = 'frozen'")
+
+    @property
+    def card(self) -> Any:
+        return self.magics._cards[1].card.widget
+
+    @property
+    def text(self) -> str:
+        return str(self.card.children[0].value + self.card.children[2].value)
+
+    def click(self, label: str) -> None:
+        [button] = [child for child in self.card.children[1].children if child.description == label]
+        button.click()
+
+
+@pytest.fixture
+def notebook(monkeypatch: pytest.MonkeyPatch) -> Iterator[Notebook]:
+    monkeypatch.setenv("WORKSHOP_BATCH", "0")
+    check = task("pg-1-frozen", LazyText("pg-1 is frozen"), state("pg-1", "frozen"), LazyText("Hint"), "a tool")
+    monkeypatch.setattr("labhelpers.course.checks._declared_checks", lambda _: [check])
+    monkeypatch.setattr(exercise, "read_chapter", lambda _: parse_chapter(Path("07_test.md"), SOURCE))
+    monkeypatch.setattr(exercise, "PROPAGATION_TIMEOUT_SECONDS", 0.0)
+    monkeypatch.setattr(exercise, "TRAINEE_TIMEOUT_SECONDS", 0.0)
+    monkeypatch.setattr(task_card.TaskCard, "_watch", lambda _: None)
+    notebook = Notebook()
+    lab = scripted_lab.lab(containers=SimpleNamespace(state=lambda node: notebook.states.get(node, "running")))
+    notebook.magics = ExerciseMagics(None, NotebookSession(chapter="07", lab=lambda: lab))
+    notebook.magics.shell = SimpleNamespace(user_ns={"states": notebook.states}, transform_cell=str)
+    notebook.send(0, "task", "1  # caption")
+    yield notebook
+    notebook.card.close()
+
+
+def test_a_card_shows_its_number_the_present_state_and_the_rest_on_request(notebook: Notebook) -> None:
+    assert "○ Task 1 of 1 · pg-1 is frozen" in notebook.text and "Now: pg-1 is running." in notebook.text
+    assert not any(text in notebook.text for text in ("a tool", "lxc-freeze", "task.pg-1-frozen"))
+    for label in ("Hint 1 of 2", "Hint 2 of 2", "Show solution"):
+        notebook.click(label)
+    assert "a tool" in notebook.text and "<code>lxc-freeze</code>" in notebook.text
+
+
+def test_a_card_that_no_longer_polls_does_not_say_now(notebook: Notebook) -> None:
+    notebook.magics._cards[1].card.close()
+    assert "Now:" not in notebook.text and "Last seen: pg-1 is running." in notebook.text
+
+
+def test_stepping_through_the_solution_does_the_task_only_after_it_was_requested(notebook: Notebook) -> None:
+    for seconds in (1, 2):
+        with pytest.raises(TaskNotDoneError, match=r"pg-1 is running.*Show solution"):
+            notebook.run_solution(seconds)
+    assert notebook.states == {}
+    notebook.click("Show solution")
+    notebook.run_solution(3)
+    assert "✓ Task 1 of 1" in notebook.text
+
+
+def test_run_all_does_the_task(notebook: Notebook) -> None:
+    notebook.run_solution(0.02)
+    assert notebook.states == {"pg-1": "frozen"}
+
+
+def test_the_solution_of_a_finished_task_does_nothing(notebook: Notebook) -> None:
+    notebook.states["pg-1"] = "frozen"
+    notebook.send(9, "solution", "1", "1 / 0")
+    assert "✓ Task 1 of 1" in notebook.text
+
+
+@pytest.mark.parametrize(
+    ("goal", "observed"),
+    [
+        (state("pg-1 pg-3", "stopped"), "pg-1 is running, pg-3 is frozen"),
+        (on("postgres", lambda _, node: node != "pg-3"), "pg-3 is frozen"),
+        (on("etcd", lambda _, node: node == "e1"), "done on e1, not yet on e2, e3"),
+        (on("e1", lambda *_: False), "not done yet (checked on e1)"),
+    ],
+)
+def test_a_task_without_an_observation_describes_the_lab(goal: Goal, observed: str) -> None:
+    lab = scripted_lab.lab(containers=ScriptedContainers({"pg-3": "frozen"}))
+    [finding] = task("name", LazyText("Hint"), goal, LazyText("Hint"), "a tool").run(lab).findings
+    assert finding.observed == observed
