@@ -134,7 +134,7 @@
   cell: [patronictl switchover --leader pg-2 --candidate pg-3 --force]
 - handout: switchover to each node, back to pg-1
   chapter: "05"
-  cell: ["%%solution", patronictl switchover --leader pg-3 --candidate pg-1 --force]
+  cell: [patronictl switchover --candidate pg-1 --force]
 
 # --- Loss of the DCS ---
 - handout: lxc-freeze e1, e2, e3

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime, time
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
@@ -12,7 +13,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import postgres_cell
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.lab import Lab
 
@@ -93,10 +94,58 @@ def leader(lab: Lab) -> Findings:
     elif actual != expected:
         observed = tr("{found} is the leader", found=actual)
         expectation = tr("{wanted} is the leader", wanted=expected)
-        hint = tr("Which node is the target of the chapter's last switchover?")
+        hint = tr("patronictl list shows the leader. A switchover moves that role to another node.")
         remedy = tr("Switch over to {wanted}.", wanted=expected)
         command = _switchover(lab, actual, expected)
         yield Finding("leader-elsewhere", actual, observed, expectation, hint, remedy, command)
+
+
+def timeline_at(lines: Sequence[HistoryLine], moment: datetime) -> int:
+    """Return the timeline on which the cluster wrote at a given time.
+
+    Args:
+        lines: Patroni's history, oldest line first. Lines without a time are taken to be older than ``moment``.
+        moment: The time, with its time zone.
+
+    Returns:
+        The first timeline that ended after ``moment``, or else the current one.
+    """
+    ended_later = (line.timeline for line in lines if line.at and datetime.fromisoformat(line.at) > moment)
+    return next(ended_later, lines[-1].timeline + 1 if lines else 1)
+
+
+def _timeline_of_oldest_row(lab: Lab, node: str) -> list[int]:
+    _, [(written_at,)] = lab.postgres.query(node, "select min(at) from tick")
+    return [timeline_at(lab.patroni.history(), written_at)] if written_at else []
+
+
+def _why_not_this_timeline(lab: Lab, answer: str) -> str | None:
+    timelines = _timeline_of_oldest_row(lab, "pg-1")
+    if not timelines or not answer.isdecimal():
+        return None
+    if int(answer) < timelines[0]:
+        return tr("timeline {timeline} had already ended when the row was written", timeline=answer)
+    return tr("timeline {timeline} had not begun yet when the row was written", timeline=answer)
+
+
+def fits_maintenance(switchover: Mapping[str, str]) -> bool:
+    """Return whether a scheduled switchover goes to pg-3 between 09:30 and 10:00 UTC.
+
+    The date is ignored, so that the answer does not change at midnight.
+
+    Args:
+        switchover: The value of ``scheduled_switchover`` in Patroni's answer to ``GET /cluster``.
+    """
+    time_of_day = datetime.fromisoformat(switchover["at"]).astimezone(UTC).time()
+    return switchover.get("to") == "pg-3" and time(9, 30) <= time_of_day < time(10)
+
+
+def _scheduled_switchover(lab: Lab) -> str:
+    switchover = api("cluster", lambda cluster: cluster["scheduled_switchover"])(lab, "pg-1")
+    if not switchover:
+        return tr("no change of leader is planned")
+    candidate = switchover.get("to") or tr("any replica")
+    return tr("a switchover to {candidate} is scheduled for {time}", candidate=candidate, time=switchover["at"])
 
 
 LEADER_ELSEWHERE = RepairableFault(
@@ -117,11 +166,20 @@ CHAPTER = ChapterSpec(
         shared_tasks.LEADER,
         shared_tasks.PG_2_LEADS,
         question(
-            "ended-timeline",
-            LazyText("Find the timeline that ended when pg-3 took over"),
-            LookupTask("pg-1", api("history", lambda lines: [line[0] for line in lines if line[4:5] == ["pg-3"]][-1:])),
-            LazyText("Look for the last line with pg-3 as the new leader."),
-            "patronictl history",
+            "row-timeline",
+            LazyText("Find the timeline on which the oldest row of tick was written"),
+            LookupTask("pg-1", _timeline_of_oldest_row),
+            LazyText("The row has a time, in the column at. Patroni's history has the time when each timeline ended."),
+            "psql app -c 'select min(at) from tick'; patronictl history",
+            explain=_why_not_this_timeline,
+        ),
+        task(
+            "scheduled-switchover",
+            LazyText("Patroni will move the leader role to a suitable node between 09:30 and 10:00 UTC"),
+            on("pg-1", api("cluster", lambda cluster: fits_maintenance(cluster["scheduled_switchover"]))),
+            LazyText("A switchover does not have to take place at once. Give its time with a time zone."),
+            "patronictl switchover --candidate … --scheduled YYYY-MM-DDTHH:MM+00:00 --force",
+            observe=_scheduled_switchover,
         ),
     ),
     challenges=(

@@ -217,28 +217,78 @@ REWIND_LOGIN = RepairableFault(
 
 _ONE_TIMELINE = api("cluster", lambda cluster: len({member.get("timeline") for member in cluster["members"]}) == 1)
 
+
+def _rescue_problem(lab: Lab) -> str:
+    """Say how the table ``rescued`` differs from the rows that only the old primary has; "" if it does not."""
+    leader = lab.patroni.leader()
+    if leader is None:
+        return tr("there is no leader")
+    try:
+        rescued = _row_keys(lab, leader, "rescued")
+    except SqlError as error:
+        if error.sqlstate == UNDEFINED_TABLE:
+            return tr("the database app on {leader} has no table rescued", leader=leader)
+        return str(error)
+    on_leader = _row_keys(lab, leader, "commits")
+    if missing := _row_keys(lab, HOME, "commits") - on_leader - rescued:
+        return tr("rows that are on one node only, and not in rescued: {count}", count=len(missing))
+    if surplus := rescued & on_leader:
+        return tr("rows in rescued that the leader already has in commits: {count}", count=len(surplus))
+    return ""
+
+
+def _row_keys(lab: Lab, node: str, table: str) -> set[tuple[object, ...]]:
+    return set(lab.postgres.query(node, f"select client::text, sequence::bigint from {table}")[1])
+
+
+def _timelines(lab: Lab) -> str:
+    members = lab.patroni.cluster().members
+    return ", ".join(f"{member.node}: {member.state}, TL {member.timeline or '?'}" for member in members)
+
+
+def _rewind_rules(lab: Lab) -> str:
+    rules = api("config", lambda config: [rule for rule in config["postgresql"]["pg_hba"] if "rewind" in rule])
+    if rewind_rules := rules(lab, HOME):
+        return tr("the rule for rewind reads: {rule}", rule=" ".join(rewind_rules[0].split()))
+    return tr("no rule in the dynamic configuration names the role rewind")
+
+
 CHAPTER = ChapterSpec(
     "07",
     requires=("start.nodes", "start.healthy"),
     checks=(cluster_findings.alias("07.cluster"), home, rewind_findings, one_history),
     tasks=(
         shared_tasks.TTL,
-        shared_tasks.PG_1_FROZEN,
         shared_tasks.PROMOTED_MEMBER,
-        shared_tasks.PG_1_RUNS,
+        task(
+            "rescued-rows",
+            LazyText("The table rescued holds the rows that only the broken node has"),
+            lambda lab: [HOME] if _rescue_problem(lab) else [],
+            LazyText(
+                "Compare the column TL of patronictl list. A broken replica still answers queries: copy its table "
+                "commits to the leader, and subtract the leader's rows with EXCEPT."
+            ),
+            "psql -h … -U app -c 'copy commits to stdout' | psql -h … -U app -c 'copy … from stdin'",
+            observe=_rescue_problem,
+        ),
         task(
             "pg-1-follows",
             LazyText("pg-1 streams on the leader's timeline"),
             on("pg-1", STREAMS, THREE_MEMBERS, _ONE_TIMELINE),
-            LazyText("The command takes the names of the cluster and of the member."),
+            LazyText("A restart does not help: pg-1 needs a new copy of the leader's data."),
             "patronictl reinit 17-main … --force",
+            observe=_timelines,
         ),
         task(
             "rewind-rule",
             LazyText("The dynamic configuration has the rule for rewind"),
-            on("pg-1", has_hba_rule("host +(postgres|all) +rewind ")),
-            LazyText("In a terminal, edit-config opens an editor. Add a line below pg_hba."),
+            on("pg-1", has_hba_rule(r"host\s+(postgres|all)\s+rewind\s")),
+            LazyText(
+                "The rules are listed below postgresql, pg_hba. Each has five fields: host, the database, the role, "
+                "the clients' network, and the authentication method."
+            ),
             "sudo -iu postgres patronictl edit-config",
+            observe=_rewind_rules,
         ),
     ),
     challenges=(

@@ -2,9 +2,35 @@
 
 from __future__ import annotations
 
-from labhelpers.common.i18n import LazyText
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit.rest_conditions import LEADS, THREE_MEMBERS, api, members_with
+from labhelpers.course.toolkit.task_observations import current_leader
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, state, task
+from labhelpers.lab.lab import Lab
+
+
+def _role_of(lab: Lab, answer: str) -> str | None:
+    """Say which role the member has that a wrong answer names."""
+    member = lab.patroni.cluster().on(answer)
+    if member is None:
+        return None
+    return tr("{node} has the role {role}", node=answer, role=member.role.replace("_", " "))
+
+
+def _other_timer(lab: Lab, answer: str) -> str | None:
+    """Say which of Patroni's other timers has the value of a wrong answer."""
+    if not answer.isdecimal():
+        return None
+    config = lab.patroni.config()
+    names = [name for name in ("loop_wait", "retry_timeout") if str(config.get(name)) == answer]
+    if not names:
+        return None
+    return tr("{answer} is the value of {names}, not the length of the lease", answer=answer, names=", ".join(names))
+
+
+def _roles(lab: Lab) -> str:
+    return ", ".join(f"{member.node}: {member.role.replace('_', ' ')}" for member in lab.patroni.cluster().members)
+
 
 LEADER = question(
     "leader",
@@ -12,6 +38,7 @@ LEADER = question(
     LookupTask("pg-2", members_with("leader")),
     LazyText("Any member that runs can list the cluster, as the user postgres."),
     "sudo -iu postgres patronictl list",
+    explain=_role_of,
 )
 PG_1_LEADS = task(
     "pg-1-leads",
@@ -24,8 +51,9 @@ PG_2_LEADS = task(
     "pg-2-leads",
     LazyText("pg-2 is the leader"),
     on("pg-2", LEADS),
-    LazyText("It is a planned change. In a cell, --force skips the questions."),
-    "patronictl switchover --candidate …",
+    LazyText("A planned change of leader is a switchover. A cell cannot answer prompts, and --force skips them."),
+    "patronictl switchover --candidate … --force",
+    observe=current_leader,
 )
 TTL = question(
     "ttl",
@@ -33,6 +61,7 @@ TTL = question(
     LookupTask("pg-2", api("config", lambda config: [config["ttl"]])),
     LazyText("The setting is ttl, in the dynamic configuration."),
     "sudo -iu postgres patronictl show-config",
+    explain=_other_timer,
 )
 PG_1_FROZEN = task(
     "pg-1-frozen",
@@ -52,8 +81,9 @@ PROMOTED_MEMBER = question(
     "promoted-member",
     LazyText("Find the member that took over"),
     LookupTask("pg-2", members_with("leader")),
-    LazyText('Its Patroni has written "promoted self".'),
+    LazyText('The Patroni of the new leader has logged "promoted self".'),
     "journalctl -u patroni@17-main | grep promoted",
+    explain=_role_of,
 )
 SYNCHRONOUS = task(
     "synchronous",
@@ -61,6 +91,7 @@ SYNCHRONOUS = task(
     on("pg-2", members_with("sync_standby")),
     LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
     "patronictl edit-config --force -s …=true",
+    observe=_roles,
 )
 STANDBY = question(
     "standby",
@@ -68,6 +99,7 @@ STANDBY = question(
     LookupTask("pg-2", members_with("sync_standby")),
     LazyText("Any member that runs can list the cluster, as the user postgres."),
     "sudo -iu postgres patronictl list",
+    explain=_role_of,
 )
 TIMELINE = question(
     "timeline",
