@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
@@ -17,7 +19,10 @@ from labhelpers.course.toolkit.challenge_spec import (
     Script,
     edit_config,
 )
-from labhelpers.course.toolkit.check_helpers import postgres_cell
+from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
+from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.task_observations import dynamic_setting
+from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
 
@@ -59,18 +64,60 @@ TWO_PRIMARIES = RepairableFault(
 )  # fmt: skip
 """A replica whose Patroni has died was promoted by hand."""
 
+_COMMIT_LEVELS = """\
+select rolname, coalesce(
+  (select lower(split_part(setting, '=', 2)) from pg_db_role_setting, unnest(setconfig) as setting
+   where setrole = pg_roles.oid and setting like 'synchronous_commit=%' order by setdatabase desc limit 1),
+  current_setting('synchronous_commit'))
+from pg_roles where rolname in ('app', 'clicks') order by rolname"""
+_WITHOUT_STANDBY = frozenset({"local", "off", "false", "no", "0"})
+"""The values of ``synchronous_commit`` with which a commit does not wait for a standby."""
+
+
+def _commit_levels(lab: Lab) -> dict[str, str]:
+    """Return ``synchronous_commit`` by role. A role without its own value is given that of a session of app."""
+    return dict(lab.postgres.query(leader_or_first(lab), _COMMIT_LEVELS)[1])
+
+
+def _only_app_waits(lab: Lab) -> bool:
+    levels = _commit_levels(lab)
+    return levels.get("clicks") in _WITHOUT_STANDBY and levels["app"] not in _WITHOUT_STANDBY
+
+
+def _commit_levels_text(lab: Lab) -> str:
+    waiting = [role for role, level in _commit_levels(lab).items() if level not in _WITHOUT_STANDBY]
+    return tr("roles whose commits wait for the standby: {roles}", roles=", ".join(waiting) or "—")
+
+
+def _is_strict(config: dict[str, Any]) -> bool:
+    patroni_settings = Settings.from_config(config)
+    return patroni_settings.synchronous != "off" and patroni_settings.strict
+
+
 CHAPTER = ChapterSpec(
     "11",
     requires=("start.nodes", "start.healthy", "start.rewind"),
     checks=(cluster_findings.alias("11.cluster"), home.alias("11.home"), settings),
     leaves_no_trace=True,
     tasks=(
-        shared_tasks.TIMELINE,
         shared_tasks.SYNCHRONOUS,
-        shared_tasks.PG_1_FROZEN,
-        shared_tasks.PG_1_RUNS,
         shared_tasks.STANDBY,
-        shared_tasks.PG_1_LEADS,
+        task(
+            "asynchronous-role",
+            LazyText("The commits of app wait for the standby, and those of clicks do not"),
+            lambda lab: [] if _only_app_waits(lab) else [leader_or_first(lab)],
+            LazyText("The parameter is synchronous_commit. A role can have its own value of a parameter."),
+            "alter role … set … = …",
+            observe=_commit_levels_text,
+        ),
+        task(
+            "never-alone",
+            LazyText("The leader may not commit alone when no standby is left"),
+            on("pg-1", api("config", _is_strict)),
+            LazyText("Patroni's synchronous mode has a strict variant, which is a second setting."),
+            "patronictl edit-config --force -s synchronous_mode_strict=…",
+            observe=dynamic_setting("synchronous_mode_strict"),
+        ),
     ),
     challenges=(
         Challenge(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit.rest_conditions import LEADS, THREE_MEMBERS, api, members_with
 from labhelpers.course.toolkit.task_observations import current_leader
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, state, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
 
@@ -62,20 +62,6 @@ TTL = question(
     LazyText("The setting is ttl, in the dynamic configuration."),
     "sudo -iu postgres patronictl show-config",
     explain=_other_timer,
-)
-PG_1_FROZEN = task(
-    "pg-1-frozen",
-    LazyText("pg-1 is frozen"),
-    state("pg-1", "frozen"),
-    LazyText("Type it on this machine, not on a node. In a cell, begin with %%host."),
-    "sudo lxc-freeze -n …",
-)
-PG_1_RUNS = task(
-    "pg-1-runs",
-    LazyText("pg-1 runs again"),
-    state("pg-1", "running"),
-    LazyText("Type it on this machine, not on a node. In a cell, begin with %%host."),
-    "sudo lxc-unfreeze -n …",
 )
 PROMOTED_MEMBER = question(
     "promoted-member",
