@@ -1,7 +1,6 @@
 """Injects incidents into the lab, and undoes them on request or automatically.
 
     frozen = incidents.inject(lab, "primary-frozen")  # the current leader, until this process ends
-    incidents.extend(lab, frozen, 5)                  # give it more time
     incidents.heal(lab, frozen)                       # undo that one alone
     incidents.heal(lab)                               # everything, also what was done by hand
 
@@ -119,24 +118,6 @@ def incident(lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = N
         engine(lab).undo(injected.id)
 
 
-def extend(lab: Lab, incident: Incident | str, minutes: float = DEFAULT_MINUTES) -> Incident:
-    """Postpone the automatic undo of an incident.
-
-    Args:
-        lab: The lab in which the incident runs.
-        incident: The incident, or its id.
-        minutes: The time to add, at most 120.
-
-    Returns:
-        The incident with its new end.
-
-    Raises:
-        UsageError: ``minutes`` is out of range.
-        LabError: The incident is over.
-    """
-    return Journal(lab.paths.journal).extend(_id_of(incident), checked_minutes(minutes))
-
-
 def _id_of(incident: Incident | str) -> str:
     return incident if isinstance(incident, str) else incident.id
 
@@ -213,7 +194,6 @@ __all__ = [
     "JournalUnwritableError",
     "Leftover",
     "active",
-    "extend",
     "heal",
     "incident",
     "inject",

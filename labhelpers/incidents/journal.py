@@ -14,7 +14,7 @@ import secrets
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Annotated, TypeAlias
@@ -23,7 +23,7 @@ import msgspec
 
 from labhelpers.common import json_output_schemas
 from labhelpers.common.command_hints import command_hint
-from labhelpers.common.errors import BusyError, LabError
+from labhelpers.common.errors import BusyError
 from labhelpers.common.i18n import LazyText
 from labhelpers.common.locks import LockHeldError, held
 from labhelpers.common.logs import suppress_and_log
@@ -206,29 +206,6 @@ class Journal:
             JournalUnwritableError: The file could not be written.
         """
         self._write(self._path(entry.id), entry)
-
-    def extend(self, incident_id: str, minutes: float) -> Incident:
-        """Postpone the automatic undo of a running incident.
-
-        Args:
-            incident_id: The id of the entry.
-            minutes: The time to add to its end, or to now if that is later.
-
-        Returns:
-            The updated entry.
-
-        Raises:
-            LabError: The incident is already undone.
-        """
-        with self.locked("extend"):
-            entry = self.find(incident_id)
-            if entry is None:
-                message = LazyText("The incident {incident_id} is over. See what runs: {status}")
-                raise LabError(message.translate(incident_id=incident_id, status=command_hint("status")))
-            start = max(entry.until_monotonic or 0, time.monotonic())
-            extended = replace(entry, until_monotonic=start + 60 * minutes)
-            self.write(extended)
-        return extended
 
     def remove(self, incident_id: str) -> None:
         """Remove an entry from the disk, if it exists. This undoes nothing.

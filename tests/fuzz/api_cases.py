@@ -134,6 +134,7 @@ def _services(lab: Lab) -> dict[str, Any]:
     return {
         "patroni.cluster": (lab.patroni.cluster, (node,)),
         "patroni.node_status": (lab.patroni.node_status, (node, numbers)),
+        "patroni.get": (lab.patroni.get, (node, raw_words)),
         "patroni.refusal": (lab.patroni.refusal, (node,)),
         "patroni.switchover": (lambda name: lab.patroni.switchover(name, timeout=0), (node,)),
         "patroni.reinitialize": (lab.patroni.reinitialize, (node,)),
@@ -170,7 +171,6 @@ def _incidents(lab: Lab) -> dict[str, Any]:
         ),
         "experiment.predict": (lambda what, name: experiment.predict(lab, what, name), (kind, node)),
         "incidents.kind_of": (incidents.kind_of, (kind,)),
-        "incidents.extend": (lambda name, bound: incidents.extend(lab, name, bound), (raw_words, numbers)),
         "incidents.heal(one)": (lambda name: incidents.heal(lab, name), (raw_words,)),
         "recording.Client": (lambda name, rate: recording.Client(lab, name, rate=rate), (node, numbers)),
         "recording.ClientSpec": (lambda name: recording.ClientSpec(pinned_to=name), (node,)),
@@ -184,6 +184,10 @@ def _incidents(lab: Lab) -> dict[str, Any]:
         ),
         "experiment.adjust": (lambda ttl, pace: experiment.adjust(lab, ttl, pace), (no_seconds, numbers)),
         "experiment.compare": (lambda _: experiment.compare(), (raw_words,)),
+        "panel.open": (
+            lambda name: panel.open(lab, name),
+            (raw_words.filter(lambda name: name not in incidents.CATALOGUE),),
+        ),
         "panel.inject": (panel.inject, (kind, node)),
         "panel.undo": (panel.undo, (kind,)),
         "Panel.inject": (panel.Panel(lab).inject, (kind, node)),
@@ -195,6 +199,7 @@ def _course(lab: Lab) -> dict[str, Any]:
     return {
         "checks.find_check": (checks.find_check, (raw_words,)),
         "checks.checks_of": (checks.checks_of, (raw_words,)),
+        "checks.start_results": (lambda chapter: list(checks.start_results(lab, chapter)), (raw_words,)),
         "checks.run_check": (lambda name: checks.run_check(lab, name), (raw_words,)),
         "checks.check_patiently": (lambda name: checks.check_patiently(lab, name), (raw_words,)),
         "checks.check_in_order": (lambda name: list(checks.check_in_order(lab, [name])), (raw_words,)),

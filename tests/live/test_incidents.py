@@ -516,13 +516,6 @@ def test_incident_is_undone_after_its_time(lab: Lab) -> None:
     assert seconds_until_thawed(lab, incident.nodes[0]) < 6 + 10
 
 
-def test_more_time_is_more_time(lab: Lab) -> None:
-    incident = incidents.inject(lab, "etcd-node-lost", minutes=0.1)
-    assert incidents.extend(lab, incident, 1).remaining_seconds > 50
-    wait_until(lambda: incident.age_seconds > 9, goal="the first time to be over", timeout=15)
-    assert eyes.lxc_state(lab, incident.nodes[0]) == "FROZEN"
-
-
 def test_auto_undo_is_one_and_goes_when_there_is_nothing_to_watch(lab: Lab) -> None:
     incident = incidents.inject(lab, "etcd-node-lost")
     before = incidents.auto_undo.pid(lab)

@@ -14,7 +14,7 @@ from typing import get_args
 
 import pytest
 
-from labhelpers.common.errors import BusyError, LabError
+from labhelpers.common.errors import BusyError
 from labhelpers.common.locks import is_locked
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.state_files import set_aside_of
@@ -97,19 +97,6 @@ def test_full_disk_is_said_and_leaves_no_entry(tmp_path: Path) -> None:
         assert journal.entries() == []
     finally:
         subprocess.run(["umount", str(disk)], check=True)
-
-
-def test_extended_entry_lasts_longer(journal: Journal) -> None:
-    entry = entry_for("pg-1", minutes=1)
-    journal.write(entry)
-    longer = journal.extend(entry.id, 5)
-    assert longer.until_monotonic == pytest.approx(entry.since_monotonic + 360)
-    assert journal.entries() == [longer]
-
-
-def test_extending_what_is_over_says_so(journal: Journal) -> None:
-    with pytest.raises(LabError, match="is over"):
-        journal.extend("primary-frozen-000000", 5)
 
 
 def test_entry_of_an_earlier_boot_has_no_time_left() -> None:

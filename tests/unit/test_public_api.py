@@ -26,7 +26,7 @@ PUBLIC_NAMES = {
         writers
     """,
     "labhelpers:incidents": """
-        CATALOGUE DEFAULT_MINUTES HealReport Incident IncidentSpec Leftover active extend heal incident inject kind_of
+        CATALOGUE DEFAULT_MINUTES HealReport Incident IncidentSpec Leftover active heal incident inject kind_of
         leftovers AutoUndoNotRunningError HealIncompleteError IncidentNotPossibleError JournalUnwritableError
     """,
     "labhelpers:simulation": """
