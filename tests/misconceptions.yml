@@ -54,7 +54,7 @@
 - issue: 1269
   belief: changing the members of etcd may need an outage, and the deletion of its data
   chapter: "22"
-  cell: ["%%solution task.arbiter-replaced"]
+  cell: ["%%solution task.etcd-member-replaced"]
 - issue: 1539
   belief: why does Patroni refuse to start with a system ID mismatch?
   chapter: "18"

@@ -91,7 +91,7 @@ def test_task_cards_judge_a_cluster_whose_rest_api_is_not_the_usual_one(lab: Lab
     try:
         for node in lab.topology.postgres:
             lab.nodes[node].run("while curl -sf -m 2 $(hostname):8008/liveness; do sleep 0.5; done", timeout=60)
-        assert passes("task.resumed")
+        assert passes("task.cluster-back")
         assert passes("task.leader", leader) and passes("task.ttl", ttl)
         assert not passes("task.ttl", ttl + 1, timeout=0) and not passes("task.paused", timeout=0)
     finally:

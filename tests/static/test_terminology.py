@@ -54,7 +54,7 @@ ALIASES_IN_SOURCES = (
 STORED_NAMES_IN_SOURCES = (
     r'"arbiter"|[{$]arbiter\b|\barbiter=',  # a key in the state file of a running challenge
     # Checks, tasks, challenges and questions, whose names are in progress logs.
-    r"06\\?\.arbiters|(?:first|deaf|reinstalled|busy)-arbiters?|arbiters?-(?:run|frozen|replaced)|no_arbiter",
+    r"06\\?\.arbiters|(?:first|deaf|reinstalled|busy)-arbiters?|arbiters?-(?:run|frozen)|no_arbiter",
 )
 ALLOWED_IN_SOURCES = re.compile("|".join((*ALIASES_IN_SOURCES, *STORED_NAMES_IN_SOURCES)))
 

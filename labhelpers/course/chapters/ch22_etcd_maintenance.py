@@ -15,6 +15,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
+from labhelpers.course.toolkit.task_observations import listing
 from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 
@@ -62,20 +63,24 @@ CHAPTER = ChapterSpec(
     leaves_no_trace=True,
     tasks=(
         task(
-            "arbiter-replaced",
+            "etcd-member-replaced",
             LazyText("Three healthy etcd members form one cluster"),
             on(
                 "etcd", "[ \"$(etcdctl member list | grep -c ', started,')\" = 3 ] && etcdctl endpoint health --cluster"
             ),
-            LazyText("Talk to e1. When you add the member, etcdctl prints the settings that e3 needs."),
+            LazyText("Send the commands to e1. When you add the member, etcdctl prints the settings that e3 needs."),
             "etcdctl member list, remove, add --peer-urls=…",
+            observe=listing(LazyText("the state of the etcd service: {values}"), "etcd", "systemctl is-active etcd"),
         ),
         task(
             "cluster-back",
             LazyText("A leader and two streaming replicas"),
             on("postgres", lambda lab, node: LEADS(lab, node) or (STREAMS(lab, node) and _SEES_LEADER(lab, node))),
-            LazyText("Each of the three Patronis has to forget."),
-            "systemctl restart",
+            LazyText("Compare the WAL positions, and restart Patroni on the most advanced member first, alone."),
+            "curl pg-1:8008/patroni; systemctl restart patroni@17-main",
+            observe=listing(
+                LazyText("the members' roles: {values}"), "postgres", api("patroni", lambda status: [status["role"]])
+            ),
         ),
         task(
             "etcd-users",
@@ -87,21 +92,24 @@ CHAPTER = ChapterSpec(
             ),
             LazyText("A permission belongs to a role, and a role is granted to a user."),
             "etcdctl user add, user grant-role, role add, role grant-permission --prefix=true",
+            observe=listing(
+                LazyText("etcd's users and their roles: {values}"),
+                "e1",
+                "for user in $(etcdctl user list); do etcdctl user get $user | xargs; done",
+            ),
         ),
         shared_tasks.PAUSED,
         task(
             "dcs-secured",
             LazyText("Patroni reaches etcd with TLS and a password"),
             on("postgres", _USES_HTTPS, THREE_MEMBERS, api("patroni", lambda status: _seconds_without_dcs(status) < 8)),
-            LazyText("The four lines stand beside hosts. The protocol is https."),
+            LazyText("The section etcd3 needs username, password, protocol and cacert. Then restart Patroni."),
             "systemctl restart patroni@17-main; journalctl -u patroni@17-main",
-        ),
-        task(
-            "resumed",
-            LazyText("No member is in maintenance mode"),
-            on("postgres", api("patroni", lambda status: not status.get("pause"))),
-            LazyText("It is the opposite of pause."),
-            "patronictl resume",
+            observe=listing(
+                LazyText("seconds since Patroni last reached etcd: {values}"),
+                "postgres",
+                api("patroni", lambda status: [round(_seconds_without_dcs(status))]),
+            ),
         ),
     ),
     challenges=(
