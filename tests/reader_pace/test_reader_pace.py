@@ -52,7 +52,7 @@ def test_chapter(course_lab: CourseLab, file: ChapterFile, pytestconfig: pytest.
         problem
         for cell in nbformat.read(output / f"{file.name}.ipynb", as_version=4).cells
         if cell.get("execution_count")
-        for problem in (unmet_expectations(cell, cell.outputs), complaint(cell.source, cell.outputs))
+        for problem in (unmet_expectations(cell, cell.outputs), complaint(file.number, cell.source, cell.outputs))
         if problem
     ]
     assert not problems, "\n\n".join(problems)
