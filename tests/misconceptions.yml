@@ -126,7 +126,7 @@
 - issue: 3403
   belief: without a single etcd member the leader steps down, with failsafe mode as well
   chapter: "14"
-  cell: ["%outcome no_arbiter --must"]
+  cell: ["%outcome no_dcs --must"]
 - issue: 3488
   belief: logical slots that are named anywhere in the configuration survive a switchover
   chapter: "24"

@@ -12,7 +12,7 @@ from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy,
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
 
@@ -50,8 +50,23 @@ FAILSAFE = RepairableFault(
 )
 """Failsafe mode is on: a leader that loses the DCS stays primary as long as every member acknowledges it."""
 
-_THREE_FAILSAFE_MEMBERS = api("failsafe", lambda members: len(members) == 3)
-_NAME_IF_PRIMARY = api("patroni", lambda status: status["patroni"]["name"] if status["role"] == "primary" else None)
+_LOGGED_TIMEOUT = (
+    r"log | grep -oP 'Request failed to pg-3.*timeout=\K[0-9.]+' | tail -n 1 | LC_ALL=C xargs -r printf %.0f"
+)
+"""A script that prints the timeout of the leader's last failed call to pg-3, in whole seconds."""
+
+
+def _explain_timeout(lab: Lab, answer: str) -> str:
+    return tr("the call to pg-3, on port 8008, had another timeout; those for port 2379 concern etcd")
+
+
+def _explain_field(lab: Lab, answer: str) -> str | None:
+    if answer in ("role", "state", "timeline"):
+        return tr("{field} has the same value on a leader that reaches etcd", field=answer)
+    if answer in ("dcs_last_seen", "cluster_unlocked"):
+        return tr("{field} looks the same on a leader that has lost etcd and demoted itself", field=answer)
+    return None
+
 
 CHAPTER = ChapterSpec(
     "14",
@@ -59,19 +74,21 @@ CHAPTER = ChapterSpec(
     checks=(writer, cluster_findings.alias("14.cluster"), home.alias("14.home"), settings),
     leaves_no_trace=True,
     tasks=(
-        task(
-            "failsafe",
-            LazyText("Failsafe mode is on"),
-            on("pg-1", api("config", lambda config: config["failsafe_mode"]), _THREE_FAILSAFE_MEMBERS),
-            LazyText("The setting is failsafe_mode, at the top of the dynamic configuration."),
-            "patronictl edit-config --force -s …=true",
+        question(
+            "failsafe-timeout",
+            LazyText("Find how many seconds the leader waits for a member"),
+            LookupTask("pg-1", _LOGGED_TIMEOUT),
+            LazyText("The leader logged its failed call to pg-3 just before it demoted itself."),
+            "journalctl -u patroni@17-main -o cat | grep pg-3",
+            explain=_explain_timeout,
         ),
         question(
-            "writer",
-            LazyText("Find the node that accepts writes"),
-            LookupTask("pg-1", lambda lab, _: [_NAME_IF_PRIMARY(lab, node) for node in lab.topology.postgres]),
-            LazyText("patronictl needs the DCS. Each member's own REST API does not."),
-            "curl pg-1:8008/patroni",
+            "failsafe-field",
+            LazyText("Find the field that reveals this state"),
+            LookupTask("pg-1", api("patroni", lambda status: [name for name in status if "failsafe" in name])),
+            LazyText("Ask the REST API of the primary, and look for a field that a healthy leader does not report."),
+            "curl -s http://pg-1:8008/patroni | jq",
+            explain=_explain_field,
         ),
     ),
     challenges=(
