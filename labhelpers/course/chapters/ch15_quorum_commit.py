@@ -7,7 +7,6 @@ asynchronous again.
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
@@ -15,8 +14,9 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
-from labhelpers.course.toolkit.rest_conditions import members_with, primary_among
-from labhelpers.course.toolkit.transient_task_checks import on, task
+from labhelpers.course.toolkit.rest_conditions import api, primary_among
+from labhelpers.course.toolkit.task_observations import current_leader, dynamic_setting
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
 
@@ -106,26 +106,73 @@ ASYNCHRONOUS_COMMIT = RepairableFault(
 )
 """The application's commits are acknowledged before they are on any disk."""
 
+_SYNC_KEY = "/postgresql-common/17-main/sync"
+_SYNCHRONOUS_MODE_IS_ON = api("config", lambda config: Settings.from_config(config).synchronous != "off")
+
+
+def _explain_wait_event(lab: Lab, answer: str) -> str | None:
+    if answer == "ipc":
+        return tr("IPC is the type of the wait event; its name is in the column wait_event")
+    if answer == "clientread":
+        return tr("ClientRead belongs to an idle session, which waits for its client")
+    return None
+
+
+def _synchronous_settings(lab: Lab) -> str:
+    _, rows = lab.postgres.query("pg-1", "show synchronous_standby_names")
+    if rows[0][0]:
+        return tr("commits wait for: {names}", names=rows[0][0])
+    return tr("commits wait for no standby, and {setting}", setting=dynamic_setting("synchronous_mode")(lab))
+
+
+def _explain_key(lab: Lab, answer: str) -> str | None:
+    name = answer.rpartition("/")[2]
+    if name == "leader":
+        return tr("the leader key has expired, so it stops no member")
+    if name in ("config", "status", "history", "initialize"):
+        return tr("the key {name} does not say which members may be promoted", name=name)
+    return None
+
+
 CHAPTER = ChapterSpec(
     "15",
     requires=("start.nodes", "start.healthy", "start.rewind"),
     checks=(commits, promise, cluster_findings.alias("15.cluster"), home.alias("15.home"), settings),
     leaves_no_trace=True,
     tasks=(
-        shared_tasks.STANDBY,
+        question(
+            "commit-wait-event",
+            LazyText("Find what the blocked sessions are waiting for"),
+            LookupTask("pg-1", "sql \"select distinct wait_event from pg_stat_activity where wait_event = 'SyncRep'\""),
+            LazyText("The view pg_stat_activity has one row for each session. Look at those of the user app."),
+            "psql -c 'select usename, state, … from pg_stat_activity'",
+            explain=_explain_wait_event,
+        ),
         task(
-            "quorum",
-            LazyText("Both replicas are quorum standbys"),
-            on("pg-1", lambda lab, node: len(members_with("quorum_standby")(lab, node) or ()) == 2),
-            LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
-            "patronictl edit-config --force -s …=quorum",
+            "leader-commits-alone",
+            LazyText("The leader commits alone until a replica returns"),
+            on("pg-1", "shows synchronous_standby_names ''", _SYNCHRONOUS_MODE_IS_ON),
+            LazyText("Two settings begin with synchronous_. Only one of them forbids the leader to commit alone."),
+            "patronictl edit-config --force -s …=null",
+            observe=_synchronous_settings,
+        ),
+        question(
+            "excluding-key",
+            LazyText("Find the key in etcd that excludes pg-3"),
+            LookupTask(
+                "e1", f"etcdctl get --keys-only {_SYNC_KEY} | grep -q . && printf '%s\\n' sync /sync {_SYNC_KEY}"
+            ),
+            LazyText("Look for a key that exists only in synchronous mode, and whose value names members."),
+            "etcdctl get --prefix /postgresql-common/17-main/",
+            explain=_explain_key,
         ),
         task(
             "new-leader",
             LazyText("The last replica is the leader"),
             on("e1", primary_among("pg-2", "pg-3")),
-            LazyText("Type it on the one PostgreSQL node that runs."),
+            LazyText("A switchover needs a running leader. patronictl --help lists a command that does not."),
             "patronictl failover --candidate … --force",
+            observe=current_leader,
         ),
     ),
     challenges=(
