@@ -13,6 +13,7 @@ from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import locked
 from labhelpers.lab.nodes.host import network_is_up
 from labhelpers.lab.nodes.topology import LabConfigDamagedError, Topology, load_topology, read_lab_config
+from labhelpers.lifecycle.disable_pager import disable_pager
 from labhelpers.lifecycle.file_ownership import hand_over, is_mine
 from labhelpers.lifecycle.run_ansible import ProgressCallback, image_is_there, is_up, no_progress, play, warm_up
 from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
@@ -42,14 +43,16 @@ def ensure_up(lab: str, report: ProgressCallback = no_progress, waiting: Callabl
         if LabPaths(lab).exists:
             _take_over(topology)
             has_changed = _finish_what_was_interrupted(lab, report) or has_changed
-        if is_up(topology):
-            return has_changed
-        if not image_is_there():
-            play("setup.yml", topology, report, only="look")
-            warm_up(report)
-        play("setup.yml", topology, report)
-        hand_over(load_topology(lab))
-    return True
+        if not is_up(topology):
+            if not image_is_there():
+                play("setup.yml", topology, report, only="look")
+                warm_up(report)
+            play("setup.yml", topology, report)
+            hand_over(load_topology(lab))
+            has_changed = True
+        with closing(open_lab(lab)) as running_lab:
+            disable_pager(running_lab)
+    return has_changed
 
 
 def ensure_up_after_reboot(lab: Lab, progress: Callable[[str], None]) -> None:

@@ -42,6 +42,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK
+from labhelpers.lifecycle.disable_pager import disable_pager
 from labhelpers.lifecycle.run_ansible import ProgressCallback, ensure_network, no_progress
 from labhelpers.lifecycle.snapshots import compatibility, disk_generations, records
 from labhelpers.lifecycle.snapshots.change_detection import expectations, fingerprint, is_kept
@@ -281,6 +282,7 @@ class Transition:
                 lab.containers.release(*replicas)
             with self._timed("others"):
                 nodes.start_until_ssh_answers()
+        disable_pager(lab)
 
     def _confirm(self) -> None:
         """Wait until the lab is as healthy as when the snapshot was taken."""

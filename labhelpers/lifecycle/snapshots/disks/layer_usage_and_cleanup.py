@@ -33,6 +33,7 @@ NOISE = re.compile(
     r"""(var/log|var/lib/etcd|var/lib/systemd|var/lib/private|var/lib/dbus|var/cache/ldconfig|run)/
       |(var/)?tmp/systemd-private
       |(etc|var)/\.updated$ | etc/\.pwd\.lock$ | etc/ld\.so\.cache$
+      |etc/security/pam_env\.conf$ | etc/sudoers\.d/workshop-pager$
       |var/lib/postgresql/[^/]+/[^/]+/(base|global|pg_\w+|postmaster\.\w+|current_logfiles|log)(/|$)
       |var/lib/postgresql/[^/]+/[^/]+/(postgresql\.conf\.backup|pg_hba\.conf\.backup|patroni\.dynamic\.json)$
       |etc/postgresql/[^/]+/[^/]+/\w+\.conf\.backup$""",

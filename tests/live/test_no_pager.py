@@ -1,0 +1,59 @@
+"""No command on a node waits in a pager, however the trainee logs in."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pexpect
+import pytest
+
+from labhelpers.lab.lab import Lab
+from labhelpers.lifecycle.snapshots.change_detection import fingerprint
+from labhelpers.lifecycle.up import ensure_up
+from tests.support.cluster_lab import cluster_lab
+
+pytestmark = [pytest.mark.live]
+
+EDIT = "patronictl -c /etc/patroni/17-main.yml edit-config -s ttl=31 -s a=1 -s b=2 -s c=3"
+QUERY = "psql -c 'select generate_series(1, 100)'"
+
+
+@pytest.fixture(scope="module")
+def lab() -> Iterator[Lab]:
+    lab = cluster_lab()
+    yield lab
+    lab.close()
+
+
+def test_lab_of_an_earlier_version_gets_the_setting_and_counts_as_unchanged(lab: Lab) -> None:
+    lab.nodes.run(["all"], "sed -i '/^PAGER /d' /etc/security/pam_env.conf; rm -f /etc/sudoers.d/workshop-pager")
+    before = fingerprint(lab)
+    assert not ensure_up(lab.name)
+    assert before is not None
+    assert fingerprint(lab) == before
+
+
+@pytest.mark.parametrize("is_shell", [True, False], ids=["typed", "argument"])
+@pytest.mark.parametrize(
+    ("command", "last_output"),
+    [
+        ("journalctl -n 50", None),
+        ("systemctl status", None),
+        (f"sudo -iu postgres {QUERY}", "(100 rows)"),
+        (f"cd /; sudo -u postgres {QUERY}", "(100 rows)"),
+        (f'su - postgres -c "{QUERY}"', "(100 rows)"),
+        (f"sudo -iu postgres {EDIT}", "Apply these changes?"),
+    ],
+)
+def test_output_is_not_paged(lab: Lab, command: str, last_output: str | None, is_shell: bool) -> None:
+    line = f"{command}; echo fini''shed"
+    arguments = ["-F", str(lab.paths.ssh_config), "-t", "pg-1", *([] if is_shell else [line])]
+    with pexpect.spawn("ssh", arguments, dimensions=(5, 200), env={"TERM": "xterm"}, timeout=20) as terminal:
+        if is_shell:
+            terminal.expect("root@pg-1")
+            terminal.sendline(line)
+        if last_output:
+            terminal.expect_exact(last_output)
+        if EDIT in command:
+            terminal.sendline("n")
+        terminal.expect_exact("finished")
