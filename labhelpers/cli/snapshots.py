@@ -60,6 +60,8 @@ def goto(lab: str, target: str, as_json: bool) -> None:
         json_output_schemas.print_document(json_output_schemas.GotoJson(lab=lab, save=name, kept=kept, seconds=seconds))
     else:
         click.echo(result.describe())
+        if next_step := start_states.what_to_open(target):
+            click.echo(next_step)
 
 
 @workshop_command(

@@ -81,6 +81,19 @@ def chapter_number(target: str) -> str | None:
     return None
 
 
+def what_to_open(target: str) -> str | None:
+    """Return the sentence that names the notebook to open after a ``goto``, or None if the target is a snapshot.
+
+    Args:
+        target: A chapter's number or name, or else a snapshot's name.
+    """
+    number = chapter_number(target)
+    if number is None:
+        return None
+    notebook = f"{choose([number], chapter_files())[0].name}.ipynb"
+    return tr("Now open {notebook} in JupyterLab, and run it from its first cell.", notebook=notebook)
+
+
 def prepare(
     lab: Lab, chapter: str, *, progress: ProgressCallback = no_progress, keep: bool = True
 ) -> RestoreResult | None:

@@ -239,7 +239,9 @@ class CourseMagics(WorkshopMagics):
         canvas, lab = NotebookCanvas(), self.session.lab()
         result = start_states.goto(lab, target, progress=lambda step, _: canvas.draw_card(step))
         lab.nodes.close()  # the connections are to nodes that no longer exist
-        canvas.draw_success(str(result))
+        is_open = start_states.chapter_number(target) == self.session.chapter
+        next_step = None if is_open else start_states.what_to_open(target)
+        canvas.draw_success(f"{result} {next_step}" if next_step else str(result))
         self.session.passed.clear()
 
     def _checks(self, name: str | None) -> list[Check]:
