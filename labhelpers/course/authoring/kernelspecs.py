@@ -29,10 +29,10 @@ class KernelSpec:
 
     def spec(self) -> dict[str, Any]:
         """Return the contents of ``kernel.json``, for the running Python interpreter."""
-        python = sys.executable
+        # The log level hides a warning about unencrypted TCP: kernels listen on loopback and sign their messages.
+        options = ["--IPKernelApp.log_level=40", "--ext=labhelpers.jupyter.first_cell_reminder"]
         return {
-            # The log level hides a warning about unencrypted TCP: kernels listen on loopback and sign their messages.
-            "argv": [python, "-m", "ipykernel_launcher", "-f", "{connection_file}", "--IPKernelApp.log_level=40"],
+            "argv": [sys.executable, "-m", "ipykernel_launcher", "-f", "{connection_file}", *options],
             "display_name": self.display_name,
             "language": "python",
             # The second variable silences a warning that the debugger prints at every start.
