@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.lab_lifecycle import ensure_up
@@ -43,7 +44,6 @@ SERVER = "server.pid"
 @click.option("--no-browser", is_flag=True, help=tr("Print the address and don't open a browser."))
 def start(lab: str, language: Language | None, port: int, no_browser: bool) -> None:
 
-    from labhelpers.course.authoring.kernelspecs import KERNELS
     from labhelpers.course.execution.kernel_setup import ensure_kernels, environment
     from labhelpers.jupyter import jupyterlab_settings, server_extension
     from labhelpers.lab.nodes.host import require_root_without_terminal
@@ -58,6 +58,8 @@ def start(lab: str, language: Language | None, port: int, no_browser: bool) -> N
     paths = LabPaths(lab)
     directory = paths.root / "jupyter"
     if server := _running_server(directory):
+        is_port_chosen = click.get_current_context().get_parameter_source("port") is not ParameterSource.DEFAULT
+        _require_same_server(server, root, port if is_port_chosen else None)
         warn(tr("JupyterLab is already running."))
         warn(server_extension.address_message(server))
         if not no_browser and _has_desktop():
@@ -75,8 +77,6 @@ def start(lab: str, language: Language | None, port: int, no_browser: bool) -> N
     options: dict[str, object] = {
         "ServerApp.ip": os.environ.get(server_extension.LISTEN, "localhost"),
         "ServerApp.port": port,
-        "ServerApp.root_dir": root,
-        "ServerApp.jpserver_extensions": {"labhelpers.jupyter.server_extension": True},
         "ServerApp.terminado_settings": {"shell_command": shell},
         "ServerApp.open_browser": not no_browser and _has_desktop(),
         "ServerApp.allow_root": os.geteuid() == 0,
@@ -84,13 +84,10 @@ def start(lab: str, language: Language | None, port: int, no_browser: bool) -> N
         "ServerApp.log_level": "ERROR",
         "LabApp.log_level": "ERROR",
         "LabApp.default_url": server_extension.PATH,
-        "LabApp.workspaces_dir": directory / "workspaces",
-        "LabApp.news_url": None,
-        "KernelSpecManager.ensure_native_kernel": False,
     }
     (directory / SERVER).write_text(str(os.getpid()), encoding="ascii")
     argv = [f"--{name}={value}" for name, value in options.items()]
-    argv += [f"--KernelSpecManager.allowed_kernelspecs={kernel.name}" for kernel in KERNELS.values()]
+    argv += jupyterlab_settings.course_arguments(root, directory / "workspaces")
 
     from jupyterlab.labapp import LabApp
 
@@ -137,6 +134,18 @@ def _running_server(directory: Path) -> dict[str, Any] | None:
     file = directory / SERVER
     pid = file.read_text(encoding="ascii", errors="replace") if file.exists() else None
     return next((server for server in list_running_servers() if str(server["pid"]) == pid), None)
+
+
+def _require_same_server(server: dict[str, Any], notebooks: Path, port: int | None) -> None:
+    """Refuse to pass off the running JupyterLab as the requested one, if it has other notebooks or another port."""
+    if Path(server["root_dir"]).resolve() != notebooks.resolve() or port not in (None, server["port"]):
+        message = tr(
+            "This lab already has a JupyterLab, on port {port}, with the notebooks in {folder}. Close it with Ctrl-C "
+            "in its terminal and start again, or choose another lab with --lab.",
+            port=server["port"],
+            folder=server["root_dir"],
+        )
+        raise LabError(message)
 
 
 def _has_desktop() -> bool:

@@ -1,7 +1,8 @@
 """Configures JupyterLab: chapters at the left, the first one open, and a terminal with the lab's commands.
 
 Settings lie in the environment's own ``overrides.d``, so that a person's own settings still win. The layout is a
-workspace for each lab and language, so a trainee's own arrangement is kept.
+workspace for each lab and language, so a trainee's own arrangement is kept. What no setting can do is in the
+course's own JupyterLab extension, in ``labextensions``.
 """
 
 from __future__ import annotations
@@ -17,14 +18,25 @@ from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import ensure_text
 from labhelpers.course.authoring.find_chapters import ChapterFile
+from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.lab.nodes.topology import load_topology
 
+LABEXTENSIONS = Path(__file__).with_name("labextensions")
+
+FIRST_PANE = {"options": {"ref": "no-such-widget"}}
+"""Opens a document in the first pane. JupyterLab would otherwise choose the pane with the focus, even the terminal's
+(``_addToMainArea``, https://github.com/jupyterlab/jupyterlab/blob/main/packages/application/src/shell.ts)."""
+
 SETTINGS: dict[str, dict[str, Any]] = {
+    "@jupyterlab/application-extension:shell": {
+        "layout": {"multiple": dict.fromkeys(("Notebook", "Editor", "HTML Viewer", "Image"), FIRST_PANE)}
+    },
     # No question about news at the first start, and no request to the network.
     "@jupyterlab/apputils-extension:notification": {"fetchNews": "false", "checkForUpdates": False},
     # Anchors (<a id="…">) of the text keep their name.
     "@jupyterlab/apputils-extension:sanitizer": {"allowNamedProperties": True},
-    "@jupyterlab/docmanager-extension:plugin": {"autosaveInterval": 60},
+    # Seconds. A reload of the page loses the outputs since the last save, and their cells then look as if not run.
+    "@jupyterlab/docmanager-extension:plugin": {"autosaveInterval": 5},
     "@jupyterlab/filebrowser-extension:browser": {
         "navigateToCurrentDirectory": True,
         # The chapters' names in full.
@@ -32,7 +44,9 @@ SETTINGS: dict[str, dict[str, Any]] = {
     },
     # Milliseconds. On a busy machine the kernel's first completion takes more than the one second that is the default.
     "@jupyterlab/completer-extension:manager": {"providerTimeout": 10_000},
-    "@jupyterlab/terminal-extension:plugin": {"fontSize": 13},
+    # Its height is better spent on the terminal; the notebook's toolbar also shows the kernel's state.
+    "@jupyterlab/statusbar-extension:plugin": {"visible": False},
+    "@jupyterlab/terminal-extension:plugin": {"fontSize": 12},
 }
 
 DISABLED = ("@jupyterlab/cell-toolbar-extension:plugin",)
@@ -49,6 +63,25 @@ def ensure_settings() -> None:
         ensure_text(plugins, json.dumps({"disabledExtensions": dict.fromkeys(DISABLED, True)}, indent=1) + "\n")
     except PermissionError:
         return
+
+
+def course_arguments(notebooks: Path, workspaces: Path) -> list[str]:
+    """Return the command-line arguments that make a JupyterLab show the course.
+
+    Args:
+        notebooks: The folder with the subfolders ``en`` and ``fr``.
+        workspaces: JupyterLab's directory of workspaces.
+    """
+    options = {
+        "ServerApp.root_dir": notebooks,
+        "ServerApp.jpserver_extensions": {"labhelpers.jupyter.server_extension": True},
+        "LabApp.extra_labextensions_path": LABEXTENSIONS,
+        "LabApp.workspaces_dir": workspaces,
+        "LabApp.news_url": None,
+        "KernelSpecManager.ensure_native_kernel": False,
+    }
+    kernels = [f"--KernelSpecManager.allowed_kernelspecs={kernel.name}" for kernel in KERNELS.values()]
+    return [*(f"--{name}={value}" for name, value in options.items()), *kernels]
 
 
 def workspace_name(language: Language) -> str:
@@ -106,13 +139,13 @@ def layout(language: Language, first: ChapterFile) -> dict[str, Any]:
     path = f"{language}/{first.name}.ipynb"
     notebook, terminal = f"notebook:{path}", "terminal:1"
     areas = [{"type": "tab-area", "currentIndex": 0, "widgets": [widget]} for widget in (notebook, terminal)]
-    dock = {"type": "split-area", "orientation": "vertical", "sizes": [0.76, 0.24], "children": areas}
+    dock = {"type": "split-area", "orientation": "vertical", "sizes": [0.64, 0.36], "children": areas}
     side_bar = ["filebrowser", "running-sessions", "@jupyterlab/toc:plugin"]
     return {
         "layout-restorer:data": {
             "main": {"dock": dock, "current": notebook},
             "left": {"collapsed": False, "visible": True, "current": "filebrowser", "widgets": side_bar},
-            "right": {"collapsed": True, "visible": True, "widgets": []},
+            "right": {"collapsed": True, "visible": False, "widgets": []},
             "relativeSizes": [0.17, 0.83, 0],
         },
         "file-browser-filebrowser:cwd": {"path": language},

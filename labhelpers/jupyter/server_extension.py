@@ -1,7 +1,7 @@
-"""A Jupyter server extension that redirects ``/workshop`` to the first chapter in the user's language.
+"""A Jupyter server extension with the course's addresses, which also keeps unedited chapters unchanged on disk.
 
 ``/workshop`` leads to the first chapter in the language that the browser asks for, unless ``workshop start
---language`` chose one.
+--language`` chose one. ``/workshop/paths/NAME`` prepares the lab for a learning path (``prepare_path``).
 """
 
 from __future__ import annotations
@@ -21,7 +21,9 @@ from tornado import web
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import Language, language, tr
 from labhelpers.course.authoring.find_chapters import chapter_files
+from labhelpers.course.authoring.generate_notebooks import LANGUAGE_INFO
 from labhelpers.jupyter.jupyterlab_settings import first_page
+from labhelpers.jupyter.prepare_path import PreparePathHandler
 
 PATH = "/workshop"
 CHOSEN = "WORKSHOP_START_LANGUAGE"
@@ -65,12 +67,26 @@ class FirstPageHandler(JupyterHandler):
         self.redirect(url_path_join(self.base_url, first_page(page_language, chapter_files()[0])))
 
 
+def reset_language_info(model: dict[str, Any], **_: object) -> None:
+    """Before a chapter is saved, undo what JupyterLab adds when it merely opens it: the version of its kernel's Python.
+
+    Otherwise git would show each chapter that was opened as modified, and ``git pull`` could stop for it.
+
+    Args:
+        model: The file that Jupyter's contents manager is about to save; it is changed in place.
+    """
+    if model["type"] == "notebook" and "workshop" in (metadata := model["content"].get("metadata", {})):
+        metadata["language_info"] = dict(LANGUAGE_INFO)
+
+
 def _jupyter_server_extension_points() -> list[dict[str, str]]:
     return [{"module": "labhelpers.jupyter.server_extension"}]
 
 
 def _load_jupyter_server_extension(server: Any) -> None:
-    server.web_app.add_handlers(".*$", [(url_path_join(server.base_url, PATH), FirstPageHandler)])
+    root = url_path_join(server.base_url, PATH)
+    server.web_app.add_handlers(".*$", [(root, FirstPageHandler), (f"{root}/paths/([a-z-]+)", PreparePathHandler)])
+    server.contents_manager.register_pre_save_hook(reset_language_info)
     # Jupyter prints the address three times, as an error; ours is one line.
     server.log.addFilter(lambda record: "To access the server" not in record.getMessage())
     server.io_loop.add_callback(_print_address, server)

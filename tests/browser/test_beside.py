@@ -54,7 +54,7 @@ def members(page: Page) -> Locator:
 def test_a_line_of_the_list_of_members_is_seen_whole(page: Page, width: int) -> None:
     page.set_viewport_size({"width": width, "height": 800})
     ran(run_cell(page, LIST))
-    expect(page.locator(".jp-DirListing")).to_be_visible()
+    expect(page.locator(".jp-DirListing")).to_be_hidden()
     expect(page.locator(".workshop-panel")).to_be_visible()
     assert settled(lambda: members(page).evaluate(PLACE), [True, True]) == [True, True]
     assert float(members(page).evaluate("pre => parseFloat(getComputedStyle(pre).fontSize)")) >= SMALLEST_PIXELS

@@ -75,7 +75,6 @@ def test_welcome_fits_narrow_windows(page: Page, width: int) -> None:
 
 
 def test_click_leads_to_the_same_place_in_the_other_language(page: Page) -> None:
-    heading(page, "00 · Welcome").click()  # the next notebook opens beside this one, and not by the terminal below
     page.locator(".jp-DirListing-item", has_text="01_principles").dblclick()
     expect(heading(page, "01 · Principles")).to_be_visible()
     follow_to_french(page)

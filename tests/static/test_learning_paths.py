@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
-from labhelpers.course.authoring.find_chapters import PATHS, read_course
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.course.authoring.find_chapters import PATH_TITLES, PATHS, chapter_files, read_course
 from labhelpers.course.authoring.start_state_cells import all_chapter_code, required_chapters
 
 HOURS = {"two-hours": 2, "tutorial": 3, "one-day": 6, "three-days": 18, "second-year": 6}
@@ -23,3 +26,17 @@ def test_it_has_the_chapters_that_build_what_it_needs(path: tuple[str, ...]) -> 
         set(),
         {prerequisite.number for prerequisite in required_chapters("05", course)},
     )
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_landing_page_links_each_to_its_first_chapter_and_lists_its_chapters(language: Language) -> None:
+    row = r'\| <a class="workshop-start-([a-z-]+)" href="(\d\d)_[^>]*>([^<]+)</a> \| ([^|]+) \|'
+    text = chapter_files()[0].notebook(language).read_text(encoding="utf-8").replace('\\"', '"')
+    rows = {name: (first, title, _numbers(listed)) for name, first, title, listed in re.findall(row, text)}
+    assert rows == {name: (path[0], PATH_TITLES[name].translate(language), path) for name, path in PATHS.items()}
+
+
+def _numbers(text: str) -> tuple[str, ...]:
+    """Expand a list such as ``00, 03 to 05``."""
+    ranges = (part.split() for part in text.split(","))
+    return tuple(f"{number:02}" for words in ranges for number in range(int(words[0]), int(words[-1]) + 1))

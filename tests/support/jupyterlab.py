@@ -24,7 +24,9 @@ from playwright.sync_api import TimeoutError as PageTimeout
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import timeout_factor, wait_until
-from labhelpers.course.authoring.find_chapters import clone_root
+from labhelpers.course.authoring.find_chapters import chapter_files, clone_root
+from labhelpers.course.execution.kernel_setup import ensure_kernels
+from labhelpers.jupyter.jupyterlab_settings import course_arguments, ensure_settings, ensure_workspaces
 
 T = TypeVar("T")
 CHROMIUM = Path(__file__).with_name("chromium")
@@ -88,11 +90,33 @@ def _free_port() -> int:
 @contextmanager
 def serving(directory: Path, lab: str, *options: str) -> Iterator[JupyterLab]:
     """``workshop start`` from a copy of the course in ``directory``, so that the clone's notebooks stay as they are."""
+    # The layout is stored per lab, and a first-time user would not find the layout of an earlier test run.
+    shutil.rmtree(LabPaths(lab).root / "jupyter", ignore_errors=True)
+    with _serving(directory, ["labhelpers.cli", "start", "--lab", lab, *options], {}) as jupyterlab:
+        yield jupyterlab
+
+
+@contextmanager
+def serving_without_lab(directory: Path) -> Iterator[JupyterLab]:
+    """The course's JupyterLab, with its settings, layout and extensions, for a lab that does not exist."""
+    ensure_kernels()
+    ensure_settings()
+    workspaces = directory / "workspaces"
+    ensure_workspaces(workspaces, chapter_files()[0])
+    arguments = [
+        "jupyterlab",
+        "--allow-root",
+        *course_arguments(directory / "course/notebooks", workspaces),
+    ]
+    with _serving(directory, arguments, {"WORKSHOP_LAB": "test-absent"}) as jupyterlab:
+        yield jupyterlab
+
+
+@contextmanager
+def _serving(directory: Path, arguments: list[str], variables: dict[str, str]) -> Iterator[JupyterLab]:
     course = directory / "course"
     for part in ("labhelpers", "notebooks"):
         shutil.copytree(clone_root() / part, course / part, ignore=shutil.ignore_patterns("__pycache__"))
-    # The layout is stored per lab, and a first-time user would not find the layout of an earlier test run.
-    shutil.rmtree(LabPaths(lab).root / "jupyter", ignore_errors=True)
     configuration = directory / "configuration"
     configuration.mkdir()
     (configuration / "jupyter_lab_config.json").write_text(json.dumps({"LabApp": {"expose_app_in_browser": True}}))
@@ -103,15 +127,16 @@ def serving(directory: Path, lab: str, *options: str) -> Iterator[JupyterLab]:
     port, token = _free_port(), secrets.token_hex(8)
     environment = {
         **os.environ,
+        **variables,
         "PYTHONPATH": str(course),
         "JUPYTER_TOKEN": token,
         "JUPYTER_CONFIG_DIR": str(configuration),
         "JUPYTERLAB_SETTINGS_DIR": str(directory / "settings"),
         "WORKSHOP_LANGUAGE": "en",
     }
-    argv = [sys.executable, "-m", "labhelpers.cli", "start", "--lab", lab, "--no-browser", "--port", str(port)]
+    argv = [sys.executable, "-m", *arguments, "--no-browser", "--port", str(port)]
     with (directory / "server.log").open("wb") as log:
-        server = subprocess.Popen([*argv, *options], stdout=log, stderr=log, env=environment, cwd=course)
+        server = subprocess.Popen(argv, stdout=log, stderr=log, env=environment, cwd=course)
     jupyterlab = JupyterLab(f"http://localhost:{port}", token, course / "notebooks")
     try:
         wait_until(jupyterlab.answers, goal="JupyterLab", timeout=90, every=0.3)
@@ -119,6 +144,18 @@ def serving(directory: Path, lab: str, *options: str) -> Iterator[JupyterLab]:
     finally:
         server.terminate()
         server.wait(30)
+
+
+def choose_path(page: Page, title: str) -> None:
+    """Click a learning path on the English landing page, reset a lab that has changes, and wait for the chapter."""
+    page.get_by_role("link", name=title, exact=True).click()
+    reset, ready = page.get_by_role("button", name="Reset the lab"), page.get_by_text("The lab is ready for chapter")
+    patience = 3 * PATIENCE_MILLISECONDS  # the start state may have to be built
+    expect(reset.or_(ready)).to_be_visible(timeout=patience)
+    if reset.is_visible():
+        reset.click()
+        expect(ready).to_be_visible(timeout=patience)
+    expect(page.locator(".jp-Dialog")).to_have_count(0)
 
 
 def launch(playwright: Playwright) -> Browser:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from labhelpers.common.i18n import Language
+from labhelpers.common.i18n import Language, LazyText
 from labhelpers.course.authoring.chapter_source import FILE_NAME, Chapter, read_chapter
 from labhelpers.course.authoring.errors import (
     InvalidSourcesError,
@@ -29,6 +29,15 @@ PATHS: Mapping[str, tuple[str, ...]] = {
     "second-year": ("07", *map(str, range(18, 25))),
 }
 """The chapters to take, by the time available. ``docs/trainers.md`` has the timetables."""
+
+PATH_TITLES: Mapping[str, LazyText] = {
+    "two-hours": LazyText("Two hours"),
+    "tutorial": LazyText("Three hours"),
+    "one-day": LazyText("One day"),
+    "three-days": LazyText("Three days"),
+    "second-year": LazyText("Second year"),
+}
+"""The names of ``PATHS`` for a reader, as on the landing page."""
 
 
 def clone_root() -> Path:

@@ -9,7 +9,7 @@ JupyterLab follows ``#cell-id=…``. French prose gets its no-break spaces here
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,10 +19,13 @@ from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.chapter_source import Cell, Chapter
 from labhelpers.course.authoring.chapter_tasks import notebook_cells
 from labhelpers.course.authoring.exercise_prompt import with_prompt
+from labhelpers.course.authoring.find_chapters import PATH_TITLES, PATHS
 from labhelpers.course.authoring.kernelspecs import KERNELS
 
 NAVIGATION_ID = "navigation"
 PREDICT_CAPTION = LazyText("▶ run this cell (Shift+Enter) to see the question")
+PATH_ENDS = LazyText("This is the last chapter of the learning path ({paths}).")
+LANGUAGE_INFO = {"name": "python", "file_extension": ".py", "mimetype": "text/x-python"}
 PREVIOUS, NEXT = LazyText("Previous"), LazyText("Next")
 
 
@@ -56,7 +59,7 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
             "nbformat_minor": 5,
             "metadata": {
                 "kernelspec": KERNELS[language].in_notebook(),
-                "language_info": {"name": "python", "file_extension": ".py", "mimetype": "text/x-python"},
+                "language_info": LANGUAGE_INFO,
                 "workshop": {
                     "chapter": chapter.number,
                     "language": language,
@@ -120,13 +123,38 @@ def _navigation(chapter: Chapter, language: Language, course: Sequence[Chapter])
             f"← {PREVIOUS.translate(language)}: [{previous.number} {previous.title[language]}]({previous.name}.ipynb)"
         )
     links.append(f"[{KERNELS[other_language].display_name}]({_link(chapter, other_language, NAVIGATION_ID)})")
-    if position + 1 < len(course):
-        following = course[position + 1]
-        links.append(
-            f"{NEXT.translate(language)}: [{following.number} {following.title[language]}]({following.name}.ipynb) →"
-        )
-    text = "---\n\n" + " &nbsp;·&nbsp; ".join(links)
+    text = "\n\n".join(["---", " &nbsp;·&nbsp; ".join(links), *_next_links(chapter, language, course)])
     return french(text.replace(": [", " : [")) if language == "fr" else text
+
+
+def _next_links(chapter: Chapter, language: Language, course: Sequence[Chapter]) -> Iterator[str]:
+    """Yield a paragraph for each way to continue. In JupyterLab, only those of the chosen learning path are shown."""
+    later_chapters = [entry for entry in course if entry.number > chapter.number]
+    if not later_chapters:
+        return
+    ending_paths = [name for name, numbers in PATHS.items() if numbers[-1] == chapter.number]
+    if ending_paths:
+        yield _only_on(ending_paths, PATH_ENDS.translate(language).format(paths=_titles(ending_paths, language)))
+    paths_by_next: dict[str, list[str]] = {later_chapters[0].number: []}
+    for name, numbers in PATHS.items():
+        candidates = [entry for entry in later_chapters if chapter.number in numbers and entry.number in numbers]
+        paths_by_next.setdefault((candidates or later_chapters)[0].number, []).append(name)
+    for following in later_chapters:
+        if (paths := paths_by_next.get(following.number)) is not None:
+            label = NEXT.translate(language)
+            if following is not later_chapters[0]:
+                label += f" ({_titles(paths, language)})"
+            link = f"[{following.number} {following.title[language]}]({following.name}.ipynb)"
+            yield _only_on(paths, f"{label}: {link} →")
+
+
+def _titles(paths: Sequence[str], language: Language) -> str:
+    return ", ".join(PATH_TITLES[name].translate(language).lower() for name in paths)
+
+
+def _only_on(paths: Sequence[str], text: str) -> str:
+    classes = " ".join(["workshop-next", *(f"workshop-on-{name}" for name in paths)])
+    return f'<span class="{classes}">{text}</span>'
 
 
 def generate(course: Sequence[Chapter], directory: Path) -> list[Path]:

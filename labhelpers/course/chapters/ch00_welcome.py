@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.common.i18n import LazyText
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit import ChapterSpec, Findings, check
 from labhelpers.course.toolkit.check_helpers import all_running, run_probes
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
@@ -19,6 +19,12 @@ def nodes(lab: Lab) -> Findings:
     yield from unreachable
 
 
+def _explain_release(lab: Lab, answer: str) -> str | None:
+    if any(character.isdigit() for character in answer):
+        return tr("the code name is one word, without the version number")
+    return None
+
+
 CHAPTER = ChapterSpec(
     "00",
     requires=("start.nodes",),
@@ -31,6 +37,7 @@ CHAPTER = ChapterSpec(
             LookupTask("pg-1", ". /etc/os-release; echo $VERSION_CODENAME"),
             LazyText("It is in the file /etc/os-release."),
             "ssh pg-1 cat /etc/os-release",
+            explain=_explain_release,
         ),
     ),
 )

@@ -1,0 +1,71 @@
+// Keeps the course's layout where JupyterLab's settings cannot: notebooks above the terminal, the panel at the right.
+
+const NOTEBOOK_HEIGHT = 0.64; // as in jupyterlab_settings.py
+const PANEL_WIDTH = 0.42;
+
+const isTerminal = widget => widget.content?.hasClass("jp-Terminal");
+const isPanel = widget => widget.hasClass("jupyterlab-sidecar");
+
+/** Give a widget's pane this share of the split that contains it, if the split has two parts. */
+function resize(widget, share) {
+  const dock = widget.parent;
+  const layout = dock.saveLayout();
+  const visit = area => {
+    if (area.type !== "split-area") return;
+    const index = area.children.findIndex(child => child.widgets?.includes(widget));
+    if (index < 0) area.children.forEach(visit);
+    else if (area.children.length === 2) area.sizes = index === 0 ? [share, 1 - share] : [1 - share, share];
+  };
+  visit(layout.main);
+  dock.restoreLayout(layout);
+}
+
+/** The settings open a notebook in the first pane, which is the terminal's once all notebooks have been closed. */
+function leaveTerminalPane(notebook) {
+  const dock = notebook.parent;
+  const tabBar = [...(dock?.tabBars?.() ?? [])].find(bar => bar.titles.includes(notebook.title));
+  const tabs = tabBar?.titles.map(title => title.owner).filter(widget => widget !== notebook) ?? [];
+  if (tabs.length === 0 || !tabs.every(isTerminal)) return;
+  dock.addWidget(notebook, { mode: "split-top", ref: tabs[0] });
+  resize(notebook, NOTEBOOK_HEIGHT);
+  dock.activateWidget(notebook);
+}
+
+/** Close the file list. The panel of a second chapter becomes a tab beside the first one, and not a third column. */
+function placePanel(shell, panel) {
+  const dock = panel.parent;
+  const otherPanel = [...shell.widgets("main")].find(widget => widget !== panel && isPanel(widget));
+  shell.collapseLeft();
+  if (otherPanel) dock.addWidget(panel, { mode: "tab-after", ref: otherPanel });
+  resize(panel, PANEL_WIDTH);
+}
+
+export async function createPlugin(importShared) {
+  const { ILabShell } = await importShared("@jupyterlab/application");
+  const { INotebookTracker } = await importShared("@jupyterlab/notebook");
+
+  function activate(app, shell, notebooks) {
+    const placedPanels = new WeakSet();
+    shell.layoutModified.connect(() => {
+      const panel = [...shell.widgets("main")].find(widget => isPanel(widget) && !placedPanels.has(widget));
+      if (!panel || shell.mode !== "multiple-document") return;
+      placedPanels.add(panel);
+      placePanel(shell, panel);
+    });
+    notebooks.widgetAdded.connect(async (_, notebook) => {
+      await notebook.context.ready;
+      // The two languages of a chapter have the same file name: style.css tells their tabs apart.
+      const language = notebook.model.getMetadata("workshop")?.language;
+      if (language) notebook.title.dataset = { ...notebook.title.dataset, language };
+    });
+    // A restored arrangement is the trainee's own.
+    void app.restored.then(() =>
+      notebooks.widgetAdded.connect(async (_, notebook) => {
+        await notebook.context.ready;
+        if (shell.mode === "multiple-document") leaveTerminalPane(notebook);
+      }),
+    );
+  }
+
+  return { id: "patroni-workshop:layout", autoStart: true, requires: [ILabShell, INotebookTracker], activate };
+}

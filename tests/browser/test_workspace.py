@@ -1,0 +1,175 @@
+"""JupyterLab's layout, tested without a lab: where notebooks open, the panel's place, the reader's place."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from playwright.sync_api import FloatRect, Locator, Page, expect
+
+from tests.support.jupyterlab import (
+    NOTEBOOK,
+    SCREENSHOTS,
+    JupyterLab,
+    await_in_page,
+    await_kernel,
+    cell_with,
+    command,
+    opened,
+    ran,
+    run_cell,
+    save,
+    serving_without_lab,
+    settled,
+)
+
+pytestmark = [pytest.mark.browser]
+
+FRONT = ".jp-NotebookPanel:not(.lm-mod-hidden)"
+SIZES = [(1024, 768), (1440, 900), (1920, 1080)]
+TERMINAL_ROWS = "[...window.jupyterapp.shell.widgets('main')].find(w => w.content?._term).content._term.rows"
+PANEL = """\
+from labhelpers.jupyter.widgets.side_area import EdgeSidecar
+with EdgeSidecar(title="Cluster"):
+    print("the panel")"""
+
+
+@pytest.fixture(scope="module")
+def jupyterlab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[JupyterLab]:
+    with serving_without_lab(tmp_path_factory.mktemp("workspace")) as server:
+        yield server
+
+
+@pytest.fixture(scope="module", autouse=True)
+def welcome(page: Page, jupyterlab: JupyterLab) -> None:
+    page.set_viewport_size({"width": 1024, "height": 768})
+    page.goto(jupyterlab.url("workshop"))
+    opened(page)
+    await_kernel(page)
+
+
+def box(element: Locator) -> FloatRect:
+    expect(element).to_be_visible()
+    rectangle = element.bounding_box()
+    assert rectangle is not None
+    return rectangle
+
+
+def await_front(page: Page, path: str) -> None:
+    await_in_page(page, f"path => ({NOTEBOOK})?.context.path === path && ({NOTEBOOK}).isRevealed", path)
+
+
+def open_path(page: Page, path: str) -> None:
+    command(page, "docmanager:open", path=path)
+    await_front(page, path)
+
+
+def focus_terminal(page: Page) -> None:
+    page.locator(".jp-Terminal").click()
+    expect(page.locator(".jp-Terminal textarea")).to_be_focused()
+
+
+def assert_notebook_above_terminal(page: Page) -> None:
+    notebook, terminal = box(page.locator(FRONT)), box(page.locator(".jp-Terminal"))
+    assert notebook["y"] + notebook["height"] <= terminal["y"]
+    assert notebook["height"] > 1.3 * terminal["height"]
+
+
+@pytest.mark.parametrize(("width", "height"), SIZES)
+def test_landing_page_shows_the_paths_and_a_terminal_for_an_editor(page: Page, width: int, height: int) -> None:
+    page.set_viewport_size({"width": width, "height": height})
+    expect(page.get_by_role("link", name="Two hours", exact=True)).to_be_in_viewport()
+    await_in_page(page, f"{TERMINAL_ROWS} >= 14")
+    page.screenshot(path=SCREENSHOTS / f"landing-{width}.png")
+
+
+def test_path_says_why_the_lab_cannot_be_prepared_and_opens_nothing(page: Page) -> None:
+    page.get_by_role("link", name="Two hours", exact=True).click()
+    dialog = page.locator(".jp-Dialog", has_text="The lab could not be prepared")
+    expect(dialog).to_contain_text("test-absent")
+    dialog.locator(".jp-Dialog-button").click()
+    expect(page.locator(".jp-NotebookPanel")).to_have_count(1)
+
+
+def test_opening_and_saving_a_chapter_does_not_change_its_file(page: Page, jupyterlab: JupyterLab) -> None:
+    file = jupyterlab.notebooks / "en" / "00_welcome.ipynb"
+    text, written_at = file.read_text(encoding="utf-8"), file.stat().st_mtime_ns
+    await_in_page(page, f"({NOTEBOOK}).model.getMetadata('language_info').version")
+    save(page)
+    assert file.stat().st_mtime_ns > written_at
+    assert file.read_text(encoding="utf-8") == text
+
+
+def test_notebook_opens_above_the_terminal_that_has_the_focus(page: Page) -> None:
+    focus_terminal(page)
+    page.locator(".jp-DirListing-item", has_text="07_failover").dblclick()
+    await_front(page, "en/07_failover.ipynb")
+    assert_notebook_above_terminal(page)
+
+
+def test_reload_returns_to_the_active_cell(page: Page, jupyterlab: JupyterLab) -> None:
+    expect(cell_with(page, "%check")).to_be_in_viewport()
+    index = page.evaluate(f"({NOTEBOOK}).content.activeCellIndex")
+    assert index > 10
+    page.goto(jupyterlab.url("lab/workspaces/workshop-en/tree/en/07_failover.ipynb"))
+    opened(page)
+    await_front(page, "en/07_failover.ipynb")
+    await_kernel(page)
+    expect(page.locator(f"{FRONT} .jp-Cell[data-windowed-list-index='{index}']")).to_be_in_viewport()
+
+
+def test_other_language_has_its_own_tab_name_and_asks_for_the_first_cell(page: Page) -> None:
+    open_path(page, "fr/07_failover.ipynb")
+    labels = page.locator("#jp-main-dock-panel .lm-TabBar-tabLabel", has_text="07_failover")
+    prefixes = "labels => labels.map(label => getComputedStyle(label, '::before').content).sort()"
+    assert settled(lambda: labels.evaluate_all(prefixes), ['"EN · "', '"FR · "']) == ['"EN · "', '"FR · "']
+    await_kernel(page)
+    for code in ("panel.open(", "%check"):
+        output = run_cell(page, code).locator(".jp-OutputArea")
+        expect(output).to_contain_text("Exécutez la première cellule")
+        expect(output).not_to_contain_text("Traceback")
+    save(page)
+
+
+def test_notebook_opens_above_the_terminal_after_all_were_closed(page: Page) -> None:
+    page.evaluate(
+        "[...window.jupyterapp.shell.widgets('main')].filter(w => w.context).forEach(widget => widget.dispose())"
+    )
+    expect(page.locator(".jp-NotebookPanel")).to_have_count(0)
+    focus_terminal(page)
+    open_path(page, "en/01_principles.ipynb")
+    expect(page.locator(".jp-Terminal")).to_be_visible()
+    assert_notebook_above_terminal(page)
+
+
+def test_run_all_shows_the_running_cell(page: Page, jupyterlab: JupyterLab) -> None:
+    prose = ["# Section\n\n" + "A paragraph.\n\n" * 10] * 10
+    waiting = "import os, time\nwhile not os.path.exists('go'): time.sleep(0.1)"
+    open_path(page, jupyterlab.write_notebook("run-all", "1", *prose, waiting, *prose, "2"))
+    await_kernel(page)
+    command(page, "notebook:run-all-cells")
+    try:
+        expect(page.locator(f"{FRONT} .jp-Cell", has_text="os.path.exists")).to_be_in_viewport()
+    finally:
+        (jupyterlab.notebooks / "own" / "go").touch()
+
+
+@pytest.mark.parametrize(("width", "height"), SIZES)
+def test_panel_closes_the_file_list_and_takes_one_column(
+    page: Page, jupyterlab: JupyterLab, width: int, height: int
+) -> None:
+    """Each size opens the panel of another notebook, while the earlier panels stay open."""
+    page.set_viewport_size({"width": width, "height": height})
+    page.evaluate("window.jupyterapp.shell.expandLeft()")
+    expect(page.locator(".jp-DirListing")).to_be_visible()
+    open_path(page, jupyterlab.write_notebook(f"panel-{width}", PANEL))
+    await_kernel(page)
+    ran(run_cell(page, "EdgeSidecar"))
+    expect(page.locator(".jp-DirListing")).to_be_hidden()
+    panel = page.locator(".jupyterlab-sidecar:not(.lm-mod-hidden)")
+    expect(panel).to_have_text("the panel")
+    assert settled(lambda: round(box(page.locator(FRONT))["width"] / width, 1), 0.6) == 0.6
+    assert box(panel)["width"] > 0.39 * width
+    assert box(panel)["height"] > 0.88 * height
+    assert_notebook_above_terminal(page)
+    page.screenshot(path=SCREENSHOTS / f"panel-{width}.png")
