@@ -35,7 +35,7 @@ class IncidentSpec:
 
     Attributes:
         id: The name by which users inject it, such as ``primary-frozen``.
-        title: The title of its card.
+        title: Its title in the panel's menu and in messages.
         explanation: One sentence that says what it does.
         button: The label of the button that injects it.
         undo_button: The label of the button that undoes it.
@@ -91,8 +91,8 @@ class IncidentSpec:
 
 _FREEZE = LazyText("Freeze {nodes}")
 _THAW = LazyText("Thaw {nodes}")
-_RESTORE_POWER = LazyText("Restore {nodes}")
-_JOIN = LazyText("Join {nodes} again")
+_RESTORE_POWER = LazyText("Power {nodes} on")
+_JOIN = LazyText("Reconnect {nodes}")
 _KINDS = (
     IncidentSpec(
         "primary-frozen",
@@ -104,28 +104,28 @@ _KINDS = (
         "primary-power-cut",
         LazyText("Power cut"),
         LazyText("The leader's node loses its power: {nodes}."),
-        LazyText("Cut {nodes}"), _RESTORE_POWER,
+        LazyText("Cut the power of {nodes}"), _RESTORE_POWER,
         ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "postgres-crash",
         LazyText("PostgreSQL crash"),
         LazyText("SIGKILL of the postmaster on the leader, {nodes}."),
-        LazyText("Crash {nodes}"), LazyText("Close"),
+        LazyText("Crash PostgreSQL on {nodes}"), LazyText("End the crash incident"),
         ("members", "timeline", "client"),
     ),
     IncidentSpec(
         "primary-cut-from-etcd",
         LazyText("Cut off from etcd"),
         LazyText("The leader, {nodes}, no longer reaches etcd."),
-        LazyText("Cut {nodes} off"), _JOIN,
+        LazyText("Cut {nodes} off from etcd"), _JOIN,
         ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "dcs-lost",
         LazyText("Lose the whole DCS"),
         LazyText("{nodes} frozen: nobody can be leader."),
-        LazyText("Freeze 3 nodes"), LazyText("Thaw etcd"),
+        LazyText("Freeze all etcd members"), LazyText("Thaw etcd"),
         ("etcd", "members", "client"),
     ),
     IncidentSpec(
@@ -150,14 +150,14 @@ _KINDS = (
         "replica-lag",
         LazyText("Lagging replica"),
         LazyText("{nodes} stops replaying; it still receives."),
-        LazyText("Pause {nodes}"), LazyText("Resume {nodes}"),
+        LazyText("Pause replay on {nodes}"), LazyText("Resume replay on {nodes}"),
         ("lag",),
     ),
     IncidentSpec(
         "replica-slow-link",
         LazyText("Slow link"),
         LazyText("Traffic to {nodes} is limited to 256 kbit/s."),
-        LazyText("Slow {nodes}"), LazyText("Full speed"),
+        LazyText("Slow the link to {nodes}"), LazyText("Restore the link to {nodes}"),
         ("lag",),
     ),
     IncidentSpec(
@@ -170,28 +170,28 @@ _KINDS = (
         "replica-power-cut",
         LazyText("Power cut of a replica"),
         LazyText("{nodes} loses its power."),
-        LazyText("Cut {nodes}"), _RESTORE_POWER,
+        LazyText("Cut the power of {nodes}"), _RESTORE_POWER,
         ("members", "client"),
     ),
     IncidentSpec(
         "patroni-crash",
         LazyText("Patroni crash"),
         LazyText("SIGKILL of Patroni on {nodes}: PostgreSQL continues without it and stays writable."),
-        LazyText("Kill Patroni"), LazyText("Start it again"),
+        LazyText("Kill Patroni"), LazyText("Start Patroni again"),
         ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "patroni-frozen",
         LazyText("Patroni frozen"),
         LazyText("SIGSTOP of Patroni alone on {nodes}: after the ttl, two leaders."),
-        LazyText("Stop Patroni"), LazyText("Let it go on"),
+        LazyText("Suspend Patroni"), LazyText("Resume Patroni"),
         ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "postgres-hung",
         LazyText("PostgreSQL hangs"),
         LazyText("SIGSTOP of all of PostgreSQL on {nodes}: its Patroni waits for an answer."),
-        LazyText("Suspend PostgreSQL"), LazyText("Let it go on"),
+        LazyText("Suspend PostgreSQL"), LazyText("Resume PostgreSQL"),
         ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
@@ -219,37 +219,37 @@ _KINDS = (
         "small-disk",
         LazyText("Small disk for the WAL"),
         LazyText("PostgreSQL on {nodes} is restarted, with only 320 MB for its WAL."),
-        LazyText("Shrink the disk"), LazyText("Give the room back"),
+        LazyText("Shrink the disk"), LazyText("Restore the disk"),
         ("members", "client"),
     ),
     IncidentSpec(
         "wal-writer",
         LazyText("WAL writer"),
         LazyText("A job on {nodes} writes a WAL file a second, until it is stopped."),
-        LazyText("Start the job"), LazyText("Stop the job"),
+        LazyText("Start the WAL writer"), LazyText("Stop the WAL writer"),
         ("lag", "client"),
     ),
     IncidentSpec(
         "partition",
         LazyText("Network partition"),
         LazyText("{nodes}: the two sides no longer hear each other."),
-        LazyText("Cut the network"), LazyText("Join it again"),
+        LazyText("Cut the network"), LazyText("Restore the network"),
         ("leader-key", "leader", "etcd", "members", "client"),
     ),
     IncidentSpec(
         "one-way-partition",
         LazyText("One-way partition"),
         LazyText("{nodes}: what the first side sends no longer arrives on the second."),
-        LazyText("Cut one way"), LazyText("Join it again"),
+        LazyText("Cut one way"), LazyText("Restore the network"),
         ("leader-key", "leader", "etcd", "members", "client"),
     ),
 )  # fmt: skip
 
 CATALOGUE = MappingProxyType({kind.id: kind for kind in _KINDS})
-"""Every incident by its id, in the order of the panel's cards."""
+"""Every incident by its id, in the order of the panel's menu."""
 
 BY_HAND = "frozen-by-hand"
-"""A node that a cell froze by a plain ``lxc-freeze``: it has no card, but is undone like the others."""
+"""A node that a cell froze by a plain ``lxc-freeze``: it is not in the menu, but is undone like the others."""
 
 
 def kind_of(name: str) -> IncidentSpec:

@@ -30,7 +30,6 @@ class LabState:
         etcd_leader: The node that leads etcd; None if there is none.
         active: The running incidents, oldest first.
         settings: The dynamic configuration.
-        exact_to_seconds: The step to which predictions round up the age of the running incidents.
         details: What the PostgreSQL nodes report beyond the REST API, by node.
     """
 
@@ -40,7 +39,6 @@ class LabState:
     etcd_leader: str | None
     active: tuple[Incident, ...]
     settings: Settings = field(default_factory=Settings)
-    exact_to_seconds: int = 1
     details: Mapping[str, MemberDetails] = field(default_factory=dict)
 
     @classmethod
@@ -129,8 +127,8 @@ class LabState:
                 yield Fault("freeze" if self.states.get(node) == "frozen" else "power-cut", (node,), at=-age)
         if not self.active:
             return
-        latest, step = self.active[-1], self.exact_to_seconds
-        age = float(min(math.ceil(latest.age_seconds / step) * step, LONG_AGO_SECONDS))
+        latest = self.active[-1]
+        age = float(min(math.ceil(latest.age_seconds), LONG_AGO_SECONDS))
         for entry in self.active:
             fault, at = entry.fault or entry.act.fault, round((entry.since - latest.since).total_seconds()) - age
             yield replace(fault, at=at, until=None if fault.until is None else at + fault.until)

@@ -1,7 +1,7 @@
 """Chooses the target nodes of an incident.
 
 A target is chosen from the present state (the *current* leader, not always ``pg-1``). If this is impossible, the reason
-is a sentence, the same on the panel's card, in the terminal and in the exception.
+is a sentence, the same in the panel, in the terminal and in the exception.
 """
 
 from __future__ import annotations

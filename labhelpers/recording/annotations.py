@@ -141,8 +141,7 @@ class Marks:
                     identity,
                     low_seconds=prediction.low_seconds,
                     high_seconds=prediction.high_seconds,
-                    leaders=tuple(sorted(prediction.leaders)),
-                    simulated=prediction.simulated,
+                    measure=prediction.measure,
                     has_caveat=bool(prediction.unmodelled),
                 )
 

@@ -1,48 +1,23 @@
-"""Lets an open incident panel display the live charts of its lab's recordings.
+"""Tells recordings that an open incident panel shows their live chart, so that their cell need not.
 
-Recordings must not import panels, which belong to a higher layer. So an open panel registers a function here (a
-``Place``), and a recording passes its chart widget to that function.
+Recordings must not import panels, which belong to a higher layer.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any, TypeAlias
-
-Place: TypeAlias = Callable[[Any], None]
-"""A function that shows a widget until it gets another one, and that closes the widget in the end."""
-
-_places: dict[str, Place] = {}
+_labs: set[str] = set()
 
 
-def offer_chart_place(lab: str, place: Place) -> None:
-    """Show the charts of a lab's later recordings in the given place.
+def set_panel(lab: str, *, is_open: bool) -> None:
+    """Register that a panel with a chart has been opened or closed.
 
     Args:
-        lab: The lab's name.
-        place: The function that shows a chart's widget. It replaces any earlier one.
+        lab: The name of the panel's lab.
+        is_open: Whether the panel is now open.
     """
-    _places[lab] = place
+    (_labs.add if is_open else _labs.discard)(lab)
 
 
-def withdraw_chart_place(lab: str, place: Place) -> None:
-    """Stop showing charts in a place. A place that was offered later stays registered.
-
-    Args:
-        lab: The lab's name.
-        place: The function that was passed to ``offer_chart_place``.
-    """
-    if _places.get(lab) == place:
-        del _places[lab]
-
-
-def chart_place_of(lab: str) -> Place | None:
-    """Look up where to show the chart of a lab's recording.
-
-    Args:
-        lab: The lab's name.
-
-    Returns:
-        The registered place; None if the chart belongs in the cell's output.
-    """
-    return _places.get(lab)
+def has_panel(lab: str) -> bool:
+    """Return whether an open panel shows the charts of the lab with this name."""
+    return lab in _labs

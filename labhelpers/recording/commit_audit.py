@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import number, plural, seconds, tr
-from labhelpers.recording.record_types import TABLE, Attempt, Reading
+from labhelpers.recording.record_types import TABLE, Attempt, Reading, client_label
 from labhelpers.recording.recording_file import Recording
 
 if TYPE_CHECKING:
@@ -65,7 +65,7 @@ class Account:
         return self.unknown_present + self.unknown_absent
 
     def sentence(self) -> str:
-        """Return the audit as one translated sentence."""
+        """Return the audit as one translated sentence, which begins with the client."""
         total, lost, node = number(self.acknowledged), len(self.lost), self.counted_on
         if not lost:
             text = tr(
@@ -94,8 +94,8 @@ class Account:
             count, unknown = self.unknown_present, number(self.unknown)
             details.append(
                 plural(
-                    "{unknown} unknown ({count} of them there)",
-                    "{unknown} unknown ({count} of them there)",
+                    "{unknown} with an unknown outcome ({count} of them in the table)",
+                    "{unknown} with an unknown outcome ({count} of them in the table)",
                     count,
                     unknown=unknown,
                 )
@@ -105,7 +105,8 @@ class Account:
             details.append(tr("synchronous waits cancelled: {kept} kept, {gone} gone", kept=present, gone=absent))
         if self.refused_attempts:
             details.append(plural("{count} attempt refused", "{count} attempts refused", self.refused_attempts))
-        return text + (tr("; ") + ", ".join(details) if details else "") + "."
+        text += tr("; ") + ", ".join(details) if details else ""
+        return tr("Client {client}: {audit}.", client=client_label(self.client), audit=text)
 
 
 def lost_commits(accounts: Collection[Account]) -> int | None:

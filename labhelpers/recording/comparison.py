@@ -6,6 +6,7 @@ compare(etcd_frozen, partition, partition_with_defaults)
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import groupby
@@ -33,10 +34,12 @@ NOTHING = "—"
 AND = " + "
 """The separator between the titles of simultaneous faults."""
 MAY_BREAK = "\u200b"
+_UNBREAKABLE = re.compile(r"\b(?:[a-z]+-\d+|\d[\d.,]* m?s|\d+ → \d+)\b")
+"""A node's name, a duration, or a change of timeline."""
 
 
 class Comparison(pd.DataFrame):
-    """A data frame that is displayed without its index and without wrapping its cells.
+    """A data frame that is displayed without its index and as narrow as it can be.
 
     Simultaneous faults get one line each, and a long setting name may break after an underscore.
     """
@@ -48,7 +51,9 @@ class Comparison(pd.DataFrame):
     def _repr_html_(self) -> str:
         names = {name: str(name).replace("_", f"_{MAY_BREAK}") for name in self.columns}
         html = str(pd.DataFrame(self).rename(columns=names).to_html(index=False, border=0))
-        return html.replace("<td>", '<td style="white-space:nowrap">').replace(AND, f"<br>{AND.lstrip()}")
+        html = _UNBREAKABLE.sub(r'<span style="white-space:nowrap">\g<0></span>', html)
+        html = re.sub("<t[dh](?=>)", r'\g<0> style="padding-left:0.25em;padding-right:0.25em"', html)
+        return html.replace(AND, f"<br>{AND.lstrip()}")
 
     def __repr__(self) -> str:
         return str(pd.DataFrame(self).to_string(index=False))

@@ -37,10 +37,11 @@ BEFORE_SECONDS = 0.3
 
 PhaseName: TypeAlias = Literal["writes go on", "detect", "elect", "promote", "reconnect", "wait"]
 
-_RIGHT_TIME = LazyText("The leader and the time were as predicted: {seconds} measured, {interval} predicted.")
-_WRONG_TIME = LazyText(
-    "The prediction was right about the leader, but not about the time: {seconds} measured, {interval} predicted."
-)
+_MEASURED_EVENTS = {
+    "first commit": LazyText("Writes resumed {seconds} after the fault."),
+    "last commit": LazyText("Writes stopped {seconds} after the fault."),
+    "promotion": LazyText("The promotion came {seconds} after the fault."),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,11 +71,6 @@ class Phase:
             "reconnect": tr("reconnect"),
             "wait": tr("wait"),
         }[self.name]
-
-    @property
-    def explained_title(self) -> str:
-        """The title, with an explanation for the phase ``detect``."""
-        return tr("detect: the leader key expires after its ttl") if self.name == "detect" else self.title
 
 
 @dataclass(frozen=True, slots=True)
@@ -251,9 +247,9 @@ class Outage:
             return tr("Clients noticed nothing: writes went on.")
         waited, new, old = self._bounds_text(), self.new_leader, self.old_leader
         if not self.is_over and self.is_measured:
-            return " ".join([tr("Nobody has been able to write for {since}.", since=waited), *self._caveats()])
+            return " ".join([tr("Writes had not resumed after {since}.", since=waited), *self._caveats()])
         if not self.is_over:
-            sentences = [tr("The client has been waiting for {waited}.", waited=waited), self._stall_sentence()]
+            sentences = [tr("The client was still waiting after {waited}.", waited=waited), self._stall_sentence()]
             if self.failed_over:
                 sentences.insert(
                     0, tr("{new_leader} took over from {old_leader}", new_leader=new, old_leader=old) + "."
@@ -270,7 +266,7 @@ class Outage:
             )
         else:
             leader = self.old_leader or tr("the leader")
-            text = tr("{leader} is still the leader; clients waited {waited}", leader=leader, waited=waited)
+            text = tr("{leader} remained the leader; clients waited {waited}", leader=leader, waited=waited)
         waiting = [phase for phase in self.phases if phase.name != "writes go on"]
         parts = ", ".join(f"{phase.title} {format_seconds(phase.seconds)}" for phase in waiting)
         text += f" ({parts})" if len(waiting) > 1 else ""
@@ -309,12 +305,23 @@ class Outage:
             return [tr("The outcome was not as predicted. The prediction: {prediction}", prediction=prediction.short())]
         if measured is None:
             verdicts = [tr("The outcome was as predicted.")] if self.outcome_predicted else []
-        elif self.outcome_predicted is None:
-            verdicts = [prediction.verdict(measured)]
         else:
-            verdict = _RIGHT_TIME if self.within_prediction else _WRONG_TIME
-            verdicts = [verdict.translate(seconds=format_seconds(measured), interval=prediction.interval)]
+            verdicts = [*self._measurement(prediction, measured), _time_verdict(prediction, measured)]
         return [*verdicts, *self._caveats()]
+
+    def _measurement(self, prediction: Prediction, measured: float) -> list[str]:
+        """Name the predicted event with its time, unless that is the client's wait, which was already given."""
+        is_wait = prediction.measure == "first commit" and abs(measured - self.bounds[1]) < LEAST_GAP_SECONDS
+        event = _MEASURED_EVENTS.get(prediction.measure or "")
+        return [] if is_wait or event is None else [event.translate(seconds=format_seconds(measured))]
+
+
+def _time_verdict(prediction: Prediction, measured: float) -> str:
+    if prediction.contains(measured):
+        return tr("That is within the simulator's prediction of {interval}.", interval=prediction.interval)
+    if measured < prediction.low_seconds:
+        return tr("That is less than the simulator's prediction of {interval}.", interval=prediction.interval)
+    return tr("That is more than the simulator's prediction of {interval}.", interval=prediction.interval)
 
 
 @dataclass(frozen=True, slots=True)

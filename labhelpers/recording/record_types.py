@@ -13,6 +13,7 @@ lines=True)``).
 from __future__ import annotations
 
 import json
+import re
 import time
 from dataclasses import dataclass, fields
 from typing import Any, ClassVar, Literal, TypeAlias, get_args
@@ -23,6 +24,9 @@ from labhelpers.common.i18n import language, tr
 
 TABLE = "commits"
 """The table into which clients commit rows of the client's name, a sequence number and the server's time."""
+
+ORDINARY_CLIENT = "app"
+"""The default prefix of the name of a client that connects to whichever node accepts writes."""
 
 NodeState: TypeAlias = Literal["running", "frozen", "stopped", "absent"]
 Role: TypeAlias = Literal["leader", "replica", "standby_leader"]
@@ -78,7 +82,11 @@ class Header:
     @property
     def began_at(self) -> str:
         """The local time of day when the recording began: ``14:02:07``."""
-        return time.strftime("%H:%M:%S", time.localtime(self.wall))
+        return self.time_of_day(self.at)
+
+    def time_of_day(self, at: float) -> str:
+        """Return the local time of day, such as ``14:02:07``, of a time stamp in monotonic seconds."""
+        return time.strftime("%H:%M:%S", time.localtime(self.wall_of(at)))
 
     def sentence(self) -> str:
         """Return a translated sentence with the date and time of the recording."""
@@ -350,9 +358,7 @@ class Mark:
         is_incident: Whether the mark counts as a fault when outages are measured.
         low_seconds: The start of the predicted interval, counted from ``at``.
         high_seconds: The end of the predicted interval, counted from ``at``.
-        leaders: The predicted leaders; empty for no leader, None if unknown.
-        simulated: The time of the predicted event in each simulated run, in seconds from ``at``.
-        measured_seconds: The measured time of the same event.
+        measure: The event whose time is predicted, such as ``first commit``; None in older recordings.
         ordered_at: The start of the action, if ``at`` is its completion; None if both are the same.
         origin: The source of the mark (see ``Origin``).
         has_caveat: Whether the cluster had something that bears on the prediction and was not simulated.
@@ -369,9 +375,7 @@ class Mark:
     is_incident: bool = True
     low_seconds: float | None = None
     high_seconds: float | None = None
-    leaders: tuple[str, ...] | None = None
-    simulated: tuple[float, ...] = ()
-    measured_seconds: float | None = None
+    measure: str | None = None
     ordered_at: float | None = None
     origin: Origin = "told"
     has_caveat: bool = False
@@ -385,6 +389,21 @@ class Mark:
     def label(self) -> str:
         """The mark's own label, in the reader's language if it has both."""
         return self.label_fr if language() == "fr" and self.label_fr else self.label_en
+
+
+def client_label(name: str) -> str:
+    """Return what charts and sentences call a client.
+
+    Args:
+        name: The client's name: a prefix, a hyphen and six random hexadecimal digits.
+
+    Returns:
+        The translated ``multi-host`` or ``pinned to pg-1`` for a default prefix, else the prefix.
+    """
+    prefix = re.sub("-[0-9a-f]{6}$", "", name)
+    if prefix.startswith("at-"):
+        return tr("pinned to {node}", node=prefix.removeprefix("at-"))
+    return tr("multi-host") if prefix == ORDINARY_CLIENT else prefix
 
 
 _LabRecord: TypeAlias = MemberSample | NodeChange | EtcdSample | KeyEvent | NodeEvent

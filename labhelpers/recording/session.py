@@ -186,7 +186,7 @@ class Session:
             self.sampler.stop()
             with suppress_and_log(Exception):  # the recording must not fail because of these details
                 self._read_node_logs()
-            self._compare_with_predictions()
+            self.marks.wait_for_predictions()
         finally:
             for client in self.clients:
                 client.ask_to_stop()
@@ -194,12 +194,6 @@ class Session:
             self._writer.close()
             if any(client.namespace for client in self.clients):
                 leave_client_network(self.lab)
-
-    def _compare_with_predictions(self) -> None:
-        self.marks.wait_for_predictions()
-        for mark in [mark for mark in self.recording.marks if mark.simulated]:
-            if outage := self.outage(mark):
-                self.marks.change(mark.id, measured_seconds=outage.measured_seconds)
 
     def __enter__(self) -> Session:
         return self

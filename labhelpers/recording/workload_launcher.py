@@ -19,7 +19,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.lab.nodes.host import root_argv
-from labhelpers.recording.record_types import ClientInfo
+from labhelpers.recording.record_types import ORDINARY_CLIENT, ClientInfo
 from labhelpers.recording.recording_file import RecordingWriter
 from labhelpers.recording.workload import GRACE_SECONDS, ClientSettings
 
@@ -102,7 +102,7 @@ class Client:
         self.pinned_to = pinned_to
         self.namespace = namespace
         self.rate = rate if rate is not None else (PINNED_RATE if pinned_to else RATE)
-        self.name = f"{name or (f'at-{pinned_to}' if pinned_to else 'app')}-{secrets.token_hex(3)}"
+        self.name = f"{name or (f'at-{pinned_to}' if pinned_to else ORDINARY_CLIENT)}-{secrets.token_hex(3)}"
         if pinned_to is None:
             if proxy is None:
                 base = lab.postgres.conninfo(list(topology.postgres), attributes="read-write")

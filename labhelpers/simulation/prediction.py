@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.common.i18n import seconds as seconds_text
 from labhelpers.simulation.trace import LogLine, Mechanism
 
 UNNOTICED_SECONDS = 1.0
@@ -172,16 +171,3 @@ class Prediction:
                 )
             )
         return " ".join(sentences)
-
-    def verdict(self, seconds: float) -> str:
-        """Return a sentence that compares a measurement with the prediction.
-
-        Args:
-            seconds: The measured time after the fault.
-        """
-        return tr(
-            "{seconds} measured, {interval} predicted: {inside}.",
-            seconds=seconds_text(seconds),
-            interval=self.interval,
-            inside=tr("inside") if self.contains(seconds) else tr("outside"),
-        )

@@ -43,7 +43,7 @@ def panel(page: Page, jupyterlab: JupyterLab, lab: Lab) -> None:
     await_kernel(page)
     for text in (OPENING, PANEL):
         ran(run_cell(page, text))
-    expect(page.locator(".workshop-card")).to_have_count(len(incidents.CATALOGUE))
+    expect(page.locator(".workshop-menu button")).to_have_count(len(incidents.CATALOGUE))
 
 
 def members(page: Page) -> Locator:

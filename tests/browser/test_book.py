@@ -60,7 +60,7 @@ def test_chart_is_drawn_when_it_comes_into_view_and_answers_the_mouse(page: Page
     page.mouse.move(bar["x"] + bar["width"] / 2, bar["y"] + bar["height"] / 2)
     page.mouse.move(bar["x"] + bar["width"] / 2 + 2, bar["y"] + bar["height"] / 2)
     page.wait_for_selector("figure.chart .hoverlayer .hovertext")
-    assert "pg-1" in (page.locator("figure.chart .hoverlayer").text_content() or "")
+    assert "pg-" in (page.locator("figure.chart .hoverlayer").text_content() or "")
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Chapter 07 with the incident panel beside it: used with the mouse and with the keyboard."""
+"""A notebook with the incident panel beside it, on a real lab: used with the mouse and with the keyboard."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from labhelpers.lab.lab import Lab
 from tests.support.axe import serious_findings
 from tests.support.cluster_lab import lxc_state
 from tests.support.jupyterlab import (
+    SCREENSHOTS,
     JupyterLab,
     await_in_cell,
     await_kernel,
@@ -27,17 +28,17 @@ from tests.support.jupyterlab import (
     save,
     settled,
     sideways,
-    standing_still,
 )
+from tests.support.legibility import WINDOW_SIZES, assert_legible, assert_visible_together
 
 pytestmark = [pytest.mark.browser, pytest.mark.live]
 
-CHAPTER = "en/07_failover.ipynb"
-OPENING = "%chapter 07"
-LEAD = "patronictl switchover --candidate pg-1"
-PANEL = "panel.open(lab"
-RECORDING = 'experiment.start(lab, "07-rewind"'
-RECORDING_ENDS = "again.stop()"
+OPENING = "%load_ext labhelpers\n%chapter 07"
+PANEL = """from labhelpers import experiment
+from labhelpers.widgets import panel
+panel.open(lab, "primary-frozen", "primary-power-cut", "etcd-node-lost");"""
+RECORDING = 'recording = experiment.start(lab, "panel", pinned_to=lab.patroni.leader())'
+RECORDING_ENDS = "recording.stop();"
 DRAWN = ":is(.js-plotly-plot .main-svg, img.plot-img):visible"
 """JupyterLab keeps a picture of a chart that it has drawn in the notebook, and shows that until the mouse comes."""
 FAILOVER_MILLISECONDS = 120_000 * timeout_factor()
@@ -45,19 +46,20 @@ FAILOVER_MILLISECONDS = 120_000 * timeout_factor()
 
 @pytest.fixture(scope="module", autouse=True)
 def panel(page: Page, jupyterlab: JupyterLab, lab: Lab) -> None:
-    open_notebook(page, jupyterlab, CHAPTER)
-    for text in (OPENING, LEAD, PANEL):
+    page.set_viewport_size(WINDOW_SIZES[0])  # the panel gets its share of the window when it opens
+    open_notebook(page, jupyterlab, jupyterlab.write_notebook("panel", OPENING, PANEL, RECORDING, RECORDING_ENDS))
+    for text in (OPENING, PANEL):
         ran(run_cell(page, text))
-    lab.patroni.wait_for_leader("pg-1", timeout=30)
-    expect(page.locator(".workshop-card")).to_have_count(len(incidents.CATALOGUE))
+    expect(page.locator(".workshop-menu button")).to_have_count(len(incidents.CATALOGUE))
+    expect(page.locator(".workshop-chart")).to_contain_text("holds the leader key")
 
 
-def button(page: Page, title: str) -> Locator:
-    return page.locator(".workshop-card", has=page.locator(f"b:text-is('{title}')")).locator("button.workshop-go")
+def button(page: Page, kind: str) -> Locator:
+    return page.locator(f".workshop-buttons button.workshop-incident-{kind}")
 
 
-def tile(page: Page, node: str) -> Locator:
-    return page.locator(".workshop-tile", has_text=node)
+def chip(page: Page, node: str) -> Locator:
+    return page.locator(".workshop-chip", has_text=node)
 
 
 def nothing_runs(lab: Lab) -> None:
@@ -65,31 +67,31 @@ def nothing_runs(lab: Lab) -> None:
 
 
 def test_button_breaks_once_is_seen_and_heal_brings_back(lab: Lab, page: Page) -> None:
-    incident_button = button(page, "Lose one etcd node")
+    incident_button = button(page, "etcd-node-lost")
     incident_button.dblclick()
     wait_until(lambda: len(incidents.active(lab)) == 1, goal="one incident", timeout=30)
     [incident] = incidents.active(lab)
     [node] = incident.nodes
     wait_until(lambda: lxc_state(lab, node) == "FROZEN", goal=f"{node} frozen", timeout=10)
-    expect(tile(page, node)).to_have_class("workshop-tile frozen")
+    expect(chip(page, node)).to_have_class("workshop-chip frozen")
     expect(incident_button).to_have_text(f"Thaw {node}")
-    expect(page.locator(".workshop-log")).to_contain_text(node)
+    expect(page.locator(".workshop-chart")).to_contain_text(f"{node} frozen")
     expect(page.locator(".workshop-panel button.workshop-heal")).to_be_in_viewport()
 
     page.locator("button.workshop-heal").click()
-    expect(tile(page, node)).not_to_have_class("workshop-tile frozen")
+    expect(chip(page, node)).not_to_have_class("workshop-chip frozen")
     nothing_runs(lab)
     expect(page.locator(".workshop-foot")).to_contain_text("Cluster healthy")
     assert lxc_state(lab, node) == "RUNNING"
 
 
 def test_panel_works_by_keyboard(lab: Lab, page: Page) -> None:
-    expect(button(page, "Lose one etcd node")).not_to_have_class(re.compile("workshop-busy"))
-    button(page, "Lose one etcd node").focus()
+    expect(button(page, "etcd-node-lost")).not_to_have_class(re.compile("workshop-busy"))
+    button(page, "etcd-node-lost").focus()
     page.keyboard.press("Enter")
     wait_until(lambda: len(incidents.active(lab)) == 1, goal="one incident", timeout=30)
-    expect(button(page, "Lose one etcd node")).to_have_text(re.compile("Thaw"))
-    expect(button(page, "Lose one etcd node")).to_be_focused()
+    expect(button(page, "etcd-node-lost")).to_have_text(re.compile("Thaw"))
+    expect(button(page, "etcd-node-lost")).to_be_focused()
     heal = page.locator("button.workshop-heal")
     for _ in range(30):
         if heal.evaluate("heal => heal === document.activeElement"):
@@ -105,14 +107,14 @@ def test_panel_works_by_keyboard(lab: Lab, page: Page) -> None:
 def test_summary_stays_in_the_notebook(page: Page) -> None:
     output = cell_with(page, PANEL).locator(".jp-OutputArea")
     expect(output).to_contain_text("pg-1")
-    expect(output).to_contain_text("No incident is running")
+    expect(output).to_contain_text("No incident was running")
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])
 def test_panel_has_no_serious_barrier(page: Page, theme: str) -> None:
-    more = page.locator(".workshop-panel .jupyter-widget-Collapse-header")
+    more = page.locator("button.workshop-all")
     more.click()
-    expect(button(page, "Freeze a replica")).to_be_visible()
+    expect(page.locator(".workshop-menu")).to_be_visible()
     with dark(page, theme == "dark"):
         findings = settled(lambda: serious_findings(page, ".workshop-panel"), [])
     more.click()
@@ -135,42 +137,53 @@ def test_panel_fits_narrow_windows(page: Page, width: int) -> None:
         page.set_viewport_size({"width": 1600, "height": 1000})
 
 
+def test_incident_of_the_menu_gets_a_button_while_it_runs(lab: Lab, page: Page) -> None:
+    page.locator("button.workshop-all").click()
+    page.locator(".workshop-menu button.workshop-incident-replica-lag").click()
+    expect(page.locator(".workshop-menu")).to_be_hidden()
+    expect(page.locator("button.workshop-all")).to_be_focused()
+    expect(button(page, "replica-lag")).to_have_text(re.compile("Resume replay"))
+    expect(button(page, "replica-lag")).not_to_have_class(re.compile("workshop-busy"))
+    button(page, "replica-lag").click()
+    nothing_runs(lab)
+    expect(button(page, "replica-lag")).to_have_count(0)
+
+
 def test_frozen_primary_is_followed_on_the_chart_healed_and_read_later(lab: Lab, page: Page) -> None:
+    leader, panel, chart = lab.patroni.leader(), page.locator(".workshop-panel"), page.locator(".workshop-chart")
     recording = run_cell(page, RECORDING)
     ran(recording)
     expect(recording.locator(".jp-OutputArea")).to_contain_text("the chart is in the side panel")
-    chart = page.locator(".workshop-panel .js-plotly-plot")
-    expect(chart.locator(".gtitle, .annotation-text", has_text="pg-1 holds the leader key")).to_be_visible()
-    for width, height in ((1280, 800), (1600, 1000)):
-        page.set_viewport_size({"width": width, "height": height})
-        cell_with(page, RECORDING_ENDS)  # far below: the cell that has the recording is out of sight
-        expect(chart).to_be_in_viewport(ratio=1)
-        expect(button(page, "Freeze the primary")).to_be_in_viewport(ratio=1)
-        expect(page.locator("button.workshop-heal")).to_be_in_viewport(ratio=1)
-        assert settled(lambda: sideways(page, ".workshop-panel .workshop-foot"), []) == []
+    expect(chart).to_contain_text(f"{leader} holds the leader key. Writes succeed.")
+    assert not re.search("Simulated|[Pp]redict", panel.inner_text())
 
-    button(page, "Freeze the primary").click()
-    expect(tile(page, "pg-1")).to_have_class(re.compile("frozen"))
-    new_leader = re.compile("pg-[23] holds the leader key")
-    expect(chart.locator(".gtitle, .annotation-text", has_text=new_leader)).to_be_visible(timeout=FAILOVER_MILLISECONDS)
+    button(page, "primary-frozen").click()
+    expect(chip(page, str(leader))).to_have_class(re.compile("frozen"))
+    expect(chart).to_contain_text(re.compile(r"Simulated beforehand: 23–33\ss"))
+    expect(chart).to_contain_text(re.compile(r"took over\.\s?Writes stopped for"), timeout=FAILOVER_MILLISECONDS)
+    for size in WINDOW_SIZES:
+        page.set_viewport_size(size)
+        assert_legible(panel)
+        assert_visible_together(chart, button(page, "primary-frozen"), page.locator("button.workshop-heal"))
+        page.screenshot(path=SCREENSHOTS / f"panel-lab-{size['width']}.png")
     page.locator("button.workshop-heal").click()
-    foot = page.locator(".workshop-foot")
-    expect(foot).to_contain_text("Cluster healthy", timeout=FAILOVER_MILLISECONDS)
-    expect(foot).to_contain_text(re.compile(r"Clients waited .* s, now served by pg-[23]\."))
-    expect(foot).to_contain_text("Predicted: pg-2 or pg-3 leads after 23–33 s.")
-    expect(page.locator(".workshop-log")).to_contain_text("takes the leader key")
+    expect(page.locator(".workshop-foot")).to_contain_text("Cluster healthy", timeout=FAILOVER_MILLISECONDS)
     nothing_runs(lab)
     lab.patroni.wait_for_healthy(timeout=30)
 
     ran(run_cell(page, RECORDING_ENDS))
     await_in_cell(page, RECORDING_ENDS, DRAWN)
-    title, bars = standing_still(
-        lambda: (chart.locator(".gtitle").text_content(), chart.locator(".barlayer .point").count())
-    )
+    expect(chart).to_contain_text("This recording ended at")
+    page.screenshot(path=SCREENSHOTS / "panel-lab-ended.png")
     save(page)
     page.reload()
     opened(page)
     await_kernel(page)
     await_in_cell(page, RECORDING_ENDS, DRAWN)
-    expect(chart.locator(".gtitle")).to_have_text(title or "")
-    expect(chart.locator(".barlayer .point")).to_have_count(bars)
+    expect(chart).to_contain_text("This recording ended at")
+
+    button(page, "etcd-node-lost").click()
+    expect(chart).to_contain_text(re.compile(r"e\d frozen"))
+    expect(chart).not_to_contain_text("took over")
+    page.locator("button.workshop-heal").click()
+    nothing_runs(lab)

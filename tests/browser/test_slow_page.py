@@ -10,7 +10,7 @@ from playwright.sync_api import Page, expect
 
 from labhelpers.recording.recording_file import RecordingWriter
 from tests.support.jupyterlab import JupyterLab, cell_with, open_notebook, opened, run_cell, save
-from tests.support.scenes import MEMBERS, frozen_primary
+from tests.support.scenes import frozen_primary
 
 pytestmark = [pytest.mark.browser]
 
@@ -33,7 +33,7 @@ def test_live_chart_follows_the_recording_though_its_code_came_late(
     follow = f"""
 from pathlib import Path
 from labhelpers.recording.charts.live import LiveFigure
-live = LiveFigure(Path({str(path)!r}), {MEMBERS!r})
+live = LiveFigure(Path({str(path)!r}))
 live.start()
 live.widget"""
     page.add_init_script(LATE_MODULES)
@@ -44,7 +44,7 @@ live.widget"""
     with closing(RecordingWriter(path)) as writer:
         for record in frozen_primary():
             writer.write(record)
-    expect(chart.locator(".gtitle")).to_contain_text("pg-2 holds the leader key")
+    expect(chart).to_contain_text("pg-2 took over")
 
     save(page)
     for _ in range(RELOADS):
@@ -53,4 +53,4 @@ live.widget"""
         expect(chart.or_(page.get_by_text(NOT_RESTORED))).to_be_visible()
         if chart.is_visible():
             break
-    expect(chart.locator(".gtitle")).to_contain_text("pg-2 holds the leader key")
+    expect(chart).to_contain_text("pg-2 took over")

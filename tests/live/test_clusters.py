@@ -79,8 +79,8 @@ def test_an_incident_strikes_a_second_instance_and_ends_with_it() -> None:
     try:
         shop.patroni.wait_for_healthy(node, timeout=90)
         shop.patroni.patch_config({"loop_wait": 1})
-        tiles = {tile.node: str(tile) for tile in panel_state(incidents.engine(shop).lab_state()).tiles}
-        assert [name for name in lab.topology.postgres if "leader" in tiles[name].lower()] == [node]
+        chips = {chip.node: str(chip) for chip in panel_state(incidents.engine(shop).lab_state()).chips}
+        assert [name for name in lab.topology.postgres if "leader" in chips[name].lower()] == [node]
         main, crashed = postmasters()
         assert incidents.inject(shop, "postgres-crash").nodes == (node,)
         wait_until(lambda: not incidents.active(lab), goal="the end of the incident", timeout=40)

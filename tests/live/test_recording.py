@@ -125,7 +125,7 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
     mark = session.recording.marks[0]
     assert mark.what == "primary-frozen", "noticed in the journal, without being told"
     assert mark.until is not None
-    assert mark.simulated == prediction.simulated and mark.measured_seconds == pytest.approx(outage.seconds, abs=0.01)
+    assert (mark.high_seconds, mark.measure) == (prediction.high_seconds, "first commit")
 
     ordinary, pinned = session.account()
     # Asynchronous replication: what was acknowledged just before the fault may not have left the node.

@@ -1,4 +1,4 @@
-"""The sources of predictions agree: the precomputed table, a separate process and the background."""
+"""The sources of predictions agree: the precomputed table and a separate process."""
 
 from __future__ import annotations
 
@@ -9,22 +9,18 @@ import pytest
 from patroni.version import __version__
 
 from labhelpers.common.state_files import decode
-from labhelpers.common.waiting import wait_until
 from labhelpers.incidents import precompute_predictions
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.prediction import (
-    BackgroundPredictor,
     Prediction,
     Settings,
     SimQuery,
-    cached_prediction,
     healthy,
     predict,
 )
 from labhelpers.incidents.prediction.cached_predictor import TABLE, simulated
 from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.incidents.prediction.worker import answer
-from labhelpers.jupyter.widgets.panel_model import panel_state
 from labhelpers.simulation import Fault
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.report.cluster_cli_options import ClusterOptions
@@ -69,18 +65,8 @@ def test_a_failure_is_said_and_the_next_question_is_answered() -> None:
     assert after.mechanism == "failover"
 
 
-def test_in_the_background_an_estimate_comes_first() -> None:
-    question = healthy(MEMBERS, ETCD_MEMBERS, Settings.from_config({"ttl": 47})).ask(FROZEN)
-    predictor = BackgroundPredictor()
-    assert predictor.so_far(question) is None
-    predictor.want([question])
-    assert wait_until(lambda: predictor.so_far(question), goal="an estimate", timeout=300, every=0.01).all_runs == 1
-    assert wait_until(lambda: cached_prediction(question), goal="all runs", timeout=300).all_runs == RUNS
-
-
 @pytest.mark.parametrize("name", ["primary-frozen", "postgres-hung", "dcs-lost"])
-def test_panel_break_and_simulate_say_the_same(name: str, engine: Engine, tmp_path: Path) -> None:
-    [card] = [card for card in panel_state(engine.lab_state()).cards if card.key == name]
+def test_break_and_simulate_say_the_same(name: str, engine: Engine, tmp_path: Path) -> None:
     prediction = engine.inject(name).prediction
     file = tmp_path / "settings.yml"
     file.write_text(json.dumps({"ttl": 30, **DEBIANS.written}), encoding="utf-8")
@@ -88,5 +74,4 @@ def test_panel_break_and_simulate_say_the_same(name: str, engine: Engine, tmp_pa
     with Simulator(range(RUNS)) as simulator:
         [effect] = next(simulator.results(description, [scenario_named(description, name)])).effects
     span = effect.outage or effect.stops_after
-    assert predict(card.question) == prediction
     assert span and (span_text(span), set(effect.writers)) == (prediction.interval, set(prediction.leaders))

@@ -124,10 +124,11 @@ def test_button_in_jupyterlab_freezes_a_node(lab: Lab, tmp_path: Path) -> None:
         jupyterlab.page_of(browser) as page,
     ):
         jupyterlab.open_notebook(page, server, f"en/{file.name}.ipynb")
-        for cell in ("%chapter 07", "panel.open(lab)"):
+        for cell in ("%chapter 07", "panel.open(lab"):
             jupyterlab.ran(jupyterlab.run_cell(page, cell))
-        page.locator(".workshop-card", has_text="Lose one etcd node").locator("button.workshop-go").click()
-        frozen_tile = page.locator(".workshop-tile.frozen")
-        expect(frozen_tile).to_have_count(1, timeout=jupyterlab.PATIENCE_MILLISECONDS)
+        page.locator("button.workshop-all").click()
+        page.locator(".workshop-menu button.workshop-incident-etcd-node-lost").click()
+        frozen_chip = page.locator(".workshop-chip.frozen")
+        expect(frozen_chip).to_have_count(1, timeout=jupyterlab.PATIENCE_MILLISECONDS)
         [node] = [node for node in lab.topology.etcd if cluster_lab.lxc_state(lab, node) == "FROZEN"]
-        expect(frozen_tile).to_contain_text(node)
+        expect(frozen_chip).to_contain_text(node)

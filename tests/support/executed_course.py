@@ -11,7 +11,7 @@ from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.find_chapters import read_course
 from labhelpers.course.authoring.generate_notebooks import generate
 from labhelpers.recording.charts.embed_in_notebook import bundle
-from labhelpers.recording.charts.incident import headline, incident_figure
+from labhelpers.recording.charts.incident import incident_figure
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.recording_file import Recording
 from tests.support import scenes
@@ -197,4 +197,5 @@ def chart() -> dict[str, Any]:
     """Return the output formats of a real figure, drawn from a recorded scene."""
     recording = Recording(scenes.frozen_primary(end=40.0))
     outage = measure_outage(recording, prediction=predict("failover"))
-    return bundle(incident_figure(recording, outage), headline(recording, outage, []))
+    figure = incident_figure(recording, outage)
+    return bundle(figure, figure.layout.meta)

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from typing import Any
 
 from labhelpers.incidents.prediction import Mechanism, Prediction
 from labhelpers.recording.record_types import (
@@ -61,7 +63,7 @@ def frozen_primary(
             until=ZERO + thaw,
             low_seconds=20,
             high_seconds=43,
-            leaders=("pg-2", "pg-3"),
+            measure="first commit",
         ),
     ]
     for tick in range(int(end * 4)):
@@ -170,3 +172,52 @@ def predict(mechanism: Mechanism, leaders: tuple[str, ...] = ()) -> Prediction:
     """A prediction for these scenes, in which pg-1 led before. Its interval is made up, as they are."""
     low, high = {"none": (0, 0), "restart": (0, 15), "read-only": (10, 30)}.get(mechanism, (20, 43))
     return Prediction(mechanism, low, high, leaders, old_leader="pg-1", simulated=(low + 2, high - 2))
+
+
+SECOND_SCENE_SECONDS = 640.0
+
+
+def two_incidents() -> list[Record]:
+    """pg-1 is frozen at 20 s and thawed ten minutes later; pg-2 at 660 s, until 715 s. One client is pinned to pg-1.
+
+    The records are in the order in which a live chart would get them, except that a mark has its end from the start.
+    """
+    ordinary, pinned = "app-0a1b2c", "at-pg-1-3d4e5f"
+    records = [*frozen_primary(thaw=620, end=SECOND_SCENE_SECONDS, rate=10), ClientInfo(ZERO, pinned, "pg-1", 10.0)]
+    records += [
+        _repeated(record) for record in frozen_primary(rate=10) if record.at > ZERO or isinstance(record, MemberSample)
+    ]
+    for sequence, at in enumerate([*range(200), *range(6201, 6205)]):
+        records.append(Attempt(ZERO + at / 10, ZERO + at / 10, pinned, sequence, 1, "acknowledged", "pg-1", 3))
+    records = [
+        replace(record, client=ordinary)
+        if isinstance(record, Attempt | ClientInfo) and record.client == "app-1"
+        else record
+        for record in records
+    ]
+    return sorted(records, key=lambda record: getattr(record, "finished", record.at))
+
+
+def _repeated(record: Any) -> Any:
+    """The same record in the second scene: later, on the next timeline, and with pg-1 and pg-2 exchanged."""
+    other = {"pg-1": "pg-2", "pg-2": "pg-1"}
+    changes: dict[str, Callable[[Any], object]] = {
+        **dict.fromkeys(("at", "finished", "until"), lambda at: at + SECOND_SCENE_SECONDS),
+        **dict.fromkeys(("member", "node", "holder"), lambda node: other.get(node, node)),
+        "nodes": lambda nodes: tuple(other[node] for node in nodes),
+        "timeline": lambda timeline: timeline + 1,
+        "sequence": lambda sequence: sequence + 10_000,
+        "id": lambda _: "m2",
+    }
+    values = {name: getattr(record, name, None) for name in changes}
+    return replace(record, **{name: changes[name](value) for name, value in values.items() if value is not None})
+
+
+def until(records: Iterable[Record], seconds: float) -> list[Record]:
+    """What a recording of the scene contains after so many seconds."""
+    now = ZERO + seconds
+    return [
+        replace(record, until=None) if isinstance(record, Mark) and (record.until or 0) > now else record
+        for record in records
+        if getattr(record, "finished", record.at) <= now
+    ]

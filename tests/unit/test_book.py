@@ -240,7 +240,7 @@ def test_chart_has_its_data_its_still_picture_and_its_words(book: Book) -> None:
     chart = first(soup(book, "en/05_switchover.html"), "figure.chart")
     assert len(json.loads(first(chart, "script").get_text())["data"]) > 1
     assert chart.select_one(".still svg")
-    assert first(chart, "figcaption").get_text().startswith("pg-1 frozen")
+    assert first(chart, "figcaption").get_text().startswith("pg-2 took over")
 
 
 def test_places_are_the_same_in_both_languages(book: Book) -> None:

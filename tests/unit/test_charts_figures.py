@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import replace
 from html.parser import HTMLParser
-from itertools import pairwise
 from pathlib import Path
 from statistics import median
 from types import FrameType
@@ -23,18 +22,21 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.recording.charts.chart_data import chart_data_of
 from labhelpers.recording.charts.chart_widget import ChartWidget, Drawing
 from labhelpers.recording.charts.embed_in_notebook import LARGEST_BYTES, PLOTLY_MIME, bundle
-from labhelpers.recording.charts.incident import headline, incident_figure
-from labhelpers.recording.charts.live import SHOWN_SECONDS, LiveFigure, status
+from labhelpers.recording.charts.headline import final_headline, live_headline
+from labhelpers.recording.charts.incident import incident_figure
+from labhelpers.recording.charts.live import LiveFigure
+from labhelpers.recording.charts.markers import markers_of
 from labhelpers.recording.charts.outage_phases import phases_figure
-from labhelpers.recording.charts.overlays import band_annotations
+from labhelpers.recording.charts.palette import behind_white
 from labhelpers.recording.charts.plotly_to_svg import picture
-from labhelpers.recording.charts.plotly_traces import Window
+from labhelpers.recording.charts.time_axis import episode_starts, final_axis, live_axis
 from labhelpers.recording.commit_audit import account_for
 from labhelpers.recording.outage import Outage, measure_outage
-from labhelpers.recording.record_types import Attempt, KeyEvent, Mark, MemberSample, NodeChange, Record
+from labhelpers.recording.record_types import Attempt, KeyEvent, Mark, MemberSample, Record
 from labhelpers.recording.recording_file import Recording, RecordingWriter
 from tests.support import scenes
 from tests.support.scenes import predict
+from tests.support.scripted_panel import accounts_of
 
 Z = scenes.ZERO
 
@@ -56,22 +58,58 @@ def lanes(figure: Any) -> dict[str, Any]:
     return bars
 
 
-def test_title_is_the_finding(recording: Recording, outage: Outage) -> None:
+def texts_of(figure: Any) -> str:
+    return " ".join(note.text for note in figure.layout.annotations).replace("\u00a0", " ")
+
+
+def test_headline_is_the_finding(recording: Recording, outage: Outage) -> None:
     rows = {"pg-2": {"app-1": {a.sequence for a in recording.attempts if a.outcome == "acknowledged"}}}
     account = account_for("app-1", recording.attempts, rows, "pg-2")
-    title = incident_figure(recording, outage, [account]).layout.title.text.replace("<br>", " ")
-    assert title.startswith("pg-1 frozen: pg-2 took over from pg-1; clients waited 32.2 s; 0 of 1,5")
+    figure = incident_figure(recording, outage, [account])
+    assert figure.layout.annotations[0].text == "pg-2 took over. Writes stopped for 32.2 s."
+    assert figure.layout.meta.endswith("Simulated beforehand: 20–43\u00a0s. No acknowledged commit was lost.")
 
 
-def test_title_counts_what_was_lost(recording: Recording, outage: Outage) -> None:
+def test_headline_counts_what_was_lost(recording: Recording, outage: Outage) -> None:
     account = account_for("app-1", recording.attempts[:10], {"pg-2": {}}, "pg-2")
-    assert "10 of 10 acknowledged commits lost" in headline(recording, outage, [account])
+    assert "10 of 10 acknowledged commits were lost." in incident_figure(recording, outage, [account]).layout.meta
 
 
-def test_titles_do_not_call_an_unmeasured_outage_none(recording: Recording, outage: Outage) -> None:
+def test_headlines_do_not_call_an_unmeasured_outage_none(recording: Recording, outage: Outage) -> None:
     unmeasured = replace(outage, wrote_before=False, last_commit_at=None, first_commit_at=None)
-    assert "no client had written before the fault" in headline(recording, unmeasured, [])
-    assert phases_figure(unmeasured).layout.title.text == "The outage was not measured"
+    assert "The outage was not measured" in incident_figure(recording, unmeasured).layout.meta
+    assert phases_figure(unmeasured).layout.meta == "The outage was not measured"
+
+
+@pytest.mark.parametrize(
+    ("seconds", "present", "past"),
+    [
+        (15, "pg-1 holds the leader key. Writes succeed.", "pg-1 was still the leader. Writes did not stop."),
+        (45, "pg-1 holds the leader key. No commit for 25 s.", "pg-1 was still the leader. Writes had not resumed."),
+        (50, "Nobody holds the leader key. No commit for 30 s.", "Nobody held the leader key. Writes had not resumed."),
+        (60, "pg-2 took over. Writes stopped for 32.2 s.", "pg-2 took over. Writes stopped for 32.2 s."),
+    ],
+)
+def test_only_a_running_recording_is_described_in_the_present_tense(seconds: float, present: str, past: str) -> None:
+    chart_data = chart_data_of(scenes.until(scenes.frozen_primary(end=61), seconds))
+    assert " ".join(live_headline(chart_data).findings) == present
+    assert " ".join(final_headline(chart_data).findings) == past
+
+
+@pytest.mark.parametrize(
+    ("measure", "sentence"),
+    [
+        ("first commit", "Simulated beforehand: 10–30\u00a0s."),
+        ("last commit", "Simulated beforehand: writes stop after 10–30\u00a0s."),
+        ("promotion", "Simulated beforehand: a promotion after 10–30\u00a0s."),
+    ],
+)
+def test_prediction_names_its_event_until_another_incident_begins(measure: str, sentence: str) -> None:
+    first = Mark(Z + 5, "m1", "replica-power-cut", ("pg-3",), low_seconds=10, high_seconds=30, measure=measure)
+    second = Mark(Z + 6, "m2", "replica-power-cut", ("pg-2",))
+    assert sentence in live_headline(chart_data_of([scenes.header(), first])).details
+    for marks in ([], [first, second]):
+        assert "Simulated" not in str(live_headline(chart_data_of([scenes.header(), *marks])))
 
 
 def test_role_is_told_by_fill_and_by_word(recording: Recording, outage: Outage) -> None:
@@ -81,14 +119,14 @@ def test_role_is_told_by_fill_and_by_word(recording: Recording, outage: Outage) 
         bars["text"], bars["marker"]["color"], bars["marker"]["pattern"]["shape"], strict=True
     ):
         by_word.setdefault(text.split(" · ")[0], set()).add((fill, pattern))
-    assert by_word["leader"] == {("#0072B2", ""), ("#D55E00", "")}
+    assert by_word["leader"] == {("#0072B2", ""), (behind_white("#D55E00"), "")}
     assert all(fill.startswith("rgba") and not pattern for fill, pattern in by_word["replica"])
     assert {pattern for _, pattern in by_word["frozen"]} == {"/"}
 
 
 def test_timeline_is_written_on_the_lane(recording: Recording, outage: Outage) -> None:
     texts = lanes(incident_figure(recording, outage))["text"]
-    assert "leader · TL 3" in texts
+    assert "replica · TL 3" in texts
     assert "leader · TL 4" in texts
 
 
@@ -98,99 +136,104 @@ def test_two_leaders_are_visible_and_said() -> None:
     texts = lanes(figure)["text"]
     assert "writable, no Patroni · TL 3" in texts
     assert "leader · TL 4" in texts
-    assert "two nodes accepted writes for 2" in figure.layout.title.text.replace("<br>", " ")
+    assert "Two nodes accepted writes for 2" in figure.layout.meta
 
 
-def test_incident_is_shaded_and_the_prediction_is_a_band(recording: Recording, outage: Outage) -> None:
-    layout = incident_figure(recording, outage).to_dict()["layout"]
-    spans = [(s["x0"], s["x1"], s["yref"]) for s in layout["shapes"] if s["type"] == "rect"]
-    assert spans == [(20.0, 75.0, "paper"), (40.0, 63.0, "y3 domain")]
-    words = [note["text"] for note in layout["annotations"]]
-    assert {"pg-1 frozen", "key gone 28.5 s", "pg-2 leads 31.8 s", "thawed"} <= set(words)
-    assert "predicted 20–43 s: pg-2 or pg-3" in words
-    assert "<b>32.2 s</b> without a commit" in words
+def test_events_are_numbered_markers_with_a_legend(recording: Recording, outage: Outage) -> None:
+    figure = incident_figure(recording, outage)
+    numbers = [(note.text, note.x) for note in figure.layout.annotations if note.showarrow]
+    assert numbers == [("1", 0), ("2", 28.5), ("3", 31.8), ("4", 55)]
+    events = ("pg-1 frozen", "leader key gone after 28.5 s", "pg-2 promoted after 31.8 s", "pg-1 thawed")
+    for number, event in enumerate(events, start=1):
+        assert f"<b>{number}</b> {event}" in texts_of(figure)
 
 
-@pytest.mark.parametrize(
-    ("leaders", "words"),
-    [(("pg-3",), "predicted 10–30 s: pg-3"), ((), "predicted 10–30 s: no leader"), (None, "predicted 10–30 s")],
-)
-def test_the_band_says_who_was_predicted_to_lead(leaders: tuple[str, ...] | None, words: str) -> None:
-    mark = Mark(Z + 5, "m1", "dcs-lost", ("e1",), low_seconds=10, high_seconds=30, leaders=leaders)
-    annotations = incident_figure(Recording([scenes.header(), mark]), end=60).layout.annotations
-    assert words in [note.text for note in annotations]
-
-
-def test_a_prediction_that_another_incident_overtook_is_not_drawn() -> None:
-    first = Mark(Z + 5, "m1", "replica-power-cut", ("pg-3",), is_incident=True, low_seconds=14, high_seconds=29)
-    second = Mark(Z + 6, "m2", "replica-power-cut", ("pg-2",), is_incident=True)
-    for marks, is_drawn in (([first], True), ([first, second], False)):
-        layout = incident_figure(Recording([scenes.header(), *marks]), end=60).layout
-        assert any(note.text.startswith("predicted") for note in layout.annotations) is is_drawn
-        assert any(shape.yref == "y3 domain" and shape.type == "rect" for shape in layout.shapes) is is_drawn
-
-
-def test_the_band_says_only_when_where_there_is_no_room_for_who(recording: Recording) -> None:
-    window = Window(50.0, 70.0, pixels=240)
-    notes = band_annotations(chart_data_of(recording.records), window)
-    assert "predicted 20–43 s" in [note["text"] for note in notes]
+def test_events_beyond_the_room_for_markers_are_counted() -> None:
+    marks = [Mark(Z + second, f"m{second}", "note", label_en=f"note {second}") for second in range(1, 21)]
+    texts = texts_of(incident_figure(Recording([scenes.header(), *marks]), end=60))
+    assert "<b>1</b> note 1 " in texts and "<b>12</b> note 20" in texts and "8 events have no marker" in texts
 
 
 def test_patroni_frozen_alone_is_neither_a_frozen_node_nor_a_thaw() -> None:
-    mark = Mark(scenes.ZERO + 20, "m1", "patroni-frozen", ("pg-1",), until=scenes.ZERO + 75)
-    records = [record for record in scenes.frozen_primary() if not isinstance(record, Mark | NodeChange)]
-    words = {note["text"] for note in incident_figure(Recording([*records, mark])).to_dict()["layout"]["annotations"]}
-    assert {"pg-1: Patroni frozen", "healed"} <= words
-    assert not {"pg-1 frozen", "thawed"} & words
+    mark = Mark(Z + 20, "m1", "patroni-frozen", ("pg-1",), until=Z + 75)
+    markers = markers_of(chart_data_of([scenes.header(), mark]))
+    assert [marker.text for marker in markers] == ["pg-1: Patroni frozen", "pg-1: healed"]
 
 
-def test_time_axis_tells_the_time_of_day(recording: Recording) -> None:
-    header = scenes.header()
-    assert incident_figure(recording).layout.xaxis.title.text == f"seconds since {header.began_at}"
+def test_time_axis_starts_just_before_the_incident_and_tells_its_time_of_day(recording: Recording) -> None:
+    axis = incident_figure(recording).layout.xaxis
+    assert axis.range[0] == pytest.approx(-10, abs=0.1)
+    assert axis.title.text == f"seconds since the incident, {scenes.header().time_of_day(Z + 20)}"
 
 
-def test_lost_commits_are_drawn(recording: Recording, outage: Outage) -> None:
-    account = account_for("app-1", recording.attempts, {"pg-2": {}}, "pg-2")
-    figure = incident_figure(recording, outage, [account])
-    assert len(figure.to_dict()["data"][-1]["x"]) == account.acknowledged
+@pytest.mark.slow
+def test_failover_keeps_its_width_for_ten_minutes_and_gives_way_to_the_next_incident() -> None:
+    records = scenes.two_incidents()
+    axis = live_axis(chart_data_of(scenes.until(records, 615)))
+    assert (axis.begin, axis.zero) == (Z + 10, Z + 20)
+    assert axis.position(Z + 52) == 32 and axis.span < 90
+    ticks = axis.ticks(400)
+    assert "…" in ticks.values() and int(list(ticks.values())[-1]) > 580
+    chart_data = chart_data_of(records)
+    assert live_axis(chart_data).zero == Z + 660
+    assert final_axis(chart_data).zero == Z + 20
+    assert final_headline(chart_data).findings[:2] == ("pg-2 frozen:", "pg-1 took over.")
+
+
+def test_time_is_not_compressed_where_only_the_lag_changes() -> None:
+    chart_data = chart_data_of([scenes.header(), Mark(Z + 5, "m", "replica-lag", ("pg-2",)), KeyEvent(Z + 600, "held")])
+    assert live_axis(chart_data).compressed == ()
+
+
+def test_switchover_from_a_terminal_is_an_episode_and_a_failover_belongs_to_its_incident() -> None:
+    holders = {0: "pg-1", 30: None, 31: "pg-2", 200: None, 201: "pg-1"}
+    keys = [KeyEvent(Z + at, "held" if holder else "absent", holder) for at, holder in holders.items()]
+    mark = Mark(Z + 5, "m", "patroni-crash", ("pg-1",), until=Z + 20)
+    assert episode_starts(chart_data_of([scenes.header(), mark, *keys])) == [Z + 5, Z + 200]
+
+
+@pytest.mark.slow
+def test_each_client_has_a_strip_with_its_outages_and_its_lost_commits() -> None:
+    recording = Recording(scenes.two_incidents())
+    figure = incident_figure(recording, accounts=accounts_of(recording))
+    assert figure.layout.yaxis3.ticktext == ("multi-host", "pinned to pg-1")
+    strips = figure.data[-1]
+    bars = sorted(zip(strips.y, strips.base, strips.hovertext, strict=True))
+    assert [hover.partition("<br>")[0] for row, _, hover in bars if row == 1] == [
+        "commits on pg-1",
+        "no commit for 600.2 s",
+        "lost commits on pg-1",
+        "no commit for 130 s",
+    ]
+    assert "lost commits on pg-1" in texts_of(figure)
 
 
 def test_recording_without_anything_makes_a_figure() -> None:
-    figure = incident_figure(Recording([scenes.header()]))
-    assert figure.layout.title.text == "Nothing was disturbed"
+    assert incident_figure(Recording([scenes.header()])).layout.meta == "Nothing was recorded."
 
 
 def test_figure_adapts_to_its_pane(recording: Recording, outage: Outage) -> None:
     layout = incident_figure(recording, outage).layout
     assert layout.autosize
     assert layout.width is None
-    assert layout.plot_bgcolor == "rgba(0,0,0,0)"
 
 
 def test_french_figure_speaks_french(recording: Recording, outage: Outage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
     figure = incident_figure(recording, outage)
-    assert "les clients ont attendu 32,2 s" in figure.layout.title.text
-    assert {"secondaire · TL 3", "clé : pg-1"} <= set(lanes(figure)["text"])
-    assert "clé perdue 28,5 s" in [note.text for note in figure.layout.annotations]
+    assert "Écritures interrompues pendant 32,2 s" in figure.layout.meta
+    assert "secondaire · TL 3" in lanes(figure)["text"]
+    assert "pg-2 promu après 31,8 s" in texts_of(figure)
 
 
-def test_phases_say_who_was_predicted_to_lead(recording: Recording) -> None:
-    outage = measure_outage(recording, prediction=predict("failover", leaders=("pg-2", "pg-3")))
-    assert outage is not None
-    words = [note.text for note in phases_figure(outage).layout.annotations]
-    assert any(text.startswith("predicted 20–43 s: pg-2 or pg-3<br>") for text in words)
-
-
-def test_phases_stand_beside_the_prediction(outage: Outage) -> None:
+def test_phases_stand_above_the_prediction(outage: Outage) -> None:
     layout = phases_figure(outage).to_dict()["layout"]
-    words = " ".join(note["text"] for note in layout["annotations"])
-    assert "predicted 20–43 s" in words
-    assert [shape["x0"] for shape in layout["shapes"] if shape["type"] == "line"] == [22, 41]
-    assert [note["x"] for note in layout["annotations"] if note["text"] == "●"] == [pytest.approx(32.14, abs=0.01)]
-    for name in ("detect", "elect", "promote", "reconnect"):
-        assert name in words
-    assert layout["title"]["text"] == "Where the 32.1 s went"
+    rows = [row.partition(":")[0] for row in layout["yaxis"]["ticktext"]]
+    assert rows == ["detect", "elect", "promote", "reconnect", "simulated"]
+    lines = [shape["x0"] for shape in layout["shapes"] if shape["type"] == "line"]
+    assert lines == [22, 41, pytest.approx(32.14, abs=0.01)]
+    assert layout["meta"].startswith("Where the 32.2 s went"), "the same number as in the other chart"
+    assert "the leader key expires after its ttl" in layout["meta"]
 
 
 class Tags(HTMLParser):
@@ -238,7 +281,7 @@ def test_still_picture_is_well_formed_and_shows_the_lanes(recording: Recording, 
     for figure in (incident_figure(recording, outage), phases_figure(outage)):
         ET.fromstring(picture(json.loads(figure.to_json()), "p"))
     texts = picture(json.loads(incident_figure(recording, outage).to_json()), "p")
-    for word in ("leader · TL 3", "frozen", "key: pg-2", "without a commit", "pg-3"):
+    for word in ("leader · TL 4", "frozen", "leader key", "no commit for 32.2 s", "pg-3"):
         assert word in texts
 
 
@@ -291,7 +334,7 @@ def bytecodes(call: Callable[[], object]) -> int:
 
 @pytest.mark.slow
 def test_live_figure_does_not_grow_slower_in_an_hour(recording: Recording) -> None:
-    live = LiveFigure(None, scenes.MEMBERS)
+    live = LiveFigure(None)
     costs: list[int] = []
     sizes: list[int] = []
     batch: list[Record] = []
@@ -306,16 +349,13 @@ def test_live_figure_does_not_grow_slower_in_an_hour(recording: Recording) -> No
     early, late = median(costs[fifth : 2 * fifth]), median(costs[-fifth:])
     assert late < 1.3 * early, "the median update of the last fifth costs what an early one did"
     assert max(sizes[-fifth:]) < 1.3 * max(sizes[fifth : 2 * fifth])
-    begin = live.chart_data.begin or 0.0
-    window = [at for at, _ in live.chart_data.acknowledged["pg-1"].points(begin + 3600 - SHOWN_SECONDS)]
-    assert len(window) >= 200, "the last minutes are drawn as densely as the first ones"
-    assert all(later - earlier < 5.0 for earlier, later in pairwise(window))
-    assert len(live.chart_data.acknowledged["pg-1"]) <= live.chart_data.acknowledged["pg-1"].limit
-    assert len(live.chart_data.lag["pg-2"].points(begin + 3600 - SHOWN_SECONDS)) >= 50
+    axis = live_axis(live.chart_data)
+    assert axis.zero == Z + 3000, "the last change of leader is still shown"
+    assert len(live.chart_data.lag["pg-2"].points(axis.begin)) >= 200
 
 
 def test_live_figure_sends_nothing_where_nothing_changed() -> None:
-    live = LiveFigure(None, scenes.MEMBERS)
+    live = LiveFigure(None)
     live.chart_data.feed(scenes.frozen_primary(end=30, thaw=29))
     assert live.update()
     assert not live.update()
@@ -326,7 +366,7 @@ def test_change_waits_until_the_browser_has_drawn_the_one_before(tmp_path: Path)
     with closing(RecordingWriter(path)) as writer:
         for record in scenes.frozen_primary(end=30, thaw=29):
             writer.write(record)
-    live = LiveFigure(path, scenes.MEMBERS, every=0.02, draw_timeout=60)
+    live = LiveFigure(path, every=0.02, draw_timeout=60)
     live.start()
     try:
         assert not live.drawing.is_drawn
@@ -334,10 +374,10 @@ def test_change_waits_until_the_browser_has_drawn_the_one_before(tmp_path: Path)
         live.drawing.drawn = 0  # as a browser reports it
         wait_until(lambda: live.drawing.figure["number"] == 1, goal="the first change", timeout=10)
         assert not live.drawing.is_drawn
-        assert live.drawing.figure["layout"]["title"]["text"]
+        assert live.drawing.figure["layout"]["meta"]
     finally:
         live.stop()
-    assert "has stopped" not in live.drawing.figure["layout"]["title"]["text"]
+    assert "has stopped" not in live.drawing.figure["layout"]["meta"]
 
 
 def test_chart_that_cannot_be_drawn_says_so_until_it_can(tmp_path: Path) -> None:
@@ -346,26 +386,24 @@ def test_chart_that_cannot_be_drawn_says_so_until_it_can(tmp_path: Path) -> None
         writer.write(scenes.header())
     with path.open("a", encoding="utf-8") as file:
         file.write(f'{{"record": "member", "at": {Z + 1}, "member": "pg-2", "lag_bytes": {10**400}}}\n')
-    live = LiveFigure(path, scenes.MEMBERS, every=60)
-    before = live.drawing.figure
+    live = LiveFigure(path, every=60)
     live.drawing.drawn = 0  # as a browser reports it
     live.start()
     try:
         wait_until(lambda: live.drawing.figure["number"] == 1, goal="the title", timeout=10)
     finally:
         live.stop()
-    title = live.drawing.figure["layout"]["title"]["text"].replace("<br>", " ")
+    title = live.drawing.figure["layout"]["meta"]
     assert title.startswith("This chart has stopped: OverflowError(") and "too large" in title
-    assert live.drawing.figure["data"] == before["data"]
     assert live.update()
-    assert live.drawing.figure["layout"]["title"]["text"] == "Waiting for etcd"
+    assert live.drawing.figure["layout"]["meta"].startswith("Waiting for etcd")
     live._show_error(ValueError("<many>"))
-    assert "&lt;many&gt;" in live.drawing.figure["layout"]["title"]["text"]
+    assert "&lt;many&gt;" in live.drawing.figure["layout"]["annotations"][0]["text"]
 
 
 def test_live_figure_stops_at_once_where_nobody_draws(monkeypatch: pytest.MonkeyPatch) -> None:
     """Also where the stop falls between the thread's last look and its wait."""
-    live = LiveFigure(None, scenes.MEMBERS, draw_timeout=60)
+    live = LiveFigure(None, draw_timeout=60)
     clear, is_looking = live._awake.clear, threading.Event()
 
     def clear_late() -> None:
@@ -383,13 +421,13 @@ def test_live_figure_stops_at_once_where_nobody_draws(monkeypatch: pytest.Monkey
 
 def test_plotly_comes_beside_the_code_of_the_chart() -> None:
     """It is 4 MB, and a page loads it once for all charts."""
-    state = ChartWidget(Drawing({"data": [], "layout": {}, "config": {}})).get_state()
+    state = ChartWidget(Drawing({"data": [], "layout": {}})).get_state()
     assert len(state["_esm"]) < 10_000
     assert len(state["library"]) > 1_000_000
 
 
 def test_figure_is_numbered_json_without_a_kernels_help() -> None:
-    live = LiveFigure(None, scenes.MEMBERS)
+    live = LiveFigure(None)
     live.chart_data.feed(scenes.frozen_primary())
     assert live.update()
     figure_state = Drawing(live.drawing.figure).get_state("figure")["figure"]
@@ -397,14 +435,13 @@ def test_figure_is_numbered_json_without_a_kernels_help() -> None:
     assert len(figure_state["data"][0]["y"]) == len(figure_state["data"][0]["marker"]["color"]) > 0
 
 
-def test_live_title_says_how_long_clients_have_been_waiting() -> None:
-    live = LiveFigure(None, scenes.MEMBERS)
-    scene = sorted(scenes.frozen_primary(), key=lambda r: getattr(r, "finished", r.at))
-    live.chart_data.feed(record for record in scene if getattr(record, "finished", record.at) <= Z + 45)
-    assert status(live.chart_data) == "pg-1 holds the leader key; clients have been waiting for 25.0 s"
+def test_live_figure_fills_the_size_that_the_browser_reports() -> None:
+    live = LiveFigure(None, fills=True)
+    live.chart_data.feed(scenes.frozen_primary(end=30, thaw=29))
+    live.drawing.size = [500, 700]
+    assert live.update()
+    assert live.drawing.figure["layout"]["height"] == 700
 
 
-def test_live_title_says_that_two_accept_writes() -> None:
-    live = LiveFigure(None, scenes.MEMBERS)
-    live.chart_data.feed(sorted(scenes.two_leaders(), key=lambda r: r.at))
-    assert "pg-1 and pg-2 both accept writes" in status(live.chart_data)
+def test_live_headline_says_that_two_accept_writes() -> None:
+    assert live_headline(chart_data_of(scenes.two_leaders())).findings[0] == "pg-1 and pg-2 both accept writes."

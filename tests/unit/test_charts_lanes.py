@@ -9,11 +9,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labhelpers.recording.charts.axes import byte_ticks, fits, second_ticks
+from labhelpers.recording.charts.axes import byte_ticks, second_ticks
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
-from labhelpers.recording.charts.downsampling import Thinned, scattered, thin
+from labhelpers.recording.charts.downsampling import Thinned, thin
 from labhelpers.recording.charts.palette import MEMBER_COLOURS, member_colour, rgba
 from labhelpers.recording.charts.role_lanes import MemberLane, Stretches, lane_state, words
+from labhelpers.recording.charts.text_layout import spread, text_width, wrap
 from labhelpers.recording.record_types import Attempt, ClientEnd, ClientInfo, KeyEvent, Mark, MemberSample, NodeChange
 from tests.support import scenes
 
@@ -145,11 +146,11 @@ def test_clients_pause_is_a_gap_and_its_end_is_not_an_outage() -> None:
     digest.feed([scenes.header(), ClientInfo(Z, "app", None, 20.0)])
     for at in (0.0, 0.05, 9.0, 9.05):
         digest.add(Attempt(Z + at, Z + at + 0.004, "app", 1, 1, "acknowledged", "pg-1", 3))
-    assert digest.gaps == [(Z + 0.054, Z + 9.004)]
+    assert [(pause.begin, pause.end) for pause in digest.pauses] == [(Z + 0.054, Z + 9.004)]
     digest.add(KeyEvent(Z + 20, "held", "pg-1", 5))
-    assert digest.waiting_since == Z + 9.054
-    digest.add(ClientEnd(Z + 20, "app"))
-    assert digest.waiting_since is None
+    assert (digest.pauses[-1].what, digest.pauses[-1].begin) == ("waiting", Z + 9.054)
+    digest.add(ClientEnd(Z + 9.1, "app"))
+    assert [pause.what for pause in digest.pauses] == ["interrupted"]
 
 
 def test_freeze_by_hand_becomes_a_mark_that_ends_with_the_thaw() -> None:
@@ -188,14 +189,6 @@ def test_thinned_points_keep_the_extremes_within_the_limit(
         assert min(kept_values) == min(values)
 
 
-def test_cloud_of_dots_keeps_the_one_that_stands_out() -> None:
-    cloud: list[tuple[float, float | None]] = [(n / 10, 5.0) for n in range(2000)]
-    cloud[777] = (77.7, 900.0)
-    points = scattered(cloud, 100)
-    assert len(points) <= 100
-    assert (77.7, 900.0) in points
-
-
 def test_series_never_grows_beyond_its_limit() -> None:
     series, draw = Thinned(100), random.Random(1)
     for n in range(20_000):
@@ -204,7 +197,7 @@ def test_series_never_grows_beyond_its_limit() -> None:
 
 
 def test_axis_of_lag_begins_at_zero_and_covers_the_highest() -> None:
-    assert byte_ticks(0) == [0, 500, 1000]
+    assert byte_ticks(0) == [0, 50_000, 100_000]
     assert byte_ticks(9.8e6)[0] == 0
     assert byte_ticks(9.8e6)[-1] >= 9.8e6
 
@@ -213,9 +206,13 @@ def test_ticks_of_time_are_round() -> None:
     assert second_ticks(0, 110) == [0, 20, 40, 60, 80, 100]
 
 
-def test_text_needs_room() -> None:
-    assert fits("leader · TL 3", 20, 110, 800)
-    assert not fits("leader · TL 3", 1, 110, 800)
+def test_phrases_stay_whole_unless_they_are_longer_than_a_line() -> None:
+    phrases = ["one two", "three four", "five six seven eight"]
+    assert wrap(phrases, text_width("one two three")) == ["one two", "three four", "five six", "seven eight"]
+
+
+def test_close_labels_are_spread_around_their_middle_and_stay_on_the_axis() -> None:
+    assert spread([0, 2, 100, 104, 150, 199, 200], 20, 0, 200) == [0, 20, 92, 112, 150, 180, 200]
 
 
 def test_members_keep_their_colour() -> None:

@@ -75,7 +75,7 @@ def test_one_row_a_recording_and_no_column_that_says_nothing() -> None:
     assert row["incident"] == "Freeze the primary"
     assert row["waiting for the leader key"] == "28.5 s"
     assert (row["leader"], row["timeline"]) == ("pg-1 → pg-2", "3 → 4")
-    assert "<th></th>" not in table._repr_html_()
+    assert "></th>" not in table._repr_html_()
 
 
 def test_writes_that_went_on_are_told_from_a_wait_for_the_key() -> None:
@@ -131,7 +131,7 @@ def test_table_is_narrow_enough_for_a_page() -> None:
     on, off = (session(before, PARTITION, *commits("pg-1", 0, 20), failsafe=mode) for mode in (True, False))
     html = compare(on, off)._repr_html_()
     assert "Freeze a replica<br>+ Cut off from etcd" in html
-    assert "<th>failsafe_\u200bmode</th>" in html
+    assert ">failsafe_\u200bmode</th>" in html
 
 
 def test_heads_take_no_more_room_in_french(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,24 +2,13 @@
 
 from __future__ import annotations
 
-import pytest
-
 from labhelpers.incidents.prediction import Prediction, Timing
 from labhelpers.simulation.trace import LogLine
-from tests.support.scenes import predict
 
 
 def test_settings_that_are_not_written_are_patronis_defaults() -> None:
     assert Timing.from_config({"ttl": 45}) == Timing(45, 10, 10)
     assert Timing.from_config({"ttl": "long", "loop_wait": None, "retry_timeout": [5]}) == Timing()
-
-
-def test_verdict_says_inside_or_outside(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")
-    assert predict("failover").verdict(31.84) == "31.8 s measured, 20–43 s predicted: inside."
-    assert predict("failover").verdict(50).endswith("outside.")
-    monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
-    assert predict("failover").verdict(31.84) == "31,8 s mesurées, 20–43 s prédites : dans l'intervalle."
 
 
 def test_sentence_quotes_patroni_and_names_the_rarer_outcome(english: None) -> None:

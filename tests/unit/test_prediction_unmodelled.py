@@ -7,10 +7,11 @@ from typing import Any
 
 import pytest
 
+from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.prediction import cached_prediction
 from labhelpers.incidents.prediction.unmodelled import PARAMETERS, MemberDetails
-from labhelpers.jupyter.widgets.panel_model import panel_state
+from labhelpers.incidents.target_selection import choose
 from labhelpers.lab.clients.patroni_responses import read_cluster
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver
 
@@ -36,9 +37,9 @@ def in_effect(**parameters: str) -> MemberDetails:
 
 
 def named(engine: Engine, incident: str) -> str:
-    [card] = [card for card in panel_state(engine.lab_state()).cards if card.key == incident]
-    prediction = cached_prediction(card.question)
-    assert prediction is not None and prediction.caveat() in card.note
+    kind, lab_state = CATALOGUE[incident], engine.lab_state()
+    prediction = cached_prediction(kind.question(lab_state, *choose(kind.id, kind.target, lab_state)))
+    assert prediction is not None and prediction.caveat() in prediction.short()
     return "; ".join(prediction.unmodelled)
 
 

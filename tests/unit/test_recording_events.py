@@ -32,7 +32,7 @@ EXAMPLES: list[Record] = [
     ClientInfo(4.0, "app-1", None, None),
     ClientInfo(4.0, "at-pg-1", "pg-1", 50.0, "ns"),
     Attempt(5.0, 5.01, "app-1", 7, 2, "refused", error="read-only", sqlstate="25006"),
-    Mark(6.0, "m1", "primary-frozen", ("pg-1",), until=9.0, low_seconds=20, high_seconds=43, leaders=("pg-2",)),
+    Mark(6.0, "m1", "primary-frozen", ("pg-1",), until=9.0, low_seconds=20, high_seconds=43, measure="promotion"),
 ]
 
 

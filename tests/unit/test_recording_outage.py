@@ -78,7 +78,7 @@ def test_crash_restarted_in_place_is_one_phase_and_no_failover() -> None:
     assert not outage.failed_over
     assert [phase.name for phase in outage.phases] == ["wait"]
     assert outage.seconds == pytest.approx(4.0, abs=0.06)
-    assert "is still the leader" in outage.sentence()
+    assert "remained the leader" in outage.sentence()
 
 
 def test_client_that_still_waits_has_no_length_yet() -> None:
@@ -93,7 +93,7 @@ def test_client_that_still_waits_has_no_length_yet() -> None:
     assert not outage.is_over
     assert outage.client_seconds is None
     assert outage.measured_seconds == pytest.approx(14.0, abs=0.06)
-    assert "Nobody has been able to write" in outage.sentence()
+    assert "Writes had not resumed" in outage.sentence()
 
 
 def test_writes_that_go_on_for_a_while_are_a_phase_of_their_own() -> None:

@@ -7,9 +7,10 @@ from collections.abc import Sequence
 import pytest
 
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
-from labhelpers.recording.charts.incident import headline
-from labhelpers.recording.charts.overlays import band_annotations, labels, shapes
-from labhelpers.recording.charts.plotly_traces import Window, lane_arrays, trace_arrays
+from labhelpers.recording.charts.headline import final_headline, live_headline
+from labhelpers.recording.charts.markers import markers_of
+from labhelpers.recording.charts.plotly_traces import client_bars, lane_bars
+from labhelpers.recording.charts.time_axis import TimeAxis
 from labhelpers.recording.client_impact import pauses
 from labhelpers.recording.outage import Outage, measure_outage
 from labhelpers.recording.record_types import (
@@ -93,7 +94,8 @@ def test_of_a_suspended_recording_only_the_bounds_of_the_wait_are_known() -> Non
         "pg-2 (timeline 4) took over from pg-1; clients waited at least 3.6 s, at most 93.6 s. "
         "The client itself did not run for 90.0 s, and measured nothing in that time. The outcome was as predicted."
     )
-    assert "clients waited at least 3.6 s, at most 93.6 s" in headline(recording, outage, ())
+    headline = final_headline(chart_data_of(recording.records), outage)
+    assert "Writes stopped for at least 3.6 s, at most 93.6 s." in headline.findings
 
 
 def test_answer_that_was_read_after_the_stall_may_have_come_before_it() -> None:
@@ -110,8 +112,7 @@ def test_answer_that_was_read_after_the_stall_may_have_come_before_it() -> None:
     outage = measured(recording)
     assert outage.bounds == pytest.approx((3.5, 93.5), abs=0.1)
     assert outage.client_seconds is None
-    arrays = trace_arrays(chart_data_of(recording.records), Window(0, 110))
-    assert max(milliseconds for trace in arrays[4:7] for milliseconds in trace["y"]) < 10
+    assert [pause.seconds for pause in chart_data_of(recording.records).pauses] == pytest.approx([3.5], abs=0.1)
 
 
 def test_client_that_still_waits_after_its_stall_says_who_leads() -> None:
@@ -124,7 +125,7 @@ def test_client_that_still_waits_after_its_stall_says_who_leads() -> None:
     )
     sentence = measured(recording).sentence()
     assert sentence.startswith(
-        "pg-2 took over from pg-1. The client has been waiting for at least 3.1 s, at most 93.1 s."
+        "pg-2 took over from pg-1. The client was still waiting after at least 3.1 s, at most 93.1 s."
     )
     assert "Nobody" not in sentence
 
@@ -244,27 +245,24 @@ def drawn() -> ChartData:
 
 def test_chart_is_empty_where_nobody_watched() -> None:
     digest = drawn()
-    bars = lane_arrays(digest, Window(0, 110))
-    for begin, length in zip(bars["base"], bars["x"], strict=True):
-        assert begin + length <= 9.1 or begin >= 98.9
-    blank = [shape for shape in shapes(digest, Window(0, 110)) if (shape.get("x0"), shape.get("x1")) == (9, 99)]
-    assert [shape["yref"] for shape in blank] == ["y domain", "y2 domain", "y3 domain"]
+    axis = TimeAxis(Z, Z + 110, Z)
+    for bar in [*lane_bars(digest, axis), *client_bars(digest, axis)]:
+        assert bar.stretch.end <= Z + 9.1 or bar.stretch.begin >= Z + 98.9
     assert None in [value for _, value in digest.lag["pg-1"].points()]
 
 
 def test_chart_makes_no_outage_of_the_stall_and_no_time_of_what_was_seen_late() -> None:
     digest = drawn()
-    texts = [annotation["text"] for annotation in band_annotations(digest, Window(0, 110))]
-    assert texts == ["<b>3.5 s</b> without a commit"]
-    above = [label.text for label in labels(digest)]
-    assert "nothing recorded for 90.0 s" in above
-    assert {"key gone", "pg-2 leads"} <= set(above)
-    assert [(label.at, label.text) for label in labels(digest) if "frozen" in label.text] == [(10, "pg-1 frozen")]
+    bars = client_bars(digest, TimeAxis(Z, Z + 110, Z))
+    assert [bar.labels[0] for bar in bars if bar.stretch.what != "writing"] == ["no commit for 3.5 s"]
+    markers = markers_of(digest)
+    assert {"nothing recorded for 90.0 s", "leader key gone", "pg-2 took the leader key"} <= {m.text for m in markers}
+    assert [(marker.at, marker.text) for marker in markers if "frozen" in marker.text] == [(Z + 10, "pg-1 frozen")]
 
 
 def test_live_title_does_not_count_the_time_in_which_the_client_stands_still() -> None:
     records = [*commits("pg-1", 0, 9), *seen(0, 60), *ran(CLIENT, (0, 9)), *ran(SAMPLER, (0, 60))]
-    assert chart_data_of(recorded(*records).records).waiting_since is None
+    assert live_headline(chart_data_of(recorded(*records).records)).findings[1:] == ()
 
 
 # --- how it is noticed ------------------------------------------------------------------------------------------------

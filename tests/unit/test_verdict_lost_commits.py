@@ -102,14 +102,25 @@ def test_lost_commit_counts_although_its_node_is_unknown() -> None:
     ("account", "ending"),
     [
         (NO_LOSS, "."),
-        (replace(NO_LOSS, unknown_present=1, unknown_absent=2), "; 3 unknown (1 of them there)."),
-        (replace(NO_LOSS, unknown_absent=2, refused_attempts=1), "; 2 unknown (0 of them there), 1 attempt refused."),
+        (
+            replace(NO_LOSS, unknown_present=1, unknown_absent=2),
+            "; 3 with an unknown outcome (1 of them in the table).",
+        ),
+        (
+            replace(NO_LOSS, unknown_absent=2, refused_attempts=1),
+            "; 2 with an unknown outcome (0 of them in the table), 1 attempt refused.",
+        ),
         (replace(NO_LOSS, refused_attempts=7), "; 7 attempts refused."),
         (replace(NO_LOSS, cancelled_absent=2), "; synchronous waits cancelled: 0 kept, 2 gone."),
     ],
 )
 def test_commits_that_were_never_promised_are_not_reported_as_lost(account: Account, ending: str) -> None:
-    assert account.sentence() == "10 acknowledged commits, all of them on pg-2: none lost" + ending
+    assert account.sentence() == "Client multi-host: 10 acknowledged commits, all of them on pg-2: none lost" + ending
+
+
+@pytest.mark.parametrize(("name", "label"), [("at-pg-1-0a1b2c", "pinned to pg-1"), ("haproxy-0a1b2c", "haproxy")])
+def test_account_names_its_client(name: str, label: str) -> None:
+    assert replace(NO_LOSS, client=name).sentence().startswith(f"Client {label}: 10 acknowledged")
 
 
 def test_loss_is_reported_with_its_nodes_duration_and_readers() -> None:
@@ -121,6 +132,7 @@ def test_loss_is_reported_with_its_nodes_duration_and_readers() -> None:
         lost_still_on={"pg-1": 2, "pg-3": 1},
     )
     assert account.sentence() == (
+        "Client multi-host: "
         "10 acknowledged commits, 2 of them LOST: acknowledged by pg-1, pg-3, not on pg-2 (500 ms at 4 commits a "
         "second); 1 of them had been read; still shown by pg-1 (2), pg-3 (1), which has forked."
     )

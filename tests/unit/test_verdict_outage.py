@@ -95,11 +95,9 @@ def test_each_phase_begins_where_the_previous_one_ends() -> None:
     )
 
 
-def test_phases_are_titled_by_name_and_detection_is_explained() -> None:
+def test_phases_are_titled_by_name() -> None:
     phases = [*replace(FAILOVER, last_commit_at=15).phases, *RESTART.phases]
     assert [phase.title for phase in phases] == [phase.name for phase in phases]
-    explanations = [phase.explained_title for phase in phases if phase.explained_title != phase.title]
-    assert explanations == ["detect: the leader key expires after its ttl"]
 
 
 def test_outage_without_an_end_or_a_key_change_has_no_phases() -> None:
@@ -110,9 +108,9 @@ def test_outage_without_an_end_or_a_key_change_has_no_phases() -> None:
     ("outage", "sentence"),
     [
         (UNDISTURBED, "Clients noticed nothing: writes went on."),
-        (ONGOING, "Nobody has been able to write for 40.0 s."),
-        (RESTART, "pg-1 is still the leader; clients waited 4.0 s."),
-        (replace(RESTART, old_leader=None, new_leader=None), "the leader is still the leader; clients waited 4.0 s."),
+        (ONGOING, "Writes had not resumed after 40.0 s."),
+        (RESTART, "pg-1 remained the leader; clients waited 4.0 s."),
+        (replace(RESTART, old_leader=None, new_leader=None), "the leader remained the leader; clients waited 4.0 s."),
         (
             replace(FAILOVER, last_commit_at=15),
             "pg-2 (timeline 4) took over from pg-1; clients waited 26.0 s "
@@ -186,15 +184,18 @@ def test_sentence_admits_a_wrong_prediction() -> None:
 
 
 @pytest.mark.parametrize(
-    ("high_seconds", "verdict"),
-    [
-        (40, "The leader and the time were as predicted: 31.0 s measured, 20–40 s predicted."),
-        (25, "The prediction was right about the leader, but not about the time: 31.0 s measured, 20–25 s predicted."),
-    ],
+    ("low", "high", "comparison"), [(20, 40, "within"), (20, 25, "more than"), (35, 40, "less than")]
 )
-def test_one_sentence_compares_the_leader_and_the_time(high_seconds: float, verdict: str) -> None:
-    outage = replace(FAILOVER, prediction=replace(EXPECT_FAILOVER, high_seconds=high_seconds))
-    assert outage.sentence() == f"{FAILOVER.sentence()} {verdict}"
+def test_sentence_has_one_time_and_one_verdict(low: float, high: float, comparison: str) -> None:
+    outage = replace(FAILOVER, last_commit_at=FAILOVER.fault_at - 0.1)
+    predicted = replace(outage, prediction=replace(EXPECT_FAILOVER, low_seconds=low, high_seconds=high))
+    verdict = f"That is {comparison} the simulator's prediction of {low}–{high} s."
+    assert predicted.sentence() == f"{outage.sentence()} {verdict}"
+
+
+def test_sentence_names_a_predicted_event_that_is_not_the_end_of_the_wait() -> None:
+    sentence = replace(FAILOVER, prediction=EXPECT_TWO_LEADERS).sentence()
+    assert "The promotion came 28.0 s after the fault. That is within" in sentence
 
 
 @pytest.mark.parametrize("outage", [FAILOVER, RESTART, ONGOING], ids=["right", "wrong", "open"])

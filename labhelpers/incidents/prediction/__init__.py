@@ -10,7 +10,7 @@ make a query for a fault, and pass the query to ``predict``.
 
 from __future__ import annotations
 
-from labhelpers.incidents.prediction.cached_predictor import BackgroundPredictor, cached_prediction, predict
+from labhelpers.incidents.prediction.cached_predictor import cached_prediction, predict
 from labhelpers.incidents.prediction.from_lab import PredictionInput, healthy
 from labhelpers.incidents.prediction.simulation_input import SimQuery
 from labhelpers.simulation.patroni_settings import Settings, Timing
@@ -18,7 +18,6 @@ from labhelpers.simulation.prediction import Prediction
 from labhelpers.simulation.trace import Mechanism
 
 __all__ = [
-    "BackgroundPredictor",
     "Mechanism",
     "Prediction",
     "PredictionInput",

@@ -13,8 +13,7 @@ import json
 import subprocess
 import tempfile
 import threading
-from collections.abc import Generator, Iterable, Sequence
-from contextlib import closing
+from collections.abc import Generator, Sequence
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -75,17 +74,16 @@ def _answers() -> dict[str, str]:
     return {key: json.dumps(answer) for key, answer in table.get(__version__, {}).items()}
 
 
-def simulated(jobs: Sequence[tuple[SimQuery, int]], *, is_urgent: bool = True) -> Generator[str, None, None]:
+def simulated(jobs: Sequence[tuple[SimQuery, int]]) -> Generator[str, None, None]:
     """Simulate queries in a worker process.
 
     Args:
         jobs: Each query with its number of runs.
-        is_urgent: False to run the worker with ``nice``.
 
     Yields:
         Each prediction as JSON, in order and as soon as it is ready. If the worker fails, the mechanism is ``unknown``.
     """
-    argv = [*([] if is_urgent else ["nice"]), *python_argv("labhelpers.incidents.prediction.worker")]
+    argv = python_argv("labhelpers.incidents.prediction.worker")
     pending = list(jobs)
     while pending:
         with tempfile.TemporaryFile("w+") as input_file, tempfile.TemporaryFile("w+") as errors:
@@ -111,43 +109,3 @@ def simulated(jobs: Sequence[tuple[SimQuery, int]], *, is_urgent: bool = True) -
                 errors.seek(0)
                 failure = errors.read().strip().rpartition("\n")[2] or f"exit {process.returncode}"
                 yield json.dumps({"mechanism": "unknown", "failure": failure})
-
-
-class BackgroundPredictor:
-    """A predictor that simulates many queries in the background: first each with a single run, then with all runs."""
-
-    def __init__(self) -> None:
-        self._queries: dict[str, SimQuery] = {}
-        self._estimates: dict[str, str] = {}
-
-    def want(self, queries: Iterable[SimQuery | None]) -> None:
-        """Work on these queries from now on, and on no others. Return at once.
-
-        Args:
-            queries: The queries to simulate; None is ignored.
-        """
-        by_key = {query.key: query for query in queries if query is not None}
-        if by_key.keys() != self._queries.keys():
-            self._queries = by_key
-            threading.Thread(target=self._work, args=(by_key,), name="predictions", daemon=True).start()
-
-    def so_far(self, query: SimQuery | None) -> Prediction | None:
-        """Return the best prediction that is available now.
-
-        Args:
-            query: One of the queries given to ``want``.
-
-        Returns:
-            The final prediction, else the estimate from a single run, else None.
-        """
-        return cached_prediction(query) or (_read(query, self._estimates.get(query.key)) if query else None)
-
-    def _work(self, queries: dict[str, SimQuery]) -> None:
-        uncached = [query for key, query in queries.items() if key not in _answers()]
-        jobs = [(query, 1) for query in uncached if query.key not in self._estimates]
-        jobs += [(query, RUNS) for query in uncached]
-        with closing(simulated(jobs, is_urgent=False)) as answers:
-            for (query, runs), answer in zip(jobs, answers, strict=True):
-                (_answers() if runs == RUNS else self._estimates)[query.key] = answer
-                if self._queries is not queries:
-                    return

@@ -1,4 +1,4 @@
-"""The incident panel: buttons beside the text that inject and heal incidents.
+"""The incident panel: a live chart of the cluster beside the text, with buttons that inject and heal incidents.
 
     panel.open(lab, "primary-frozen")   # in JupyterLab beside the notebook, else in the cell
     panel.inject("primary-frozen")      # what the incident's button does; waits until it is done
@@ -6,19 +6,18 @@
     panel.heal()                        # what the Heal button does
 
 A click's handler only passes the work to a thread, so the kernel never waits, and a second click has no effect. Another
-thread polls the lab once a second and updates everything that is shown. Beside the notebook, the panel also shows the
-chart of the lab's recording.
+thread polls the lab once a second and updates the chips and the buttons; the chart has a thread of its own.
 """
 
 from __future__ import annotations
 
 import contextvars
+import math
 import os
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from dataclasses import replace
 from html import unescape
 from typing import TYPE_CHECKING, Any
 
@@ -29,12 +28,10 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents import HealReport, Incident
-from labhelpers.incidents.eventlog import tail
-from labhelpers.incidents.prediction import BackgroundPredictor
 from labhelpers.jupyter.widgets.output_style_and_updates import NotebookCanvas, draw_widget, escape
+from labhelpers.jupyter.widgets.panel_chart import PanelChart
 from labhelpers.jupyter.widgets.panel_html import summary_html, summary_text
 from labhelpers.jupyter.widgets.panel_model import PanelState, panel_state
-from labhelpers.jupyter.widgets.panel_outage_clock import LatestOutage
 from labhelpers.jupyter.widgets.panel_view import PanelView
 from labhelpers.lifecycle.up import ensure_up_after_reboot
 from labhelpers.recording import charts_in_panel
@@ -45,12 +42,8 @@ if TYPE_CHECKING:
 POLL_SECONDS = 1.0
 BATCH_POLL_SECONDS = 5.0
 """The polling interval in a batch, which nobody watches. The panel also polls after each press."""
-PREDICT_EVERY_SECONDS = 10
-"""The precision of an incident's age in predictions. Shortly after an incident began, the effect of a second one
-changes with every second."""
-LOG_LINES = 5
 DEBOUNCE_SECONDS = 1.0
-"""A click so soon after a card's button has changed is ignored: it was meant for the former button."""
+"""A click so soon after a button's label has changed is ignored: it was meant for the former label."""
 PRESS_TIMEOUT_SECONDS = 180.0
 
 
@@ -59,12 +52,13 @@ class Panel:
 
     Args:
         lab: The lab in which the buttons inject incidents.
+        kinds: The incidents whose buttons are always visible; the others are in a menu.
 
     Attributes:
         view: The panel's widgets.
     """
 
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, lab: Lab, kinds: Sequence[str] = ()) -> None:
         self.lab = lab
         self._engine = incidents.engine(lab)
         self._lock = threading.Lock()
@@ -72,27 +66,25 @@ class Panel:
         self._healing = False
         self._message = ""
         self._changed_at: dict[str, float] = {}
-        self._latest_outage = LatestOutage(lab)
         self._refresh_lock = threading.Lock()
-        self._leaders: list[tuple[float, str]] = []
         self._worker = ThreadPoolExecutor(max_workers=2, thread_name_prefix="panel-worker")
         self._closed = threading.Event()
         self._wake_up = threading.Event()
-        self._predictor = BackgroundPredictor()
+        self._chart: PanelChart | None = None
         self._canvas = NotebookCanvas()
         self._sidecar: Any = None
         self._state: PanelState | None = None
-        self.view = PanelView(lab.topology, on_card=self._button_clicked, on_heal=self._heal_clicked)
+        self.view = PanelView(lab.topology, kinds, on_incident=self._button_clicked, on_heal=self._heal_clicked)
         self.refresh()
 
     # For buttons and batches. A click returns a future at once, or None if the work has already begun.
 
     def _button_clicked(self, key: str) -> Future[Incident | None] | None:
         """Do what the button's label says, which may be a second old; ignore a click just after it changed."""
-        shown_card = next((card for card in self._state.cards if card.key == key), None) if self._state else None
-        if shown_card is None or key in self._just_changed():
+        button = next((button for button in self._state.buttons if button.key == key), None) if self._state else None
+        if button is None or key in self._just_changed():
             return None
-        return self._toggle(key, shown_card.incident_id)
+        return self._toggle(key, button.incident_id)
 
     def _just_changed(self) -> set[str]:
         now = time.monotonic()
@@ -124,7 +116,7 @@ class Panel:
             self._message = escape(error if isinstance(error, LabError) else f"{type(error).__name__}: {error}")
             raise
         finally:
-            self._try_refresh()  # so that a further click finds the card's present state
+            self._try_refresh()  # so that a further click finds the button's present state
             self._changed_at[key] = time.monotonic()
             with self._lock:
                 self._busy_keys.discard(key)
@@ -132,7 +124,7 @@ class Panel:
             self._wake_up.set()
 
     def _running(self, key: str) -> Incident | None:
-        """Return the card's running incident, if any."""
+        """Return the button's running incident, if any."""
         running_incidents = incidents.active(self.lab)
         return next((incident for incident in running_incidents if key in (incident.kind, incident.id)), None)
 
@@ -215,30 +207,21 @@ class Panel:
             self._refresh()
 
     def _refresh(self) -> None:
-        lab_state = self._engine.lab_state(details_age_seconds=PREDICT_EVERY_SECONDS)
-        now = time.monotonic()
-        if lab_state.leader and (not self._leaders or self._leaders[-1][1] != lab_state.leader):
-            self._leaders = [*self._leaders[-20:], (now, lab_state.leader)]
-        busy = tr("Healing goes on.") if self._healing else ""
-        previous_ids = {card.key: card.incident_id for card in self._state.cards} if self._state else {}
-        rounded_state = replace(lab_state, exact_to_seconds=PREDICT_EVERY_SECONDS)
-        self._state = panel_state(rounded_state, busy=busy, answer=self._predictor.so_far)
-        if not in_batch():
-            self._predictor.want(card.question for card in sorted(self._state.cards, key=lambda card: not card.runs))
-        for card in self._state.cards:
-            if previous_ids.get(card.key) != card.incident_id:
-                self._changed_at[card.key] = now
+        lab_state = self._engine.lab_state(details_age_seconds=math.inf)  # only predictions need the details
+        previous_ids = {button.key: button.incident_id for button in self._state.buttons} if self._state else {}
+        self._state = panel_state(lab_state, busy=tr("Healing goes on.") if self._healing else "")
+        for button in self._state.buttons:
+            if previous_ids.get(button.key) != button.incident_id:
+                self._changed_at[button.key] = time.monotonic()
         with self._lock:
             busy_keys = self._busy_keys | self._just_changed()
-        clock = self._latest_outage.update(lab_state, self._leaders)
-        lines = tail(self.lab.paths.log, LOG_LINES)
-        self.view.show(self._state, clock, self._message, lines, busy=busy_keys)
+        self.view.show(self._state, self._message, busy=busy_keys)
 
     def _try_refresh(self) -> None:
         try:
             self.refresh()
         except Exception as error:  # shown in the panel; the next poll tries again
-            self.view.show_message(self._latest_outage.clock, escape(error))
+            self.view.show_message(escape(error))
 
     def _poll(self) -> None:
         polls, interval = 0, BATCH_POLL_SECONDS if in_batch() else POLL_SECONDS
@@ -249,13 +232,15 @@ class Panel:
                 return
             try:
                 if not self.lab.paths.exists:
-                    self.view.show_message(self._latest_outage.clock, tr("The lab is gone."))
+                    self.view.show_message(tr("The lab is gone."))
+                    if self._chart is not None:
+                        self._chart.stop()
                     return
                 if polls % 5 == 0:
                     incidents.auto_undo.ensure(self.lab, os.getpid())
                 self.refresh()
             except Exception as error:  # a failed poll is reported, and the thread continues
-                self.view.show_message(self._latest_outage.clock, escape(error))
+                self.view.show_message(escape(error))
             polls += 1
 
     def draw_summary(self) -> None:
@@ -265,9 +250,7 @@ class Panel:
         """
         if self._state is None:
             return
-        lines = tail(self.lab.paths.log, LOG_LINES)
-        html = summary_html(self._state, self.lab.topology, lines)
-        text = summary_text(self._state, lines)
+        html, text = summary_html(self._state, self.lab.topology), summary_text(self._state)
         if self._sidecar is not None:
             self._canvas.draw(html, text)
         else:
@@ -275,9 +258,14 @@ class Panel:
 
     def show(self) -> None:
         """Show the panel, in JupyterLab beside the notebook, else in the cell, and keep it up to date."""
+        if not in_batch():
+            self._chart = PanelChart(self.lab, fills=_has_jupyterlab())
+            self.view.show_chart(self._chart.widget)
+            self._chart.start()
         if _has_jupyterlab():
+            self.view.widget.add_class("workshop-beside")
             self._sidecar = _open_sidecar(self.view.widget)
-            charts_in_panel.offer_chart_place(self.lab.name, self.view.show_figure)
+            charts_in_panel.set_panel(self.lab.name, is_open=True)
         self.draw_summary()
         context = contextvars.copy_context()
         threading.Thread(target=context.run, args=(self._poll,), name="panel", daemon=True).start()
@@ -287,8 +275,9 @@ class Panel:
         if self._closed.is_set():
             return
         self._closed.set()
-        self._predictor.want(())
-        charts_in_panel.withdraw_chart_place(self.lab.name, self.view.show_figure)
+        if self._chart is not None:
+            self._chart.stop()
+            charts_in_panel.set_panel(self.lab.name, is_open=False)
         self._wake_up.set()
         self._worker.shutdown(wait=False)
         self.view.close()
@@ -319,11 +308,11 @@ _open_panels: dict[str, Panel] = {}
 def open(lab: Lab, *kinds: str) -> Panel:
     """Open and show the incident panel of a lab.
 
-    A panel that is already open for the lab is closed and passes its chart on, so the cell may be run again.
+    A panel that is already open for the lab is closed, so the cell may be run again.
 
     Args:
         lab: The lab in which the buttons inject incidents.
-        *kinds: The names of the chapter's own incidents in the catalogue.
+        *kinds: The names of the chapter's own incidents in the catalogue. Their buttons are always visible.
 
     Returns:
         The new panel.
@@ -333,14 +322,10 @@ def open(lab: Lab, *kinds: str) -> Panel:
     """
     for kind in kinds:
         incidents.kind_of(kind)
-    previous_panel, figure = _open_panels.pop(lab.name, None), None
-    if previous_panel is not None:
-        figure = previous_panel.view.take_figure()
+    if previous_panel := _open_panels.pop(lab.name, None):
         previous_panel.close()
     incidents.auto_undo.ensure(lab, os.getpid())
-    panel = _open_panels[lab.name] = Panel(lab)
-    if figure is not None:
-        panel.view.show_figure(figure)
+    panel = _open_panels[lab.name] = Panel(lab, kinds)
     panel.show()
     return panel
 

@@ -1,8 +1,7 @@
-"""The ipywidgets of the incident panel.
+"""The ipywidgets of the incident panel: the nodes' chips, the chart, the buttons, and the menu of all incidents.
 
-They are created once, then only their texts change. They contain no logic.
-
-A widget sends a value to the browser only if it differs from the one before.
+They are created once, then only their texts change. A widget sends a value to the browser only if it differs from the
+one before.
 """
 
 from __future__ import annotations
@@ -14,179 +13,123 @@ from typing import Any
 import ipywidgets as w
 
 from labhelpers.common.i18n import tr
-from labhelpers.jupyter.widgets.panel_html import STYLE, card_html, clock_html, log_html, tiles_html
-from labhelpers.jupyter.widgets.panel_model import FIRST_CARDS, Card, Clock, PanelState
+from labhelpers.incidents.catalogue import CATALOGUE
+from labhelpers.jupyter.widgets.panel_html import STYLE, chips_html, menu_entry_html, message_html
+from labhelpers.jupyter.widgets.panel_model import IncidentButton, PanelState
 from labhelpers.lab.nodes.topology import Topology
-
-
-class CardView:
-    """The widgets of one card: its text and its button.
-
-    Args:
-        key: The card's key, which is passed to the callbacks.
-        on_click: Called at a click on the main button.
-    """
-
-    def __init__(self, key: str, on_click: Callable[[str], Any]) -> None:
-        self.text = w.HTML()
-        self.button = w.Button(description="…").add_class("workshop-go")
-        self.widget = w.VBox([self.text, w.HBox([self.button])]).add_class("workshop-card")
-        self.button.on_click(lambda _: on_click(key))
-
-    def show(self, card: Card, *, busy: bool, pressed: bool) -> None:
-        """Update the widgets from a card.
-
-        Args:
-            card: The card's present contents.
-            busy: True while the work of a click on this card is in progress.
-            pressed: True if the trainee's last click was here. The button is not disabled then, because it would lose
-                the focus.
-        """
-        self.text.value = card_html(card)
-        self.button.description = card.button
-        self.button.tooltip = card.tooltip
-        self.button.disabled = not pressed and (busy or not card.enabled)
-        _mark_busy(self.button, busy or not card.enabled)
-        (self.widget.add_class if card.runs else self.widget.remove_class)("runs")
 
 
 class PanelView:
     """The whole panel as one widget.
 
     Args:
-        topology: The lab's nodes, which determine the tiles' colours.
-        on_card: Called with a card's key at a click on its main button.
+        topology: The lab's nodes, which determine the chips' colours.
+        kinds: The incidents whose buttons are always visible. So are those of running incidents.
+        on_incident: Called with the key of an incident's button at a click on it.
         on_heal: Called at a click on Heal.
+
+    Attributes:
+        buttons: The always visible buttons, by key.
+        menu_buttons: The buttons in the menu, by key.
     """
 
     def __init__(
-        self,
-        topology: Topology,
-        *,
-        on_card: Callable[[str], Any],
-        on_heal: Callable[[], Any],
+        self, topology: Topology, kinds: Sequence[str], *, on_incident: Callable[[str], Any], on_heal: Callable[[], Any]
     ) -> None:
-        self._topology = topology
-        self._on_card = on_card
-        self._pressed = ""
+        self._topology, self._kinds, self._on_incident = topology, kinds, on_incident
+        self._pressed: w.Button | None = None
         self._lock = threading.Lock()
-        self._cards: dict[str, CardView] = {}
-        self._tiles = w.HTML()
-        self._first = w.Box().add_class("workshop-cards")
-        self._rest = w.Box().add_class("workshop-cards")
-        self._folded = w.Accordion(children=[self._rest], titles=(tr("More incidents"),), selected_index=None)
-        self._clock = w.HTML(layout=w.Layout(flex="1 1 160px", min_width="0"))
+        self.buttons: dict[str, w.Button] = {}
+        self.menu_buttons = {kind: self._new_button(kind) for kind in CATALOGUE}
+        self._menu_texts = {kind: w.HTML() for kind in CATALOGUE}
+        entries = [w.HBox([self._menu_texts[kind], self.menu_buttons[kind]]) for kind in CATALOGUE]
+        self._menu = w.VBox(entries, layout=w.Layout(display="none")).add_class("workshop-menu")
+        self._menu_toggle = w.Button(description=tr("All incidents") + " ▾").add_class("workshop-all")
+        self._menu_toggle.on_click(lambda _: self._show_menu(self._menu.layout.display == "none"))
         self._heal = w.Button(
             description=tr("Heal everything"), tooltip=tr("Undo every incident and repair what was done by hand")
-        )
-        self._heal.add_class("workshop-heal")
+        ).add_class("workshop-heal")
         self._heal.on_click(lambda _: on_heal())
-        foot = w.HBox([self._clock, self._heal]).add_class("workshop-foot")
-        self._chart = w.VBox()
-        bottom = w.VBox([foot, self._chart]).add_class("workshop-bottom")
-        self._log = w.HTML()
-        style = w.HTML(STYLE, layout=w.Layout(height="0", margin="0"))
-        self.widget = w.VBox([style, self._tiles, self._first, self._folded, bottom, self._log]).add_class(
-            "workshop-panel"
-        )
+        self._chips, self._message = w.HTML(), w.HTML(message_html(""))
+        self._chart = w.Box().add_class("workshop-chart-place")
+        self._row = w.HBox().add_class("workshop-buttons")
+        heading = [w.HTML(f"<b>{tr('Incidents in this chapter')}</b>").add_class("workshop-heading")] if kinds else []
+        last_row = w.HBox([self._menu_toggle, self._menu, self._heal]).add_class("workshop-last-row")
+        foot = w.VBox([*heading, self._row, self._message, last_row]).add_class("workshop-foot")
+        style = w.HTML(STYLE, layout=w.Layout(display="none"))
+        self.widget = w.VBox([style, self._chips, self._chart, foot]).add_class("workshop-panel")
 
-    def show_figure(self, figure: Any) -> None:
-        """Show a chart below the buttons, and close the previous one.
+    def show_chart(self, chart: w.Widget) -> None:
+        """Show a chart's widget between the chips and the buttons."""
+        self._chart.children = (chart,)
 
-        Args:
-            figure: The chart's widget.
-        """
-        previous_figure = self.take_figure()
-        if previous_figure is not None and previous_figure is not figure:
-            previous_figure.close()
-        self._chart.children = (figure,)
-        self.widget.add_class("charted")
-
-    def take_figure(self) -> Any:
-        """Remove the chart from the panel, so that it can be shown elsewhere.
-
-        Returns:
-            The chart's widget, or None if there is none.
-        """
-        figure = next(iter(self._chart.children), None)
-        self._chart.children = ()
-        self.widget.remove_class("charted")
-        return figure
-
-    def show(
-        self, state: PanelState, clock: Clock | None, message: str, lines: Sequence[str], *, busy: set[str]
-    ) -> None:
+    def show(self, state: PanelState, message: str, *, busy: set[str]) -> None:
         """Update all widgets.
 
         Args:
-            state: The tiles and the cards.
-            clock: The clock or the last result, if any.
-            message: The HTML to show below the clock.
-            lines: The last lines of the event log.
+            state: The chips and the buttons.
+            message: The HTML to show below the buttons.
             busy: The keys of the busy buttons; ``heal`` stands for the Heal button.
         """
         with self._lock:
-            self._arrange(state.cards)
-            self._tiles.value = tiles_html(state, self._topology)
-            for card in state.cards:
-                self._cards[card.key].show(card, busy=card.key in busy, pressed=card.key == self._pressed)
-            self._clock.value = clock_html(clock, message)
-            _mark_busy(self._heal, "heal" in busy)
-            self._log.value = log_html(lines)
+            self._chips.value = chips_html(state, self._topology)
+            running = [button.key for button in state.buttons if button.runs]
+            keys = list(dict.fromkeys([*self._kinds, *running]))
+            self.buttons = {key: self.buttons.get(key) or self._new_button(key) for key in keys}
+            for button in state.buttons:
+                for widget in self._widgets_of(button.key):
+                    self._show_button(widget, button, busy=button.key in busy)
+                if button.key in self._menu_texts:
+                    self._menu_texts[button.key].value = menu_entry_html(button)
+            self._row.children = tuple(self.buttons.values())
+            _set_class(self._heal, "workshop-busy", "heal" in busy)
+            self.show_message(message)
 
-    def show_message(self, clock: Clock | None, message: str) -> None:
-        """Update only the clock and the message, when the lab could not be polled.
-
-        Args:
-            clock: The last clock, if any.
-            message: The HTML to show below the clock.
-        """
-        with self._lock:
-            self._clock.value = clock_html(clock, message)
+    def show_message(self, message: str) -> None:
+        """Update only the message below the buttons, which is given as HTML."""
+        self._message.value = message_html(message)
 
     def mark_busy(self, key: str) -> None:
         """Acknowledge a click: its button looks busy until the work is done.
 
         Args:
-            key: A card's key, or ``heal``.
+            key: The key of an incident's button, or ``heal``.
         """
-        if key == "heal":
-            _mark_busy(self._heal, True)
-        elif key in self._cards:
-            _mark_busy(self._cards[key].button, True)
+        for widget in [self._heal] if key == "heal" else self._widgets_of(key):
+            widget.add_class("workshop-busy")
 
-    def _card_pressed(self, key: str) -> None:
-        self._pressed = key
-        self._on_card(key)
+    def _widgets_of(self, key: str) -> list[w.Button]:
+        return [buttons[key] for buttons in (self.buttons, self.menu_buttons) if key in buttons]
 
-    def _arrange(self, cards: Sequence[Card]) -> None:
-        """Arrange the cards, including those for incidents made by hand."""
-        keys = [card.key for card in cards]
-        if list(self._cards) == keys:
-            return
-        self._cards = {key: self._cards.get(key) or CardView(key, self._card_pressed) for key in keys}
-        extra_cards = [self._cards[card.key].widget for card in cards if card.is_further]
-        catalogue_cards = [self._cards[card.key].widget for card in cards if not card.is_further]
-        self._first.children = [*extra_cards, *catalogue_cards[:FIRST_CARDS]]
-        self._rest.children = catalogue_cards[FIRST_CARDS:]
+    def _new_button(self, key: str) -> w.Button:
+        widget = w.Button(description="…").add_class(f"workshop-incident-{key}")
+        widget.on_click(lambda _: self._clicked(widget, key))
+        return widget
 
-    def button(self, key: str) -> w.Button:
-        """Return a card's button, for tests that press it without a browser.
+    def _clicked(self, widget: w.Button, key: str) -> None:
+        self._pressed = widget
+        self._show_menu(False)  # it covers the chart
+        if widget is self.menu_buttons.get(key):
+            self._menu_toggle.focus()
+        self._on_incident(key)
 
-        Args:
-            key: The card's key.
+    def _show_menu(self, is_open: bool) -> None:
+        self._menu.layout.display = None if is_open else "none"
 
-        Returns:
-            The card's main button.
-        """
-        return self._cards[key].button
+    def _show_button(self, widget: w.Button, button: IncidentButton, *, busy: bool) -> None:
+        """Update a button. The one that was pressed last is not disabled while busy, or it would lose the focus."""
+        widget.description = button.label
+        widget.tooltip = button.obstacle or button.title
+        widget.disabled = bool(button.obstacle or busy) and widget is not self._pressed
+        _set_class(widget, "workshop-busy", bool(button.obstacle or busy))
+        _set_class(widget, "workshop-undo", button.runs)
 
     def close(self) -> None:
         """Close the panel's widget and its chart."""
-        if (figure := self.take_figure()) is not None:
-            figure.close()
+        for chart in self._chart.children:
+            chart.close()
         self.widget.close()
 
 
-def _mark_busy(button: w.Button, busy: bool) -> None:
-    (button.add_class if busy else button.remove_class)("workshop-busy")
+def _set_class(widget: w.Button, name: str, is_set: bool) -> None:
+    (widget.add_class if is_set else widget.remove_class)(name)

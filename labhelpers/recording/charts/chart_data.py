@@ -6,36 +6,27 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from labhelpers.recording import record_types, recorder_stalls
+from labhelpers.recording.charts.client_strips import ClientStrip
 from labhelpers.recording.charts.downsampling import Thinned
 from labhelpers.recording.charts.role_lanes import KeyLane, MemberLane, Stretch, Stretches
+from labhelpers.recording.commit_audit import Account
 from labhelpers.recording.outage import MAX_ACTION_SECONDS
 from labhelpers.recording.record_types import Attempt, Header, Mark, MemberSample, NodeChange, NodeState, Record
-from labhelpers.recording.recorder_stalls import HOLE_SECONDS, Stall, Stalls, notable, stalls_between
+from labhelpers.recording.recorder_stalls import HOLE_SECONDS, Stall, Stalls, notable
 
-POINTS = 700
-LINE_POINTS = 500
+LAG_POINTS = 1200
 KEPT_MARKS = 100
-KEPT_GAPS = 50
-"""The number of the client's latest pauses that are kept."""
 KEPT_STALLS = 200
-GAP_SECONDS = 0.5
-"""The shortest pause of the client that is drawn with a bracket."""
-WAITING_SECONDS = 1.0
 
 
 class ChartData:
-    """The data of a figure's three bands. Times are monotonic seconds; ``begin`` is the figure's zero.
+    """The data of a figure's three bands. Times are monotonic seconds.
 
     Args:
-        points: The maximum number of points in a series of acknowledged commits. Other outcomes get fewer.
-        line_points: The maximum number of points in a line of replication lag.
-        kept_seconds: The age beyond which points are dropped, because a live figure shows only its last minutes.
+        accounts: The commit audits of a finished recording, whose lost commits are highlighted.
     """
 
-    def __init__(
-        self, points: int = POINTS, line_points: int = LINE_POINTS, kept_seconds: float = float("inf")
-    ) -> None:
-        self._points, self._line_points, self._kept_seconds = points, line_points, kept_seconds
+    def __init__(self, accounts: Iterable[Account] = ()) -> None:
         self.header: Header | None = None
         self.begin: float | None = None
         self.end = 0.0
@@ -43,18 +34,10 @@ class ChartData:
         self.key = KeyLane()
         self.node_states: dict[str, NodeState] = {}
         self.lag: dict[str, Thinned] = {}
-        self.acknowledged: dict[str, Thinned] = {}  # by the node that acknowledged: (time, milliseconds)
-        self.pinned_acknowledged = self._dots(points)
-        self.pinned_refused = self._dots(points // 4)
-        self.refused = self._dots(points // 2)
-        self.unknown = self._dots(points // 2)
-        self.pinned: set[str] = set()
+        self.clients: dict[str, ClientStrip] = {}
         self.marks: dict[str, Mark] = {}
-        self.last_acknowledged: float | None = None  # by the client whose waiting is shown
-        self.gaps: list[tuple[float, float]] = []  # its times without an acknowledged commit
+        self._lost = {(account.client, sequence) for account in accounts for sequence in account.lost}
         self._stalls = Stalls(KEPT_STALLS)
-        self._shown_client: str | None = None
-        self._client_ended_at: float | None = None
         self._frozen_marks: dict[str, Mark] = {}
 
     @property
@@ -89,17 +72,13 @@ class ChartData:
             case record_types.KeyEvent():
                 self.key.changed(record)
             case record_types.ClientInfo():
-                if record.pinned_to is not None:
-                    self.pinned.add(record.client)
-                else:
-                    self._shown_client = self._shown_client or record.client
+                self.clients[record.client] = ClientStrip(record)
             case record_types.ClientEnd():
-                if record.client == self._shown_client:
-                    self._client_ended_at = record.at
+                self._strip(record.client).ended_at = record.at
             case record_types.Awake():
                 self._stalls.add(record)
             case Attempt():
-                self._attempted(record)
+                self._strip(record.client).attempted(record, is_lost=(record.client, record.sequence) in self._lost)
             case Mark():
                 self._marked(record)
 
@@ -108,13 +87,15 @@ class ChartData:
         if self.begin is None:
             self.begin = record.at
 
-    def _dots(self, points: int) -> Thinned:
-        return Thinned(points, dots=True, kept_seconds=self._kept_seconds)
+    def _strip(self, client: str) -> ClientStrip:
+        if client not in self.clients:
+            self.clients[client] = ClientStrip(record_types.ClientInfo(self.end, client))
+        return self.clients[client]
 
     def _lane(self, member: str) -> MemberLane:
         if member not in self.lanes:
             self.lanes[member] = MemberLane(member)
-            self.lag[member] = Thinned(self._line_points, kept_seconds=self._kept_seconds)
+            self.lag[member] = Thinned(LAG_POINTS)
         return self.lanes[member]
 
     def _sampled(self, sample: MemberSample) -> None:
@@ -140,74 +121,33 @@ class ChartData:
             self._frozen_marks[change.node] = mark
             self._marked(mark)
 
-    def _attempted(self, attempt: Attempt) -> None:
-        milliseconds = max(attempt.seconds * 1000, 0.1)
-        if attempt.outcome == "refused" and attempt.client in self.pinned:
-            self.pinned_refused.add(attempt.finished, milliseconds)
-        elif attempt.outcome == "refused":
-            self.refused.add(attempt.finished, milliseconds)
-        elif attempt.outcome in ("unknown", "cancelled"):
-            self.unknown.add(attempt.finished, milliseconds)
-        elif attempt.client in self.pinned:
-            self.pinned_acknowledged.add(attempt.finished, milliseconds)
-        else:
-            node = attempt.node or "?"
-            if node not in self.acknowledged:
-                self.acknowledged[node] = self._dots(self._points)
-            self.acknowledged[node].add(attempt.finished, milliseconds)
-            self._note_gap(attempt)
-
-    def _note_gap(self, attempt: Attempt) -> None:
-        self._shown_client = self._shown_client or attempt.client
-        if attempt.client != self._shown_client:
-            return
-        last, self.last_acknowledged = self.last_acknowledged, attempt.finished
-        if last is not None and attempt.finished - last >= GAP_SECONDS:
-            self.gaps.append((last, attempt.finished))
-            del self.gaps[:-KEPT_GAPS]
-
     @property
     def unwatched(self) -> list[Stall]:
         """The sampler's long stalls, during which the nodes were not observed."""
         return self._stalls.unwatched(self.end)
 
     @property
+    def main_client(self) -> ClientStrip | None:
+        """The client whose outage is reported: the first one that is not pinned to a node, else the first one."""
+        return min(self.clients.values(), key=lambda client: client.info.pinned_to is not None, default=None)
+
+    @property
     def unmeasured(self) -> list[Stall]:
-        """The notable stalls of the client whose pauses are shown."""
-        return notable(self._client_stalls)
+        """The notable stalls of the main client."""
+        return notable(self._stalls_of(self.main_client)) if self.main_client else []
 
     @property
-    def _client_stalls(self) -> list[Stall]:
-        end = self.end if self._client_ended_at is None else self._client_ended_at
-        return self._stalls.of(self._shown_client, end)
+    def pauses(self) -> list[Stretch]:
+        """The periods in which the main client ran but had no acknowledged commit."""
+        stretches = self.strip_of(self.main_client) if self.main_client else []
+        return [stretch for stretch in stretches if stretch.what in ("interrupted", "waiting")]
 
-    @property
-    def measured_gaps(self) -> list[tuple[float, float]]:
-        """The start and end of each period in which the client ran but had no acknowledged commit."""
-        stalls, unmeasured = self._client_stalls, self.unmeasured
-        return [
-            (begin, end)
-            for gap in self.gaps
-            if recorder_stalls.running_seconds(stalls, *gap) >= GAP_SECONDS
-            for begin, end in recorder_stalls.parts_outside(unmeasured, *gap)
-            if end - begin >= GAP_SECONDS
-        ]
+    def strip_of(self, client: ClientStrip) -> list[Stretch]:
+        """Return the stretches of one of ``clients``, as ``ClientStrip.stretches`` describes them."""
+        return client.stretches(self._stalls_of(client), self.end)
 
-    def commits(self, series: Thinned, since: float) -> list[tuple[float, float | None]]:
-        """Return the points to draw for a series of attempts.
-
-        Args:
-            series: One of this object's series of attempts.
-            since: The earliest time to include, in monotonic seconds.
-
-        Returns:
-            The end time and the milliseconds of each attempt. Attempts that overlap a stall of the client are left out,
-            because their duration is unknown.
-        """
-        unmeasured = self.unmeasured
-        return [
-            (at, ms) for at, ms in series.points(since) if not stalls_between(unmeasured, at - (ms or 0.0) / 1000, at)
-        ]
+    def _stalls_of(self, client: ClientStrip) -> list[Stall]:
+        return self._stalls.of(client.info.client, self.end if client.ended_at is None else client.ended_at)
 
     def seen_late(self, at: float) -> bool:
         """Check whether a stall of the sampler delayed an observation.
@@ -235,15 +175,6 @@ class ChartData:
         for stretch in lane.between(begin, end):
             for since, until in recorder_stalls.parts_outside(unwatched, stretch.begin, stretch.end):
                 yield replace(stretch, begin=since, end=until)
-
-    @property
-    def waiting_since(self) -> float | None:
-        """The start of the client's current wait; None if it writes, has stopped, or never wrote."""
-        last = self.last_acknowledged
-        if last is None or self._client_ended_at is not None:
-            return None
-        since = max([last, *(stall.end for stall in self.unmeasured)])
-        return None if self.end - since < WAITING_SECONDS else since
 
     def _marked(self, mark: Mark) -> None:
         self.marks[mark.id] = mark
@@ -286,17 +217,17 @@ def _is_caused_by(state_mark: Mark, incident_mark: Mark) -> bool:
     return set(state_mark.nodes) <= set(incident_mark.nodes) and incident_mark.begun_at - 1.0 <= state_mark.at <= latest
 
 
-def chart_data_of(records: Iterable[Record], points: int = POINTS) -> ChartData:
+def chart_data_of(records: Iterable[Record], accounts: Iterable[Account] = ()) -> ChartData:
     """Reduce a whole recording to the data of its figure.
 
     Args:
         records: The records in any order. They are sorted here, because several writers do not write in time order.
-        points: The maximum number of points in a series of acknowledged commits.
+        accounts: The commit audits, whose lost commits are highlighted.
 
     Returns:
         The figure's data.
     """
-    chart_data = ChartData(points)
+    chart_data = ChartData(accounts)
     chart_data.feed(sorted(records, key=_time))
     return chart_data
 

@@ -20,6 +20,8 @@ import ipywidgets
 import traitlets
 from plotly.offline import get_plotlyjs
 
+from labhelpers.recording.charts.palette import ON_BACKGROUND
+
 _DRAW = """
 function library(model) {
   const address = () => URL.createObjectURL(new Blob([model.get("library")], { type: "text/javascript" }));
@@ -32,30 +34,40 @@ export default {
   async render({ model, el }) {
     const drawing = await model.widget_manager.get_model(model.get("drawing_id"));
     const Plotly = await library(model);
+    const plot = el.appendChild(document.createElement("div"));
+    el.classList.add("workshop-chart");
     let isDrawing = false, tried = null;
 
     async function draw() {
       if (isDrawing) return;
       isDrawing = true;
       while (tried !== drawing.get("figure").number) {
-        const { number, data, layout, config } = structuredClone(drawing.get("figure"));
+        const colours = model.get("colours")[document.body.dataset.jpThemeLight === "false" ? "dark" : "light"];
+        const recoloured = (_, value) => (typeof value === "string" && colours[value]) || value;
+        const { number, data, layout } = JSON.parse(JSON.stringify(drawing.get("figure")), recoloured);
+        // A busy kernel learns the size late. Until then the figure is stretched.
+        const height = model.get("fills") ? Math.max(el.clientHeight, layout.height) : layout.height;
+        const size = { autosize: false, width: el.clientWidth || undefined, height, dragmode: false };
+        tried = number;
         try {
-          await Plotly.react(el, data, layout, config);
+          await Plotly.react(plot, data, { ...layout, ...size }, { displayModeBar: false });
         } catch (error) {
           console.error(error);
         }
-        tried = number;
+        if (el.clientWidth) drawing.set("size", [el.clientWidth, el.clientHeight]);
         drawing.set("drawn", number);
         drawing.save_changes();
       }
       isDrawing = false;
     }
 
-    const fitting = new ResizeObserver(() => { if (el.offsetWidth && el.data) Plotly.Plots.resize(el); });
+    const redraw = () => { tried = null; draw(); };
+    const fitting = new ResizeObserver(() => requestAnimationFrame(redraw)), theme = new MutationObserver(redraw);
     drawing.on("change:figure", draw);
     draw();
     fitting.observe(el);
-    return () => { drawing.off("change:figure", draw); fitting.disconnect(); Plotly.purge(el); };
+    theme.observe(document.body, { attributeFilter: ["data-jp-theme-light"] });
+    return () => { drawing.off("change:figure", draw); fitting.disconnect(); theme.disconnect(); Plotly.purge(plot); };
   },
 };
 """
@@ -65,12 +77,14 @@ class Drawing(ipywidgets.Widget):
     """The widget model that carries a figure to the browsers, and tracks which version they have drawn.
 
     Args:
-        figure: The initial figure, as a JSON-compatible mapping with ``data``, ``layout`` and ``config``.
+        figure: The initial figure, as a JSON-compatible mapping with ``data`` and ``layout``.
     """
 
     figure = traitlets.Dict().tag(sync=True)
     drawn = traitlets.Int(-1).tag(sync=True)
     """The number of the figure that a browser has drawn last; -1 while none has drawn any."""
+    size = traitlets.List(traitlets.Int()).tag(sync=True)
+    """The width and the height of the chart's element, in pixels; empty until a browser has reported them."""
 
     def __init__(self, figure: Mapping[str, Any]) -> None:
         super().__init__(figure={"number": 0, **figure})
@@ -79,7 +93,7 @@ class Drawing(ipywidgets.Widget):
         """Send a figure to the browsers, unless it equals the current one.
 
         Args:
-            figure: A JSON-compatible mapping with ``data``, ``layout`` and ``config``.
+            figure: A JSON-compatible mapping with ``data`` and ``layout``.
 
         Returns:
             Whether the figure changed.
@@ -101,14 +115,17 @@ class ChartWidget(anywidget.AnyWidget):
 
     Args:
         drawing: The model with the figure. It is closed together with this widget.
+        fills: Whether the figure fills the height that its container gives it.
     """
 
     _esm = _DRAW
     library = traitlets.Unicode(get_plotlyjs()).tag(sync=True)
     drawing_id = traitlets.Unicode().tag(sync=True)
+    colours = traitlets.Dict(ON_BACKGROUND).tag(sync=True)
+    fills = traitlets.Bool().tag(sync=True)
 
-    def __init__(self, drawing: Drawing) -> None:
-        super().__init__(drawing_id=drawing.model_id)
+    def __init__(self, drawing: Drawing, *, fills: bool = False) -> None:
+        super().__init__(drawing_id=drawing.model_id, fills=fills)
         self._drawing = drawing
 
     def close(self) -> None:

@@ -1,8 +1,7 @@
 """Downsamples time series in bounded memory: an hour of points becomes a few hundred that look the same.
 
-The number of points never exceeds the limit. A line keeps the lowest and the highest point of each time bin; a scatter
-plot keeps the middle point, and the highest if it is an outlier. The cost of adding a point depends on the limit, not
-on the duration.
+The number of points never exceeds the limit. The lowest and the highest point of each time bin are kept. The cost of
+adding a point depends on the limit, not on the duration.
 """
 
 from __future__ import annotations
@@ -13,18 +12,12 @@ Point = tuple[float, float | None]
 class Thinned:
     """A bounded series of (time, value) points in time order; a value of None is a hole in the line.
 
-    When the limit is exceeded, old points are removed and the rest is reduced by ``thin`` or ``scattered``.
-
     Args:
-        limit: The maximum number of points.
-        dots: Whether the series is drawn as dots (``scattered``) and not as a line (``thin``).
-        kept_seconds: The age beyond which points are removed at the limit.
+        limit: The maximum number of points, beyond which they are reduced by ``thin``.
     """
 
-    def __init__(self, limit: int, *, dots: bool = False, kept_seconds: float = float("inf")) -> None:
+    def __init__(self, limit: int) -> None:
         self.limit = limit
-        self._kept_seconds = kept_seconds
-        self._thin = scattered if dots else thin
         self._points: list[Point] = []
         self._last_time = float("-inf")
 
@@ -41,7 +34,11 @@ class Thinned:
         self._last_time = at
         self._points.append((at, value))
         if len(self._points) > self.limit:
-            self._points = self._thin(self.points(at - self._kept_seconds), self.limit // 2)
+            self._points = thin(self._points, self.limit // 2)
+
+    def forget_before(self, at: float) -> None:
+        """Remove the points before a time in seconds, which leaves more room for the later ones."""
+        self._points = self.points(at)
 
     def points(self, since: float = float("-inf")) -> list[Point]:
         """Return the recent points.
@@ -77,26 +74,6 @@ def thin(points: list[Point], limit: int) -> list[Point]:
         extremes = dict.fromkeys([min(values, key=_value), max(values, key=_value)] if values else [])
         holes = [point for point in group if point[1] is None]
         result += sorted([*extremes, *holes[:1]], key=lambda point: point[0])
-    return result
-
-
-def scattered(points: list[Point], limit: int) -> list[Point]:
-    """Downsample a scatter plot.
-
-    Args:
-        points: The (time, value) points in time order.
-        limit: The maximum number of points to return.
-
-    Returns:
-        The middle point of each time bin, and its highest one if that is more than twice as high; all points if they
-        are within the limit.
-    """
-    if len(points) <= limit:
-        return list(points)
-    result: list[Point] = []
-    for group in _bins(points, max(limit // 2, 1)):
-        middle, highest = group[len(group) // 2], max(group, key=_value)
-        result += sorted({middle, highest} if _value(highest) > 2 * _value(middle) else {middle})
     return result
 
 

@@ -1,34 +1,58 @@
-"""Draws an incident: the members' roles, the replicas' lag and the clients' commits over one time axis."""
+"""Draws an incident: the members' roles, the replicas' lag and the clients' writes over one time axis."""
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Sequence
+from dataclasses import dataclass
+from html import escape
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.common.i18n import bytes_text, number, plural, seconds, tr
-from labhelpers.recording.charts.axes import byte_ticks, decades
+from labhelpers.common.i18n import bytes_text, plural, tr
+from labhelpers.recording.charts import figure_frame
+from labhelpers.recording.charts.axes import byte_ticks
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
-from labhelpers.recording.charts.overlays import band_annotations, labels, mark_words, place, shapes
-from labhelpers.recording.charts.palette import CLEAR, GRID, TEXT, member_colour
-from labhelpers.recording.charts.plotly_traces import Arrays, Window, empty_traces, trace_arrays
-from labhelpers.recording.commit_audit import Account, lost_commits
-from labhelpers.recording.outage import Outage, find_fault
+from labhelpers.recording.charts.figure_frame import NARROWEST_PIXELS, PADDING, RIGHT_MARGIN, Frame
+from labhelpers.recording.charts.headline import Headline, final_headline
+from labhelpers.recording.charts.markers import Marker, mark_words, markers_of
+from labhelpers.recording.charts.palette import FAINT, GRID, MARKER, MARKER_LINE, ON_SOLID, SHADE, TEXT
+from labhelpers.recording.charts.plotly_shapes import annotation, line, rectangle, text_block
+from labhelpers.recording.charts.plotly_traces import bar_trace, client_bars, lag_traces, lane_bars
+from labhelpers.recording.charts.text_layout import FONT_PIXELS, spread, text_width
+from labhelpers.recording.charts.time_axis import ELLIPSIS, TimeAxis, final_axis
+from labhelpers.recording.commit_audit import Account
+from labhelpers.recording.outage import Outage
+from labhelpers.recording.record_types import client_label
 from labhelpers.recording.recording_file import Recording
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure
 
-HEIGHT = 560
-LANES_DOMAIN, LAG_DOMAIN, CLIENT_DOMAIN = (0.56, 1.0), (0.36, 0.51), (0.0, 0.31)
-FONT = "system-ui, -apple-system, 'Segoe UI', Roboto, 'Helvetica Neue', sans-serif"
-TITLE_CHARACTERS = 80
-LINE_PIXELS = 19.0
-"""The height of a line of the title."""
-MILLISECOND_TICKS = (1, 10, 100, 1000, 10_000, 100_000)
-FROZEN_POINTS = 700
-TWO_LEADERS_SECONDS = 1.0
-"""A shorter overlap of two leaders may come from two samples that were not taken at the same time."""
+ROW_PIXELS, LEAST_ROW_PIXELS, MOST_ROW_PIXELS = 30, 19, 52
+LAG_ROWS, LEAST_LAG_PIXELS = 2.2, 30
+"""The usual height of the lag's band, in rows, and its least height."""
+HEADING_PIXELS, MARKERS_PIXELS = 28, 24
+"""The height of a band's heading, and of the row of markers."""
+MARKER_PIXELS = 22
+"""The least distance between two markers."""
+MOST_MARKERS = 12
+
+
+@dataclass(frozen=True, slots=True)
+class Size:
+    """The room for a figure, in pixels.
+
+    Attributes:
+        width: The least width at which the figure is shown.
+        height: The height to fill; None for the figure's usual height. A figure that needs more takes more.
+        usual_width: The width for which the bars' labels are chosen, if larger. Plotly hides those that do not fit.
+    """
+
+    width: float
+    height: float | None = None
+    usual_width: float = 0.0
+
+
+STATIC_SIZE = Size(NARROWEST_PIXELS, usual_width=700)
 
 
 def incident_figure(
@@ -40,14 +64,15 @@ def incident_figure(
     begin: float | None = None,
     end: float | None = None,
 ) -> Figure:
-    """Draw a recording in three bands: roles, replication lag and commits.
+    """Draw a recording in three bands: roles, replication lag and the clients' writes.
 
     Args:
         recording: The recording to draw.
-        outage: The measured outage, for the title and the time of the promotion.
+        outage: The measured outage, for the headline and the time of the promotion.
         accounts: The commit audits, whose lost commits are highlighted.
-        title: The title; by default a summary of what happened.
-        begin: The start of the period shown, in seconds since the recording began.
+        title: The headline; by default a summary of what happened.
+        begin: The start of the period shown, in seconds since the recording began; by default just before the first
+            incident.
         end: The end of the period shown, in the same unit; by default the end of the recording.
 
     Returns:
@@ -55,218 +80,147 @@ def incident_figure(
     """
     from plotly.graph_objects import Figure
 
-    chart_data = chart_data_of(recording.records, points=4 * FROZEN_POINTS)
-    window = Window(begin or 0.0, end if end is not None else max(chart_data.end - recording.begin, 1.0))
-    arrays = trace_arrays(chart_data, window, limit=FROZEN_POINTS, lost=_lost_points(recording, accounts))
-    title_text = title if title is not None else headline(recording, outage, accounts, chart_data)
-    moving = {**moving_layout(chart_data, window, outage), **title_layout(title_text)}
-    figure = assembled(chart_data.members, HEIGHT, arrays, moving)
-    return Figure(data=figure["data"], layout={"template": "none", **figure["layout"]}, skip_invalid=False)
+    chart_data = chart_data_of(recording.records, accounts)
+    axis = final_axis(chart_data, *(None if at is None else recording.begin + at for at in (begin, end)))
+    headline = final_headline(chart_data, outage, accounts) if title is None else Headline((title,) if title else ())
+    figure = figure_of(chart_data, axis, headline, STATIC_SIZE, outage)
+    return Figure(data=figure["data"], layout={"template": "none", **figure["layout"]})
 
 
-def assembled(
-    members: Sequence[str], height: int, arrays: Sequence[Arrays] | None = None, moving: Arrays | None = None
+def figure_of(
+    chart_data: ChartData, axis: TimeAxis, headline: Headline, size: Size, outage: Outage | None = None
 ) -> dict[str, Any]:
-    """Assemble a figure from its fixed and its changing parts.
-
-    Args:
-        members: The PostgreSQL nodes, one for each lane.
-        height: The figure's height, in pixels.
-        arrays: The result of ``trace_arrays``; None for only the axes and the lanes.
-        moving: The changing part of the layout, by Plotly's dotted paths.
-
-    Returns:
-        A JSON-compatible dictionary with ``data`` and ``layout``.
-    """
-    traces = empty_traces(members)
-    layout = base_layout(members, height)
-    if arrays is not None:
-        for trace, values in zip(traces, arrays, strict=True):
-            put_all(trace, values)
-    put_all(layout, moving or {})
-    return {"data": traces, "layout": layout}
-
-
-def headline(
-    recording: Recording, outage: Outage | None, accounts: Sequence[Account], chart_data: ChartData | None = None
-) -> str:
-    """Summarise a recording for its title: the incident, the leader, the clients' wait and the lost commits.
-
-    Args:
-        recording: The recording to summarise.
-        outage: The measured outage, if any.
-        accounts: The commit audits; empty if the commits were not counted.
-        chart_data: The figure's data; without it, two simultaneous leaders are not mentioned.
-
-    Returns:
-        The translated title.
-    """
-    fault = find_fault(recording)
-    prefix = f"{mark_words(fault)}{tr(':')} " if fault else ""
-    clauses: list[str] = []
-    begins_with_node = fault is not None
-    if outage is not None and outage.wrote_before and not outage.undisturbed:
-        if outage.failed_over and outage.old_leader:
-            begins_with_node = True
-            new, old = outage.new_leader, outage.old_leader
-            clauses.append(tr("{new_leader} took over from {old_leader}", new_leader=new, old_leader=old))
-        if outage.is_over:
-            clauses.append(tr("clients waited {waited}", waited=outage.waited_words))
-        else:
-            clauses.append(tr("clients still wait"))
-    elif outage is not None and not recording.attempts and recording.keys:
-        leader = recording.keys[-1].holder
-        begins_with_node |= leader is not None
-        clauses.append(tr("{leader} holds the leader key", leader=leader or tr("nobody")))
-    elif outage is not None and recording.attempts and outage.undisturbed:
-        clauses.append(tr("clients noticed nothing"))
-    elif outage is not None and recording.attempts:
-        clauses.append(tr("no client had written before the fault, so the outage was not measured"))
-    split_brain_seconds = two_leaders_seconds(chart_data) if chart_data is not None else 0.0
-    if split_brain_seconds >= TWO_LEADERS_SECONDS:
-        clauses.append(tr("two nodes accepted writes for {duration}", duration=seconds(split_brain_seconds)))
-    lost = lost_commits(accounts)
-    if lost is not None:
-        total = number(sum(account.acknowledged for account in accounts))
-        losses = plural(
-            "{count} of {total} acknowledged commits lost",
-            "{count} of {total} acknowledged commits lost",
-            lost,
-            total=total,
-        )
-        clauses.append(losses)
-    text = prefix + (tr("; ").join(clauses) or tr("nothing was disturbed"))
-    return text if begins_with_node else text[0].upper() + text[1:]
-
-
-def title_layout(text: str, characters: int = TITLE_CHARACTERS, height: int = HEIGHT) -> Arrays:
-    """Wrap and position a title. Plotly puts further lines above the first.
-
-    Args:
-        text: The title, of which at most three lines are kept.
-        characters: The maximum length of a line.
-        height: The figure's height, in pixels.
-
-    Returns:
-        Layout values, by Plotly's dotted paths.
-    """
-    lines = textwrap.wrap(text, characters)[:3]
-    top = round(0.985 - LINE_PIXELS / height * max(len(lines) - 1, 0), 3)
-    return {"title.text": "<br>".join(lines), "title.y": top}
-
-
-def two_leaders_seconds(chart_data: ChartData) -> float:
-    """Measure the time in which at least two members accepted writes, according to their lanes.
+    """Lay out a live or a static figure.
 
     Args:
         chart_data: The figure's data.
-
-    Returns:
-        The total, in seconds.
-    """
-    edges: list[tuple[float, int]] = []
-    for lane in chart_data.lanes.values():
-        for stretch in lane.stretches:
-            if stretch.what in ("leader", "writable"):
-                edges += [(stretch.begin, 1), (stretch.end, -1)]
-    total, writable, since = 0.0, 0, 0.0
-    for at, step in sorted(edges):
-        if writable >= 2:
-            total += at - since
-        writable, since = writable + step, at
-    return total
-
-
-def _lost_points(recording: Recording, accounts: Sequence[Account]) -> list[tuple[float, float]]:
-    lost = {(account.client, sequence) for account in accounts for sequence in account.lost}
-    return [
-        (attempt.finished, attempt.seconds * 1000)
-        for attempt in recording.attempts
-        if attempt.outcome == "acknowledged" and (attempt.client, attempt.sequence) in lost
-    ]
-
-
-def base_layout(members: Sequence[str], height: int) -> dict[str, Any]:
-    """Build the part of the layout that never changes.
-
-    Args:
-        members: The PostgreSQL nodes, one for each lane.
-        height: The figure's height, in pixels.
-
-    Returns:
-        A Plotly layout, as nested dictionaries.
-    """
-    axis = {"gridcolor": GRID, "zeroline": False, "linecolor": GRID, "tickfont": {"size": 12}}
-    lanes = [_coloured(member, member_colour(member, members)) for member in members] + ["etcd"]
-    return {
-        "autosize": True, "height": height, "barmode": "overlay", "showlegend": False,
-        "paper_bgcolor": CLEAR, "plot_bgcolor": CLEAR,
-        "font": {"family": FONT, "size": 12, "color": TEXT},
-        "margin": {"l": 74, "r": 18, "t": 92, "b": 44, "pad": 2},
-        "title": {"text": "", "x": 0.01, "xanchor": "left", "y": 0.985, "yanchor": "top",
-                  "font": {"size": 15, "color": TEXT}},
-        "hovermode": "closest", "dragmode": "zoom", "uirevision": "keep",
-        "xaxis": {**axis, "anchor": "y3", "ticksuffix": "", "hoverformat": ".2f",
-                  "title": {"text": "", "font": {"size": 12}, "standoff": 6}},
-        "yaxis": {**axis, "domain": list(LANES_DOMAIN), "range": [len(members) + 0.5, -0.5], "showgrid": False,
-                  "tickvals": list(range(len(members) + 1)), "ticktext": lanes, "fixedrange": True,
-                  "tickfont": {"size": 13}},
-        "yaxis2": {**axis, "domain": list(LAG_DOMAIN), "rangemode": "tozero", "fixedrange": True,
-                   "title": {"text": tr("lag"), "font": {"size": 12}, "standoff": 4}},
-        "yaxis3": {**axis, "domain": list(CLIENT_DOMAIN), "type": "log", "fixedrange": True,
-                   "tickvals": list(MILLISECOND_TICKS), "ticktext": [_milliseconds(v) for v in MILLISECOND_TICKS],
-                   "title": {"text": tr("commit"), "font": {"size": 12}, "standoff": 4}},
-    }  # fmt: skip
-
-
-def moving_layout(chart_data: ChartData, window: Window, outage: Outage | None = None) -> Arrays:
-    """Build the part of the layout that depends on the data: ranges, ticks, shapes and annotations.
-
-    Args:
-        chart_data: The figure's data.
-        window: The period shown.
+        axis: The time axis.
+        headline: The sentences above the plot.
+        size: The room for the figure.
         outage: The measured outage, which provides the time of the promotion.
 
     Returns:
-        Layout values, by Plotly's dotted paths.
+        A JSON-compatible dictionary with Plotly's ``data`` and ``layout``.
     """
-    since = (chart_data.begin or 0.0) + window.begin
-    lags = [value or 0.0 for series in chart_data.lag.values() for _, value in series.points(since)]
-    ticks, header = byte_ticks(max(lags, default=0.0)), chart_data.header
-    other_series = [chart_data.pinned_acknowledged, chart_data.refused, chart_data.unknown]
-    all_series = [*chart_data.acknowledged.values(), *other_series]
-    values = [value for series in all_series for _, value in chart_data.commits(series, since) if value is not None]
-    low, high = decades(min(values, default=1.0), max(values, default=1000.0))
-    return {
-        "xaxis.range": [round(window.begin, 2), round(window.end, 2)],
-        "xaxis.title.text": tr("seconds since") + f" {header.began_at}" if header else tr("seconds"),
-        "yaxis2.range": [-ticks[-1] * 0.04, ticks[-1] * 1.06],
-        "yaxis2.tickvals": ticks,
-        "yaxis2.ticktext": [bytes_text(tick) for tick in ticks],
-        "yaxis3.range": [round(low, 2), round(high, 2)],
-        "shapes": shapes(chart_data, window),
-        "annotations": place(labels(chart_data, outage), window) + band_annotations(chart_data, window),
+    lanes = [*(escape(member) for member in chart_data.members), tr("leader key")]
+    clients = [escape(client_label(name), quote=False) for name in chart_data.clients]
+    left = round(max(map(text_width, [*lanes, *clients]))) + 2 * PADDING
+    pixels = max(size.width - left - RIGHT_MARGIN, 2 * MARKER_PIXELS)
+    label_pixels = pixels + max(size.usual_width - size.width, 0)
+    markers, legend = _legend(chart_data, axis, outage, min(int(pixels // MARKER_PIXELS), MOST_MARKERS))
+    frame, gap = Frame.wrapped(headline, legend, size.width), HEADING_PIXELS - PADDING + MARKERS_PIXELS
+    room = None if size.height is None else size.height - frame.top - gap - frame.bottom
+    heights = _band_heights(len(lanes), len(clients), room)
+    plot_height = sum(heights.values()) + HEADING_PIXELS * (len(heights) - 1)
+
+    lines = lag_traces(chart_data, axis)
+    highest_lag = max((lag_bytes or 0.0 for trace in lines for lag_bytes in trace["y"]), default=0.0)
+    traces = [bar_trace(lane_bars(chart_data, axis), lanes, "y", axis, label_pixels), *lines]
+    axes = {"y": figure_frame.row_axis(lanes), "y2": _lag_axis(highest_lag, heights["y2"])}
+    if clients:
+        traces.append(bar_trace(client_bars(chart_data, axis), clients, "y3", axis, label_pixels))
+        axes["y3"] = figure_frame.row_axis(clients)
+
+    layout = frame.layout(left, gap, plot_height, [*_headings(list(axes), left), *_numbers(markers, axis, pixels)])
+    top = plot_height
+    for name, band in axes.items():
+        domain = [round(max(edge, 0) / plot_height, 4) for edge in (top - heights[name], top)]
+        layout["yaxis" + name[1:]] = {**band, "domain": domain}
+        top -= heights[name] + HEADING_PIXELS
+    ends = axis.position(axis.begin), axis.position(axis.end)
+    time_axis = figure_frame.horizontal_axis(*ends, axis.ticks(pixels), _axis_title(chart_data, axis, pixels))
+    layout |= {
+        "xaxis": {**time_axis, "anchor": list(axes)[-1]},
+        "shapes": _shapes(markers, axis, list(axes)),
+        "barmode": "overlay",
     }
+    if size.usual_width:
+        layout["uniformtext"] = {"mode": "hide", "minsize": FONT_PIXELS}
+    else:  # the labels were chosen to fit, and Plotly would shrink them in a low bar
+        traces = [trace | {"constraintext": "none"} if trace["type"] == "bar" else trace for trace in traces]
+    return {"data": traces, "layout": layout}
 
 
-def _coloured(text: str, colour: str) -> str:
-    return f'<b><span style="color:{colour}">{text}</span></b>'
+def _band_heights(lanes: int, clients: int, room: float | None) -> dict[str, float]:
+    """Divide the plot's height among the bands, by Plotly's names of their axes."""
+    row: float = ROW_PIXELS
+    lag = LAG_ROWS * row
+    if room is not None:
+        room -= HEADING_PIXELS * (2 if clients else 1)
+        row = min(max(room / (lanes + clients + LAG_ROWS), LEAST_ROW_PIXELS), MOST_ROW_PIXELS)
+        lag = max(room - row * (lanes + clients), LEAST_LAG_PIXELS)
+    return {"y": row * lanes, "y2": lag} | ({"y3": row * clients} if clients else {})
 
 
-def _milliseconds(value: int) -> str:
-    return f"{value} ms" if value < 1000 else f"{value // 1000} s"
+def _lag_axis(highest_bytes: float, pixels: float) -> dict[str, Any]:
+    ticks = byte_ticks(highest_bytes)
+    if pixels < 20 * len(ticks):
+        ticks = [0, ticks[-1]]
+    return {
+        "range": [-ticks[-1] * 0.04, ticks[-1] * 1.1], "tickvals": ticks, "ticktext": list(map(bytes_text, ticks)),
+        "tickfont": {"color": FAINT}, "gridcolor": GRID, "zeroline": False, "fixedrange": True,
+    }  # fmt: skip
 
 
-def put_all(target: dict[str, Any], values: Arrays) -> None:
-    """Set values in nested dictionaries, creating missing levels.
+def _axis_title(chart_data: ChartData, axis: TimeAxis, pixels: float) -> str:
+    """Return the longest title that fits under the middle of an axis of this width."""
+    titles = []
+    if chart_data.header is not None:
+        time = chart_data.header.time_of_day(axis.zero)
+        if any(mark.at == axis.zero for mark in chart_data.shown_marks()):
+            titles += [tr("seconds since the incident, {time}", time=time), tr("seconds since the incident")]
+        else:
+            titles.append(f"{tr('seconds since')} {time}")
+    return next((title for title in titles if text_width(title) <= pixels + 2 * RIGHT_MARGIN), tr("seconds"))
 
-    Args:
-        target: The dictionary to modify.
-        values: The values, by dotted paths such as ``a.b.c``.
-    """
-    for path, value in values.items():
-        *parents, last = path.split(".")
-        parent = target
-        for key in parents:
-            parent = parent.setdefault(key, {})
-        parent[last] = value
+
+def _headings(bands: Sequence[str], left: int) -> list[dict[str, Any]]:
+    titles = {"y": tr("Role and timeline"), "y2": tr("Replication lag"), "y3": tr("Client writes")}
+    heights = {band: HEADING_PIXELS - 9 + (MARKERS_PIXELS if band == "y" else 0) for band in bands}
+    return [
+        text_block([f"<b>{titles[band]}</b>"], TEXT, f"{band} domain", 1, (PADDING - left, height))
+        for band, height in heights.items()
+    ]
+
+
+def _legend(chart_data: ChartData, axis: TimeAxis, outage: Outage | None, most: int) -> tuple[list[Marker], list[str]]:
+    """Return the markers for which there is room, which are the first and the latest ones, and the legend's entries."""
+    markers = [marker for marker in markers_of(chart_data, outage) if axis.begin <= marker.at <= axis.end]
+    omitted = max(len(markers) - most, 0)
+    del markers[1 : 1 + omitted]
+    entries = [
+        tr("since earlier: {incident}", incident=escape(mark_words(mark), quote=False))
+        for mark in chart_data.shown_marks()
+        if mark.is_incident and mark.at < axis.begin < (mark.until or float("inf"))
+    ]
+    for number, marker in enumerate(markers, start=1):
+        entries.append(f"<b>{number}</b>\u00a0{escape(marker.text, quote=False)}")
+    if omitted:
+        entries.append(plural("{count} event has no marker", "{count} events have no marker", omitted))
+    if axis.compressed:
+        entries.append(f"<b>{ELLIPSIS}</b>\u00a0{tr('time compressed')}")
+    return markers, entries
+
+
+def _numbers(markers: Sequence[Marker], axis: TimeAxis, pixels: float) -> list[dict[str, Any]]:
+    """Build the markers' numbers, each with a line to its time. They also stay apart on a wider axis."""
+    wanted = [(axis.position(marker.at) - axis.position(axis.begin)) / axis.span * pixels for marker in markers]
+    shifts = [new - old for old, new in zip(wanted, spread(wanted, MARKER_PIXELS, 0, pixels), strict=True)]
+    box = {"bgcolor": MARKER, "width": 17, "height": 16, "borderpad": 0, "ay": -17}
+    arrow = {"showarrow": True, "arrowhead": 0, "arrowwidth": 1, "arrowcolor": FAINT}
+    return [
+        annotation(axis.position(marker.at), 1, "paper", str(number), ON_SOLID, ax=round(shift, 1), **box, **arrow)
+        | {"hovertext": escape(marker.text, quote=False)}
+        for number, (marker, shift) in enumerate(zip(markers, shifts, strict=True), start=1)
+    ]
+
+
+def _shapes(markers: Sequence[Marker], axis: TimeAxis, bands: Sequence[str]) -> list[dict[str, Any]]:
+    """Build the markers' lines and the shades of compressed periods, band by band so that they spare the headings."""
+    shapes = []
+    for yref in (f"{band} domain" for band in bands):
+        for begin, end in axis.compressed:
+            shapes.append(rectangle((axis.position(begin), axis.position(end)), (0, 1), yref, SHADE))
+        for position in (axis.position(marker.at) for marker in markers):
+            shapes.append(line((position, position), (0, 1), yref, MARKER_LINE, 1, dash="dot"))
+    return shapes

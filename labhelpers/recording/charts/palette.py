@@ -1,8 +1,8 @@
 """Defines the colours of the charts. A member always keeps its colour, and no information is in colour alone.
 
-The colours are Okabe and Ito's, which are safe for colour-blind readers (https://jfly.uni-koeln.de/color/). Figures are
-transparent and must suit both a light and a dark page, so they use medium greys, translucent fills, and a member's own
-colour for its lines. A page that knows its background uses ``ON_BACKGROUND``.
+The colours are Okabe and Ito's, which are safe for colour-blind readers (https://jfly.uni-koeln.de/color/). No grey has
+enough contrast on both a light and a dark page, so a figure brings its own white paper. A page that knows its
+background replaces colours with ``ON_BACKGROUND``.
 """
 
 from __future__ import annotations
@@ -14,7 +14,8 @@ ORANGE, SKY, PURPLE = "#E69F00", "#56B4E9", "#CC79A7"
 MEMBER_COLOURS = (BLUE, VERMILION, GREEN, PURPLE, SKY, ORANGE)
 """By the member's place in the inventory: pg-1, pg-2, pg-3, …"""
 
-RED = "#D0341A"  # no leader key; refused commits
+RED = "#C62F0D"  # no leader key; no commits
+PLUM = "#7B2D8E"  # lost commits
 SAND = "#E2A82E"  # predictions
 GREY = "#7B828C"
 
@@ -48,19 +49,29 @@ def rgba(colour: str, alpha: float) -> str:
     return f"rgba({red},{green},{blue},{alpha:g})"
 
 
-CLEAR, ON_SOLID = "rgba(0,0,0,0)", "#FFFFFF"
-TEXT, FAINT, SAND_TEXT = "#787F88", "#7D848D", "#B5811A"
-GRID, SHADE, HATCH = "rgba(128,134,142,0.22)", "rgba(128,134,142,0.13)", "rgba(128,134,142,0.55)"
-PALE_SAND = rgba(SAND, 0.22)
+def behind_white(colour: str) -> str:
+    """Darken a colour until white text on it has a contrast of at least 4.5, as WCAG asks.
+
+    Args:
+        colour: A colour such as ``#D55E00``.
+
+    Returns:
+        The same colour if it is dark enough, else a darker shade of it.
+    """
+    channels = [int(colour[i : i + 2], 16) for i in (1, 3, 5)]
+    red, green, blue = (((channel / 255 + 0.055) / 1.055) ** 2.4 for channel in channels)
+    if 1.05 / (0.2126 * red + 0.7152 * green + 0.0722 * blue + 0.05) >= 4.6:
+        return colour
+    return behind_white("#" + "".join(f"{int(channel * 0.96):02X}" for channel in channels))
+
+
+CLEAR, ON_SOLID, MARKER, MARKER_LINE = "rgba(0,0,0,0)", "#FFFFFF", "#59616B", "rgba(128,134,142,0.7)"
+PAPER, TEXT, FAINT, SAND_LINE = "rgb(255,255,255)", "#1F2328", "#57606A", "#9A6A00"
+GRID, SHADE, HATCH = "rgba(128,134,142,0.25)", "rgba(128,134,142,0.14)", "rgba(128,134,142,0.4)"
+PALE_SAND, PALE_GREEN = rgba(SAND, 0.3), "rgba(70,175,70,0.32)"
 
 ON_BACKGROUND = {
-    "light": {
-        TEXT: "#1F2328", FAINT: "#6E7781", GRID: "#E6E8EB", SHADE: "rgba(100,110,125,0.10)",
-        HATCH: "#A8AEB5", PALE_SAND: rgba(SAND, 0.24), SAND_TEXT: "#9A6A00",
-    },
-    "dark": {
-        TEXT: "#E6E8EB", FAINT: "#9BA3AC", GRID: "#2B3036", SHADE: "rgba(150,160,175,0.10)",
-        HATCH: "#5B636C", PALE_SAND: rgba(SAND, 0.20), SAND_TEXT: "#E2B04A",
-    },
-}  # fmt: skip
+    "light": {PAPER: CLEAR},
+    "dark": {PAPER: CLEAR, TEXT: "#E6E8EB", FAINT: "#A9B1BA", SAND_LINE: "#E2B04A"},
+}
 """For each background, the replacements of a figure's colours."""

@@ -5,7 +5,10 @@ Reference: https://plotly.com/python/reference/layout/shapes/ and https://plotly
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
+
+from labhelpers.recording.charts.text_layout import FONT_PIXELS
 
 Span = tuple[float, float]
 
@@ -33,7 +36,7 @@ def rectangle(x: Span, y: Span, yref: str, colour: str, **style: Any) -> dict[st
 
 
 def line(x: Span, y: Span, yref: str, colour: str, width: float, **style: Any) -> dict[str, Any]:
-    """Build a straight line above the traces.
+    """Build a straight line below the traces.
 
     Args:
         x: Its two ends on the time axis, in seconds.
@@ -50,7 +53,7 @@ def line(x: Span, y: Span, yref: str, colour: str, width: float, **style: Any) -
         "type": "line",
         **_position(x, y, yref),
         "line": {"color": colour, "width": width, **style},
-        "layer": "above",
+        "layer": "below",
     }
 
 
@@ -69,7 +72,28 @@ def annotation(x: float, y: float, yref: str, text: str, colour: str, **style: A
         The annotation.
     """
     position = {"xref": "x", "x": round(x, 3), "yref": yref, "y": y, "xanchor": "center", "yanchor": "middle"}
-    return {**position, "text": text, "showarrow": False, "font": {"size": 12, "color": colour}, **style}
+    return {**position, "text": text, "showarrow": False, "font": {"size": FONT_PIXELS, "color": colour}, **style}
+
+
+def text_block(
+    lines: Sequence[str], colour: str, yref: str, y: float, shift: Span, font_pixels: int = FONT_PIXELS
+) -> dict[str, Any]:
+    """Build left-aligned lines of text at a fixed distance from the plot, whatever the figure's width.
+
+    Args:
+        lines: The lines, with Plotly's subset of HTML.
+        colour: The text's colour.
+        yref: Plotly's name for the vertical axis.
+        y: A position on that axis.
+        shift: The pixels from that position on the plot's left edge to the text's top left corner, right and up.
+        font_pixels: The size of the font.
+
+    Returns:
+        The annotation.
+    """
+    anchors = {"xref": "paper", "xanchor": "left", "yanchor": "top", "align": "left", "borderpad": 0}
+    font = {"size": font_pixels, "color": colour}
+    return annotation(0, y, yref, "<br>".join(lines), colour, **anchors, xshift=shift[0], yshift=shift[1], font=font)
 
 
 def _position(x: Span, y: Span, yref: str) -> dict[str, Any]:

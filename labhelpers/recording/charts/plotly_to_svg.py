@@ -1,21 +1,21 @@
 """Renders the package's Plotly figures as small, plain SVG images for pages without plotly.js.
 
-It supports only what our figures use of Plotly: horizontal bars, lines, dots, shapes and annotations. Grey texts take
+It supports only what our figures use of Plotly: horizontal bars, lines, shapes and annotations. Texts take
 the page's own colour, so that the picture suits a light page and a dark one.
 """
 
 from __future__ import annotations
 
-import math
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from html import escape
+from html import escape, unescape
 from typing import Any
 
-from labhelpers.recording.charts.axes import second_ticks
+from labhelpers.recording.charts.palette import FAINT
+from labhelpers.recording.charts.text_layout import LINE_HEIGHT
 
-WIDTH = 1000.0
+WIDTH = 800.0
 PATTERNS = {
     "/": "M0,8 L8,0 M-2,2 L2,-2 M6,10 L10,6",
     "\\": "M0,0 L8,8 M-2,6 L2,10 M6,-2 L10,2",
@@ -32,11 +32,9 @@ class _Axis:
     high: float
     start: float
     end: float
-    logarithmic: bool = False
 
     def __call__(self, value: float) -> float:
-        scaled = math.log10(max(value, 1e-9)) if self.logarithmic else value
-        return round(self.start + (scaled - self.low) / ((self.high - self.low) or 1) * (self.end - self.start), 1)
+        return round(self.start + (value - self.low) / ((self.high - self.low) or 1) * (self.end - self.start), 1)
 
     def at_share(self, share: float) -> float:
         return round(self.start + share * (self.end - self.start), 1)
@@ -56,12 +54,12 @@ class _Picture:
         self.y = {
             name.replace("axis", ""): self._vertical(name) for name in self.layout if re.fullmatch(r"yaxis\d*", name)
         }
-        self.grey = str(self.layout["font"]["color"])
+        self.text_colour = str(self.layout["font"]["color"])
 
     def _axis(self, name: str, start: float, end: float) -> _Axis:
         axis = self.layout[name]
         low, high = (float(bound) for bound in axis["range"])
-        return _Axis(low, high, start, end, axis.get("type") == "log")
+        return _Axis(low, high, start, end)
 
     def _vertical(self, name: str) -> _Axis:
         low, high = self.layout[name].get("domain", (0, 1))
@@ -69,7 +67,7 @@ class _Picture:
         return self._axis(name, self.bottom - low * span, self.bottom - high * span)
 
     def colour(self, colour: str) -> str:
-        return "currentColor" if colour == self.grey else colour
+        return "currentColor" if colour in (self.text_colour, FAINT) else colour
 
     def parts(self) -> Iterator[str]:
         yield from self._shapes("below")
@@ -79,26 +77,19 @@ class _Picture:
                 yield from self._bars(trace)
             elif trace.get("mode") == "lines":
                 yield self._line(trace)
-            elif trace["marker"].get("opacity"):
-                yield from self._dots(trace)
         yield from self._shapes("above")
         yield from self._annotations()
-        yield from self._title()
 
     def svg(self) -> str:
         body = "".join(self.parts())
         definitions = "".join(
             f'<pattern id="{identity}" width="8" height="8" patternUnits="userSpaceOnUse">'
-            f'<path d="{PATTERNS.get(shape, PATTERNS["/"])}" stroke="{colour}" stroke-width="1" fill="none"/></pattern>'
+            f'<path d="{PATTERNS.get(shape, PATTERNS["/"])}" stroke="{colour}" opacity="0.35" fill="none"/></pattern>'
             for (shape, colour), identity in self.patterns.items()
-        )
-        clip = (
-            f'<clipPath id="{self.identity}-c"><rect x="{self.left}" y="0" width="{self.right - self.left}" '
-            f'height="{self.height}"/></clipPath>'
         )
         return (
             f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH:g} {self.height:g}" width="100%" '
-            f'role="img" font-family="sans-serif" font-size="12"><defs>{definitions}{clip}</defs>{body}</svg>'
+            f'role="img" font-family="sans-serif" font-size="12"><defs>{definitions}</defs>{body}</svg>'
         )
 
     def _grid(self) -> Iterator[str]:
@@ -115,11 +106,12 @@ class _Picture:
                     yield self._stroke(self.left, at, self.right, at, axis_layout["gridcolor"], 1)
                 yield self._text(self.left - 6, at + 4, str(label), "currentColor", "end")
 
-        for tick in second_ticks(self.x.low, self.x.high):
+        time_axis = self.layout["xaxis"]
+        for tick, label in zip(time_axis.get("tickvals", ()), time_axis.get("ticktext", ()), strict=False):
             at = self.x(tick)
             yield self._stroke(at, self.bottom, at, self.bottom + 4, "#888", 1)
-            yield self._text(at, self.bottom + 17, f"{tick:g}", "currentColor", "middle")
-        title = self.layout["xaxis"].get("title", {}).get("text", "")
+            yield self._text(at, self.bottom + 17, label, "currentColor", "middle")
+        title = time_axis.get("title", {}).get("text", "")
         yield self._text((self.left + self.right) / 2, self.bottom + 35, title, "currentColor", "middle")
 
     def _bars(self, trace: Mapping[str, Any]) -> Iterator[str]:
@@ -156,20 +148,6 @@ class _Picture:
         style = trace["line"]
         return f'<path d="{"".join(path)}" fill="none" stroke="{style["color"]}" stroke-width="{style["width"]}"/>'
 
-    def _dots(self, trace: Mapping[str, Any]) -> Iterator[str]:
-        axis = self.y[trace.get("yaxis", "y")]
-        marker = trace["marker"]
-        draw = _symbol(str(marker.get("symbol", "circle")), float(marker["size"]) / 2)
-        path = "".join(
-            draw(self.x(at), axis(value))
-            for at, value in zip(trace.get("x") or (), trace.get("y") or (), strict=True)
-            if value is not None and self.x.low <= at <= self.x.high
-        )
-        if path:
-            hollow, colour = str(marker.get("symbol")).endswith(("-open", "-thin")), marker["color"]
-            paint = f'fill="none" stroke="{colour}" stroke-width="1.6"' if hollow else f'fill="{colour}"'
-            yield f'<path d="{path}" {paint} opacity="{marker["opacity"]}"/>'
-
     def _vertical_of(self, reference: str) -> Callable[[float], float]:
         if reference == "paper":
             return lambda share: round(self.bottom - share * (self.bottom - self.top), 1)
@@ -191,50 +169,34 @@ class _Picture:
             elif self.x.low <= shape["x0"] <= self.x.high:
                 line = shape["line"]
                 dash = "" if line.get("dash", "solid") == "solid" else "3,3"
-                yield self._stroke(x0, y0, x1, y1, line["color"], line["width"], dash)
+                yield self._stroke(x0, y0, x1, y1, self.colour(line["color"]), line["width"], dash)
 
     def _annotations(self) -> Iterator[str]:
         for note in self.layout.get("annotations") or ():
             vertical = self._vertical_of(note["yref"])
-            at = self.x(note["x"]) + float(note.get("xshift", 0))
-            height = vertical(note["y"]) - float(note.get("yshift", 0))
-            if note.get("showarrow"):
-                tail = self.x(note["ax"]), vertical(note["ay"])
-                yield self._stroke(*tail, at, height, note["arrowcolor"], note["arrowwidth"])
-                continue
+            at = (self.left if note["xref"] == "paper" else self.x(note["x"])) + note.get("xshift", 0)
+            height = vertical(note["y"]) - note.get("yshift", 0)
+            if "bgcolor" in note:  # a marker's number, at the tail of its line
+                yield self._stroke(at, height, at + note["ax"], height + note["ay"], "currentColor", 1)
+                at, height = at + note["ax"], height + note["ay"]
+                yield f'<circle cx="{at:.1f}" cy="{height:.1f}" r="9.5" fill="{note["bgcolor"]}"/>'
+            font = note.get("font", {})
+            size, colour = font.get("size", 12), self.colour(font.get("color", self.text_colour))
             anchor = {"left": "start", "right": "end"}.get(note.get("xanchor", "center"), "middle")
-            lines = str(note["text"]).split("<br>")
-            first = height + (4 if note.get("yanchor") == "middle" else -3) - 7 * (len(lines) - 1)
-            colour = self.colour(note["font"]["color"])
-            for index, line in enumerate(lines):
-                yield self._text(at, first + 14 * index, line, colour, anchor)
-
-    def _title(self) -> Iterator[str]:
-        lines = str(self.layout["title"]["text"] or "").split("<br>")
-        for index, line in enumerate(lines):
-            yield self._text(10, 22 + 18 * index, line, "currentColor", "start", size=15)
+            baseline = height + (size if note.get("yanchor") == "top" else size / 3)
+            for index, line in enumerate(str(note["text"]).split("<br>")):
+                yield self._text(at, baseline + size * LINE_HEIGHT * index, line, colour, anchor, size)
 
     def _text(self, x: float, y: float, text: str, colour: str, anchor: str, size: int = 12) -> str:
-        if match := re.search(r'style="color:(#[0-9A-Fa-f]{6})"', text):
-            colour = match[1]
-        weight = ' font-weight="bold"' if "<b>" in text else ""
-        plain = escape(re.sub(r"<[^>]+>", "", text))
+        parts = [escape(unescape(re.sub(r"<[^>]+>", "", part))) for part in re.split("</?b>", text)]
+        parts[1::2] = [f'<tspan font-weight="bold">{part}</tspan>' for part in parts[1::2]]
         font_size = f' font-size="{size}"' if size != 12 else ""
-        return f'<text x="{x:.1f}" y="{y:.1f}" fill="{colour}" text-anchor="{anchor}"{weight}{font_size}>{plain}</text>'
+        content = "".join(parts)
+        return f'<text x="{x:.1f}" y="{y:.1f}" fill="{colour}" text-anchor="{anchor}"{font_size}>{content}</text>'
 
     def _stroke(self, x0: float, y0: float, x1: float, y1: float, colour: str, width: float, dash: str = "") -> str:
         dashed = f' stroke-dasharray="{dash}"' if dash else ""
         return f'<path d="M{x0:g},{y0:g}L{x1:g},{y1:g}" stroke="{colour}" stroke-width="{width}"{dashed}/>'
-
-
-def _symbol(name: str, radius: float) -> Callable[[float, float], str]:
-    """Return a function that gives the SVG path of a marker around a centre."""
-    r = round(radius, 1)
-    if name.startswith("x"):
-        return lambda x, y: f"M{x - r:g},{y - r:g}L{x + r:g},{y + r:g}M{x - r:g},{y + r:g}L{x + r:g},{y - r:g}"
-    if name.startswith("diamond"):
-        return lambda x, y: f"M{x:g},{y - r:g}l{r},{r}l-{r},{r}l-{r},-{r}Z"
-    return lambda x, y: f"M{x - r:g},{y:g}a{r},{r} 0 1 0 {2 * r:g},0a{r},{r} 0 1 0 -{2 * r:g},0"
 
 
 def picture(figure: Mapping[str, Any], identity: str) -> str:

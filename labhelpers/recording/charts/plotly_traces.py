@@ -1,46 +1,29 @@
-"""Builds the Plotly traces of the three bands of an incident's figure: lanes, replication lag and commits.
-
-The number and the order of the traces depend only on the members, so a live figure only replaces arrays.
-"""
+"""Builds the Plotly traces of an incident's figure: the lanes, the replication lag and the clients' strips."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from html import escape
 from typing import Any
 
-from labhelpers.common.i18n import in_seconds, tr
-from labhelpers.recording.charts.axes import fits
+from labhelpers.common.i18n import in_seconds, seconds, tr
+from labhelpers.recording.charts import palette
 from labhelpers.recording.charts.chart_data import ChartData
-from labhelpers.recording.charts.downsampling import scattered, thin
-from labhelpers.recording.charts.palette import CLEAR, FAINT, GREY, HATCH, ON_SOLID, RED, TEXT, member_colour, rgba
+from labhelpers.recording.charts.downsampling import thin
+from labhelpers.recording.charts.palette import CLEAR, GREY, HATCH, ON_SOLID, RED, TEXT, member_colour, rgba
 from labhelpers.recording.charts.role_lanes import Stretch, words
+from labhelpers.recording.charts.text_layout import FONT_PIXELS, text_width
+from labhelpers.recording.charts.time_axis import TimeAxis
 
-Arrays = dict[str, Any]
-LANE_WIDTH = 0.64
+Trace = dict[str, Any]
+LANE_WIDTH = 0.82
+"""The thickness of a bar, as a share of its row."""
 LINE_WIDTH = 1.8
-LABEL_SIZE = 12
+LINE_POINTS = 450
+LABEL_MARGIN_PIXELS = 8
+SHORTEST_PIXELS = 3
 SEPARATOR = " · "
-
-
-@dataclass(frozen=True, slots=True)
-class Window:
-    """The period that a figure shows.
-
-    Attributes:
-        begin: The start, in seconds since the recording began.
-        end: The end, in seconds since the recording began.
-        pixels: The width of the time axis.
-    """
-
-    begin: float
-    end: float
-    pixels: float = 820.0
-
-    @property
-    def span(self) -> float:
-        """The length of the period in seconds, always positive."""
-        return max(self.end - self.begin, 1e-6)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,17 +32,34 @@ class Style:
 
     Attributes:
         fill: The fill colour.
-        line: The colour of the outline.
         text: The colour of the label.
         pattern: Plotly's shape of the fill pattern; empty for none.
         pattern_colour: The colour of the pattern.
+        line: The colour of the outline.
     """
 
     fill: str
-    line: str
-    text: str
+    text: str = TEXT
     pattern: str = ""
-    pattern_colour: str = CLEAR
+    pattern_colour: str = GREY
+    line: str = CLEAR
+
+
+@dataclass(frozen=True, slots=True)
+class Bar:
+    """A stretch, ready to be drawn.
+
+    Attributes:
+        row: The number of its lane, from the top.
+        stretch: The period.
+        style: The colours.
+        labels: The possible labels, the longest first. The first one that fits is drawn.
+    """
+
+    row: int
+    stretch: Stretch
+    style: Style
+    labels: Sequence[str]
 
 
 def member_style(state: str, colour: str) -> Style:
@@ -73,177 +73,141 @@ def member_style(state: str, colour: str) -> Style:
         A style that is solid for a leader, pale for a replica, hatched for a frozen node, and patterned during a
         change.
     """
+    solid = palette.behind_white(colour)
     return {
-        "leader": Style(colour, colour, ON_SOLID),
-        "writable": Style(colour, RED, ON_SOLID, "x", "rgba(255,255,255,0.45)"),
-        "replica": Style(rgba(colour, 0.17), rgba(colour, 0.55), TEXT),
-        "promoting": Style(rgba(colour, 0.5), colour, ON_SOLID, "x", "rgba(255,255,255,0.6)"),
-        "starting": Style(rgba(colour, 0.12), rgba(colour, 0.7), TEXT, ".", colour),
-        "down": Style(CLEAR, rgba(colour, 0.7), TEXT, ".", HATCH),
-        "frozen": Style(CLEAR, HATCH, FAINT, "/", HATCH),
-        "unreachable": Style(CLEAR, HATCH, FAINT, "\\", HATCH),
-        "stopped": Style(CLEAR, HATCH, FAINT),
+        "leader": Style(solid, ON_SOLID),
+        "writable": Style(solid, ON_SOLID, "x", "#000000"),
+        "replica": Style(rgba(colour, 0.24)),
+        "promoting": Style(rgba(colour, 0.5)),
+        "starting": Style(rgba(colour, 0.12), TEXT, ".", colour),
+        "down": Style(CLEAR, TEXT, ".", line=HATCH),
+        "frozen": Style(CLEAR, TEXT, "/", line=HATCH),
+        "unreachable": Style(CLEAR, TEXT, "\\", line=HATCH),
+        "stopped": Style(CLEAR, line=HATCH),
     }[state]
 
 
-def key_style(state: str) -> Style:
-    """Choose the style of a stretch in the leader key's lane.
-
-    Args:
-        state: ``held``, ``absent`` or ``unknown``.
-
-    Returns:
-        A grey, a red or a hatched style, respectively.
-    """
-    if state == "absent":
-        return Style(RED, RED, ON_SOLID)
-    if state == "unknown":
-        return Style(CLEAR, HATCH, FAINT, "/", HATCH)
-    return Style(rgba(GREY, 0.22), rgba(GREY, 0.45), TEXT)
-
-
-def key_words(stretch: Stretch) -> tuple[str, ...]:
-    """Build the label of a stretch in the leader key's lane.
-
-    Args:
-        stretch: The stretch to label.
-
-    Returns:
-        The translated label, as a single part.
-    """
-    if stretch.what == "absent":
-        return (tr("no leader key"),)
-    if stretch.what == "unknown":
-        return (tr("no majority to ask"),)
-    return (tr("key: {note}", note=stretch.note),)
-
-
-def _label(parts: Sequence[str], stretch: Stretch, window: Window) -> str:
-    """Return as many parts of the label as fit: all, the first two, the first, the timeline, or none."""
-    timeline = f"TL {stretch.timeline}" if stretch.timeline is not None else ""
-    for candidate in (SEPARATOR.join(parts), SEPARATOR.join(parts[:2]), parts[0], timeline):
-        if candidate and fits(candidate, stretch.seconds, window.span, window.pixels):
-            return candidate
-    return ""
-
-
-def lane_arrays(chart_data: ChartData, window: Window) -> Arrays:
-    """Build the bars of all lanes: the members' from the top, the leader key's at the bottom.
+def lane_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
+    """Build the bars of the members' lanes and, below them, of the leader key's.
 
     Args:
         chart_data: The figure's data.
-        window: The period shown.
+        axis: The period shown.
 
     Returns:
-        The arrays of the bar trace, by Plotly's dotted paths.
+        The bars.
     """
-    rows: list[tuple[int, Stretch, Style, tuple[str, ...], str]] = []
-    begin = chart_data.begin or 0.0
-    members = chart_data.members
-    since, until = begin + window.begin, begin + window.end
+    bars, members = [], chart_data.members
     for row, member in enumerate(members):
-        colour = member_colour(member, members)
-        for stretch in chart_data.stretches_of(chart_data.lanes[member].stretches, since, until):
-            rows.append((row, stretch, member_style(stretch.what, colour), words(stretch), member))
-    for stretch in chart_data.stretches_of(chart_data.key.stretches, since, until):
-        rows.append((len(members), stretch, key_style(stretch.what), key_words(stretch), "etcd"))
-    return {
-        "y": [row for row, *_ in rows],
-        "base": [round(stretch.begin - begin, 3) for _, stretch, *_ in rows],
-        "x": [round(max(stretch.seconds, window.span / 2000), 3) for _, stretch, *_ in rows],
-        "text": [_label(parts, stretch, window) for _, stretch, _, parts, _ in rows],
-        "hovertext": [
-            f"<b>{lane}</b> {SEPARATOR.join(parts)}<br>"
-            f"{in_seconds(stretch.begin - begin)} – {in_seconds(stretch.end - begin)}"
-            for _, stretch, _, parts, lane in rows
-        ],
-        "insidetextfont.color": [style.text for _, _, style, _, _ in rows],
-        "marker.color": [style.fill for _, _, style, _, _ in rows],
-        "marker.line.color": [style.line for _, _, style, _, _ in rows],
-        "marker.pattern.shape": [style.pattern for _, _, style, _, _ in rows],
-        "marker.pattern.fgcolor": [style.pattern_colour for _, _, style, _, _ in rows],
-    }
+        for stretch in chart_data.stretches_of(chart_data.lanes[member].stretches, axis.begin, axis.end):
+            parts = words(stretch)
+            timeline = [] if stretch.timeline is None else [f"TL {stretch.timeline}"]
+            labels = [SEPARATOR.join(parts), SEPARATOR.join(parts[:2]), parts[0], *timeline]
+            bars.append(Bar(row, stretch, member_style(stretch.what, member_colour(member, members)), labels))
+    for stretch in chart_data.stretches_of(chart_data.key.stretches, axis.begin, axis.end):
+        style, label = {
+            "held": (Style(rgba(GREY, 0.24)), stretch.note),
+            "absent": (Style(RED, ON_SOLID), tr("no leader key")),
+            "unknown": (Style(CLEAR, TEXT, "/", line=HATCH), tr("no quorum")),
+        }[stretch.what]
+        bars.append(Bar(len(members), stretch, style, [label]))
+    return bars
 
 
-def _arrays(points: Sequence[tuple[float, float | None]], begin: float) -> Arrays:
-    values = [None if value is None else round(value, 1) for _, value in points]
-    return {"x": [round(at - begin, 2) for at, _ in points], "y": values}
-
-
-def trace_arrays(
-    chart_data: ChartData, window: Window, *, limit: int = 700, lost: Sequence[tuple[float, float]] = ()
-) -> list[Arrays]:
-    """Build the arrays of every trace.
+def client_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
+    """Build the bars of the clients' strips.
 
     Args:
         chart_data: The figure's data.
-        window: The period shown.
-        limit: The maximum number of points in each line of lag, and about that of all acknowledged commits together.
-            The other series of attempts get half as many.
-        lost: The end time in monotonic seconds and the duration in milliseconds of each lost commit.
+        axis: The period shown.
 
     Returns:
-        The arrays of each trace, in the order of ``empty_traces``.
+        The bars: green for commits, red for a time without any, and purple for commits that were lost.
     """
-    begin = chart_data.begin or 0.0
-    since = begin + window.begin
-    points = [thin(chart_data.lag[member].points(since), limit) for member in chart_data.members]
-    total = sum(len(series) for series in chart_data.acknowledged.values()) or 1
-    for member in chart_data.members:
-        series = chart_data.acknowledged.get(member)
-        points.append(
-            scattered(chart_data.commits(series, since), int(limit * len(series) / total) + 1) if series else []
-        )
-    for series in (chart_data.pinned_acknowledged, chart_data.pinned_refused, chart_data.refused, chart_data.unknown):
-        points.append(scattered(chart_data.commits(series, since), limit // 2))
-    return [lane_arrays(chart_data, window), *(_arrays(trace, begin) for trace in points), _arrays(lost, begin)]
-
-
-def empty_traces(members: Sequence[str]) -> list[dict[str, Any]]:
-    """Build every trace with its style but without points.
-
-    Args:
-        members: The PostgreSQL nodes, in the inventory's order.
-
-    Returns:
-        Plotly traces: the lanes, each member's lag, each member's acknowledged commits, and the other kinds of
-        attempts.
-    """
-    colours = {member: member_colour(member, members) for member in members}
     return [
-        _lanes(),
-        *(_lag_line(member, colour) for member, colour in colours.items()),
-        *(
-            _dots(f"{tr('acknowledged by')} {member}", colour, "circle", 4.5, 0.75)
-            for member, colour in colours.items()
-        ),
-        _dots(tr("acknowledged to the pinned client"), GREY, "diamond-open", 6, 0.9),
-        _dots(tr("refused to the pinned client"), RED, "x-thin", 4, 0.35, line=1),
-        _dots(tr("refused"), RED, "x-thin", 8, 1.0, line=1.6),
-        _dots(tr("no answer: unknown"), "#C98A00", "circle-open", 9, 1.0, line=1.8),
-        _dots(tr("acknowledged and LOST"), RED, "diamond", 9, 1.0),
+        _client_bar(row, stretch)
+        for row, client in enumerate(chart_data.clients.values())
+        for stretch in chart_data.strip_of(client)
+        if stretch.end >= axis.begin and stretch.begin <= axis.end
     ]
 
 
-def _lanes() -> dict[str, Any]:
-    bars = {"type": "bar", "orientation": "h", "name": "", "xaxis": "x", "yaxis": "y", "width": LANE_WIDTH}
-    text = {"textposition": "inside", "insidetextanchor": "start", "textangle": 0, "constraintext": "none"}
-    marker = {"line": {"width": 1}, "pattern": {"size": 9, "solidity": 0.16, "fillmode": "overlay"}}
-    return {**bars, **text, "insidetextfont": {"size": LABEL_SIZE}, "hoverinfo": "text", "marker": marker}
+def _client_bar(row: int, stretch: Stretch) -> Bar:
+    node = stretch.note
+    if stretch.what == "writing":
+        return Bar(row, stretch, Style(palette.PALE_GREEN), [tr("commits on {node}", node=node), node])
+    if stretch.what == "lost":
+        labels = [tr("lost commits on {node}", node=node), tr("lost")]
+        return Bar(row, stretch, Style(palette.PLUM, ON_SOLID, line=ON_SOLID), labels)
+    waited = in_seconds(stretch.seconds, 0) if stretch.what == "waiting" else seconds(stretch.seconds)
+    return Bar(row, stretch, Style(RED, ON_SOLID), [tr("no commit for {waited}", waited=waited), waited])
 
 
-def _scatter(name: str, yaxis: str, hover: str, **style: Any) -> dict[str, Any]:
-    hover_template = f"{hover}<extra></extra>"
-    return {"type": "scatter", "name": name, "xaxis": "x", "yaxis": yaxis, "hovertemplate": hover_template, **style}
+def bar_trace(bars: Sequence[Bar], lanes: Sequence[str], yaxis: str, axis: TimeAxis, pixels: float) -> Trace:
+    """Build the trace of a band of lanes.
+
+    Args:
+        bars: The bars of all its lanes.
+        lanes: The names of the lanes, with Plotly's subset of HTML.
+        yaxis: Plotly's name for the band's vertical axis.
+        axis: The time axis.
+        pixels: The width of the time axis, which decides how long the labels can be.
+
+    Returns:
+        A horizontal bar trace. The shortest bars come last, because they are widened and must stay on top.
+    """
+    bars = sorted(bars, key=lambda bar: -bar.stretch.seconds)
+    begins = [axis.position(max(bar.stretch.begin, axis.begin)) for bar in bars]
+    ends = [axis.position(min(bar.stretch.end, axis.end)) for bar in bars]
+    widths = [max(end - begin, SHORTEST_PIXELS * axis.span / pixels) for begin, end in zip(begins, ends, strict=True)]
+    rooms = [width / axis.span * pixels - LABEL_MARGIN_PIXELS for width in widths]
+    return {
+        "type": "bar", "orientation": "h", "name": "", "xaxis": "x", "yaxis": yaxis, "width": LANE_WIDTH,
+        "y": [bar.row for bar in bars], "base": begins, "x": [round(width, 3) for width in widths],
+        "text": [_label(bar, room) for bar, room in zip(bars, rooms, strict=True)],
+        "textposition": "inside", "insidetextanchor": "start", "textangle": 0,
+        "insidetextfont": {"size": FONT_PIXELS, "color": [bar.style.text for bar in bars]},
+        "hoverinfo": "text", "hovertext": [_hover(bar, lanes[bar.row], axis) for bar in bars],
+        "hoverlabel": {"bgcolor": palette.MARKER, "font": {"color": ON_SOLID}},
+        "marker": {
+            "color": [bar.style.fill for bar in bars],
+            "line": {"width": 1, "color": [bar.style.line for bar in bars]},
+            "pattern": {"size": 9, "solidity": 0.16, "fillmode": "overlay", "fgopacity": 0.35,
+                        "shape": [bar.style.pattern for bar in bars],
+                        "fgcolor": [bar.style.pattern_colour for bar in bars]},
+        },
+    }  # fmt: skip
 
 
-def _lag_line(member: str, colour: str) -> dict[str, Any]:
-    hover = f"<b>{member}</b> %{{y:.3~s}}{tr('B')}"
-    return _scatter(member, "y2", hover, mode="lines", line={"color": colour, "width": LINE_WIDTH})
+def _label(bar: Bar, pixels: float) -> str:
+    labels = (escape(label, quote=False) for label in bar.labels)
+    return next((label for label in labels if text_width(label) <= pixels), "")
 
 
-def _dots(name: str, colour: str, symbol: str, size: float, opacity: float, line: float = 1.0) -> dict[str, Any]:
-    marker: dict[str, Any] = {"color": colour, "symbol": symbol, "size": size, "opacity": opacity}
-    if symbol.endswith(("-thin", "-open")):
-        marker["line"] = {"width": line, "color": colour}
-    return _scatter(name, "y3", f"{name}<br>%{{x:.2f}} s, %{{y:.3g}} ms", mode="markers", marker=marker)
+def _hover(bar: Bar, lane: str, axis: TimeAxis) -> str:
+    begin, end = (in_seconds(at - axis.zero) for at in (bar.stretch.begin, bar.stretch.end))
+    return f"{escape(bar.labels[0], quote=False)}<br><b>{lane}</b> {begin} – {end}"
+
+
+def lag_traces(chart_data: ChartData, axis: TimeAxis) -> list[Trace]:
+    """Build the lines of the replication lag.
+
+    Args:
+        chart_data: The figure's data.
+        axis: The period shown.
+
+    Returns:
+        A scatter trace for each member, in bytes.
+    """
+    traces = []
+    for member in chart_data.members:
+        points = thin(
+            [point for point in chart_data.lag[member].points(axis.begin) if point[0] <= axis.end], LINE_POINTS
+        )
+        traces.append({
+            "type": "scatter", "mode": "lines", "name": member, "xaxis": "x", "yaxis": "y2",
+            "x": [axis.position(at) for at, _ in points], "y": [lag_bytes for _, lag_bytes in points],
+            "line": {"color": member_colour(member, chart_data.members), "width": LINE_WIDTH},
+            "hovertemplate": f"<b>{escape(member)}</b> %{{y:.3~s}}{tr('B')}<extra></extra>",
+        })  # fmt: skip
+    return traces

@@ -28,13 +28,10 @@ from labhelpers.simulation.trace import MemberState
 BEGIN = "<!doctype html>"
 STRIP_WIDTH = 180
 """The width of the axis of outages, in pixels."""
-HEIGHT = 400
 
 BEFORE_SECONDS, AFTER_SECONDS = 5.0, 12.0
 """The time shown before the first fault and after the last event."""
 SAMPLE_SECONDS = 0.5
-COMMIT_SECONDS = 0.005
-"""An arbitrary duration: the simulator does not model how long a commit takes, so that axis has no numbers."""
 
 
 def require_place(path: Path) -> None:
@@ -105,21 +102,14 @@ def write_page(
 def _picture(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> str:
     """Render a simulated run as SVG."""
     from labhelpers.recording.charts.chart_data import chart_data_of
-    from labhelpers.recording.charts.incident import assembled, moving_layout, title_layout
-    from labhelpers.recording.charts.plotly_to_svg import picture
-    from labhelpers.recording.charts.plotly_traces import Window, trace_arrays
+    from labhelpers.recording.charts.headline import Headline
+    from labhelpers.recording.charts.incident import Size, figure_of
+    from labhelpers.recording.charts.plotly_to_svg import WIDTH, picture
+    from labhelpers.recording.charts.time_axis import TimeAxis
 
     chart_data = chart_data_of(recording_of(spec, scenario, trace))
-    first_moment, chart_data.begin = chart_data.begin or 0.0, 0.0  # the axis counts from the fault
-    window = Window(first_moment, chart_data.end)
-    overrides = {
-        "margin.t": 44,
-        "yaxis3.tickvals": [],
-        "yaxis3.ticktext": [],
-        "xaxis.title.text": tr("seconds since the fault"),
-    }
-    moving = {**moving_layout(chart_data, window), **title_layout(""), **overrides}
-    figure = assembled(chart_data.members, HEIGHT, trace_arrays(chart_data, window), moving)
+    figure = figure_of(chart_data, TimeAxis(chart_data.begin or 0.0, chart_data.end, 0.0), Headline(), Size(WIDTH))
+    figure["layout"]["xaxis"]["title"]["text"] = tr("seconds since the fault")
     return picture(figure, scenario.name)
 
 
@@ -149,7 +139,7 @@ def recording_of(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> list[Re
     records += [sample for member in cluster.members for sample in _samples(trace, scenario, member, begin, end)]
     for member, times in trace.acknowledged.items():
         records += [
-            Attempt(at - COMMIT_SECONDS, at, "client", number, 1, "acknowledged", member)
+            Attempt(at, at, "client", number, 1, "acknowledged", member)
             for number, at in enumerate(times)
             if begin <= at <= end
         ]

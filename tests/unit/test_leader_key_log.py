@@ -1,4 +1,4 @@
-"""The leader key's changes in the log, and the place of a recording's chart."""
+"""The leader key's changes in the log."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from labhelpers.incidents.eventlog import tail
-from labhelpers.recording import charts_in_panel
 from labhelpers.recording.leader_key_watch import KeyLog
 from labhelpers.recording.record_types import KeyEvent
 
@@ -38,16 +37,3 @@ def test_key_that_nobody_could_read_for_a_while_is_no_event(tmp_path: Path) -> N
     ):
         log.add(event)
     assert told(tmp_path) == []
-
-
-def test_chart_goes_to_the_place_that_was_offered_last() -> None:
-    first: list[object] = []
-    second: list[object] = []
-    charts_in_panel.offer_chart_place("test-stage", first.append)
-    charts_in_panel.offer_chart_place("test-stage", second.append)
-    charts_in_panel.withdraw_chart_place("test-stage", first.append)
-    place = charts_in_panel.chart_place_of("test-stage")
-    assert place is not None
-    place("chart")
-    charts_in_panel.withdraw_chart_place("test-stage", second.append)
-    assert (first, second, charts_in_panel.chart_place_of("test-stage")) == ([], ["chart"], None)

@@ -1,0 +1,173 @@
+"""Writes the headline above a figure. Only that of a running recording is in the present tense."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from labhelpers.common.i18n import in_seconds, number, plural, seconds, tr
+from labhelpers.recording.charts.chart_data import ChartData
+from labhelpers.recording.charts.markers import mark_words
+from labhelpers.recording.charts.time_axis import episode_starts
+from labhelpers.recording.commit_audit import Account, lost_commits
+from labhelpers.recording.outage import AFTERMATH_SECONDS, BEFORE_SECONDS, Outage
+from labhelpers.recording.record_types import Mark
+
+TWO_LEADERS_SECONDS = 1.0
+"""A shorter overlap of two leaders may come from two samples that were not taken at the same time."""
+WRITABLE = ("leader", "writable")
+
+
+@dataclass(frozen=True, slots=True)
+class Headline:
+    """The translated sentences above a figure.
+
+    Attributes:
+        findings: The sentences in large type: who leads, and what clients noticed.
+        details: The sentences in small type below them.
+    """
+
+    findings: tuple[str, ...] = ()
+    details: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        return " ".join([*self.findings, *self.details])
+
+
+def live_headline(chart_data: ChartData) -> Headline:
+    """Describe the cluster's present state, and the effect of the latest incident.
+
+    Args:
+        chart_data: The data of a running recording.
+
+    Returns:
+        The headline. It has the simulator's prediction only once the incident has been injected.
+    """
+    since, fault = _latest_fault(chart_data)
+    key = chart_data.key.stretches.last
+    lanes = {name: lane.stretches.last for name, lane in chart_data.lanes.items()}
+    writable = [name for name, stretch in lanes.items() if stretch and stretch.what in WRITABLE]
+    if len(writable) > 1:
+        leader = tr("{both} both accept writes.", both=tr(" and ").join(writable))
+    elif key is None:
+        leader = tr("Waiting for etcd.")
+    elif key.what == "held":
+        leader = _takeover(chart_data, since) or tr("{leader} holds the leader key.", leader=key.note)
+    else:
+        leader = tr("Nobody holds the leader key.") if key.what == "absent" else tr("etcd has no quorum.")
+    if not chart_data.clients:
+        return Headline((leader,), (*_prediction(fault), tr("No test client is running.")))
+    pauses, client = chart_data.pauses, chart_data.main_client
+    latest = chart_data.strip_of(client)[-1:] if client and client.ended_at is None else []
+    writes = _longest_pause(chart_data, since, fault) if episode_starts(chart_data) else None
+    if latest and latest[0].what == "waiting":
+        writes = tr("No commit for {waited}.", waited=in_seconds(pauses[-1].seconds, 0))
+    elif latest and chart_data.end - latest[0].end < AFTERMATH_SECONDS / 2:
+        writes = writes or tr("Writes succeed.")
+    return Headline(tuple(filter(None, (leader, writes))), tuple(_prediction(fault)))
+
+
+def final_headline(chart_data: ChartData, outage: Outage | None = None, accounts: Sequence[Account] = ()) -> Headline:
+    """Summarise a finished recording: the effect of its latest incident, any split brain, and the lost commits.
+
+    Args:
+        chart_data: The recording's data.
+        outage: The measured outage. Without it, the main client's strip provides the time.
+        accounts: The commit audits; empty if the commits were not counted.
+
+    Returns:
+        The headline.
+    """
+    since, fault = _latest_fault(chart_data)
+    key = chart_data.key.stretches.last
+    leader = _takeover(chart_data, since)
+    if leader is None and key is not None and key.what == "held":
+        leader = tr("{leader} was still the leader.", leader=key.note)
+    elif leader is None and key is not None:
+        leader = tr("Nobody held the leader key.") if key.what == "absent" else tr("etcd had no quorum.")
+    findings = list(filter(None, (leader, _final_writes(chart_data, outage, since, fault))))
+    if findings and fault is not None and len(episode_starts(chart_data)) > 1:
+        findings.insert(0, mark_words(fault) + tr(":"))
+    details = list(_prediction(fault))
+    if (overlap := two_leaders_seconds(chart_data)) >= TWO_LEADERS_SECONDS:
+        details.append(tr("Two nodes accepted writes for {duration}.", duration=seconds(overlap)))
+    if lost := lost_commits(accounts):
+        details.append(
+            plural(
+                "{count} of {total} acknowledged commits was lost.",
+                "{count} of {total} acknowledged commits were lost.",
+                lost,
+                total=number(sum(account.acknowledged for account in accounts)),
+            )
+        )
+    elif accounts:
+        details.append(tr("No acknowledged commit was lost."))
+    return Headline(tuple(findings) or (tr("Nothing was recorded."),), tuple(details))
+
+
+def _latest_fault(chart_data: ChartData) -> tuple[float, Mark | None]:
+    """Return the time from which the headline reports, and the incident of that time if there is one."""
+    start = max(episode_starts(chart_data), default=chart_data.begin or 0.0)
+    marks = [mark for mark in chart_data.shown_marks() if mark.is_incident and mark.at >= start]
+    return (marks[-1].begun_at, marks[-1]) if marks else (start, None)
+
+
+def _takeover(chart_data: ChartData, since: float) -> str | None:
+    holders = [holder for at, holder in chart_data.key.changes if at >= since - BEFORE_SECONDS]
+    return tr("{leader} took over.", leader=holders[-1]) if holders else None
+
+
+def _longest_pause(chart_data: ChartData, since: float, fault: Mark | None) -> str | None:
+    latest_begin = fault.until + AFTERMATH_SECONDS if fault and fault.until is not None else float("inf")
+    durations = [pause.seconds for pause in chart_data.pauses if pause.end > since and pause.begin <= latest_begin]
+    return tr("Writes stopped for {waited}.", waited=seconds(max(durations))) if durations else None
+
+
+def _final_writes(chart_data: ChartData, outage: Outage | None, since: float, fault: Mark | None) -> str | None:
+    if chart_data.main_client is None:
+        return None
+    if outage is not None and not outage.wrote_before:
+        return tr("The outage was not measured") + "."
+    if any(pause.what == "waiting" for pause in chart_data.pauses) if outage is None else not outage.is_over:
+        return tr("Writes had not resumed.")
+    if outage is None:
+        return _longest_pause(chart_data, since, fault) or tr("Writes did not stop.")
+    if outage.undisturbed:
+        return tr("Writes did not stop.")
+    return tr("Writes stopped for {waited}.", waited=outage.waited_words)
+
+
+def _prediction(fault: Mark | None) -> Iterator[str]:
+    if fault is None or fault.low_seconds is None or fault.high_seconds is None:
+        return
+    interval = f"{fault.low_seconds:g}–{fault.high_seconds:g}\u00a0s"
+    if fault.measure == "last commit":
+        yield tr("Simulated beforehand: writes stop after {interval}.", interval=interval)
+    elif fault.measure == "promotion":
+        yield tr("Simulated beforehand: a promotion after {interval}.", interval=interval)
+    else:
+        yield tr("Simulated beforehand: {interval}.", interval=interval)
+    if fault.has_caveat:
+        yield tr("The simulation was incomplete.")
+
+
+def two_leaders_seconds(chart_data: ChartData) -> float:
+    """Measure the time in which at least two members accepted writes, according to their lanes.
+
+    Args:
+        chart_data: The figure's data.
+
+    Returns:
+        The total, in seconds.
+    """
+    edges: list[tuple[float, int]] = []
+    for lane in chart_data.lanes.values():
+        for stretch in lane.stretches:
+            if stretch.what in WRITABLE:
+                edges += [(stretch.begin, 1), (stretch.end, -1)]
+    total, writable, since = 0.0, 0, 0.0
+    for at, step in sorted(edges):
+        if writable >= 2:
+            total += at - since
+        writable, since = writable + step, at
+    return total
