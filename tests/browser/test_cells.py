@@ -7,7 +7,6 @@ import re
 import pytest
 from playwright.sync_api import Page, expect
 
-from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab import trainee_progress
 from labhelpers.lab.lab import Lab
@@ -24,7 +23,7 @@ SHORT = "%%on pg-2\nhostname"
 WATCH = "%watch pg-2 --timeout 8 -- date +%s.%N"
 QUORUM = "from labhelpers.widgets import quorum\nquorum.explorer()"
 CHECK = "%check 00.nodes"
-TASK, QUESTION = "%task task.arbiters-run", "%task task.debian-name"
+TASK, QUESTION = "%task task.survives-without-dcs", "%task task.debian-name"
 MANY_LINES = "%%on e1\nseq 300"
 
 
@@ -111,15 +110,18 @@ def test_quorum_explorer_answers_the_sliders(page: Page) -> None:
 
 
 def test_a_task_notices_what_was_done_elsewhere_and_gives_hints_until_then(page: Page, lab: Lab) -> None:
-    with incidents.incident(lab, "etcd-node-lost"):
-        card = run_cell(page, TASK)
-        expect(card).to_contain_text("○ Task")
-        card.get_by_role("button", name="Hint").click()
-        expect(card).to_contain_text("not on a node")
-        expect(card).not_to_contain_text("lxc-unfreeze")
-        card.get_by_role("button", name="Hint").click()
-        expect(card).to_contain_text("lxc-unfreeze")
-    expect(card).to_contain_text("✓ No etcd member is frozen")
+    card = run_cell(page, TASK)
+    expect(card).to_contain_text("○ Task")
+    card.get_by_role("button", name="Hint").click()
+    expect(card).to_contain_text("maintenance mode")
+    expect(card).not_to_contain_text("patronictl pause")
+    card.get_by_role("button", name="Hint").click()
+    expect(card).to_contain_text("patronictl pause")
+    lab.patroni.patch_config({"failsafe_mode": True})
+    try:
+        expect(card).to_contain_text("✓ The leader would stay primary without the DCS")
+    finally:
+        lab.patroni.patch_config({"failsafe_mode": None})
 
 
 def test_a_question_takes_the_right_answer_only(page: Page) -> None:

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from datetime import datetime
+
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, FROZEN_ETCD_MEMBER
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
-from labhelpers.course.toolkit.check_helpers import all_running, on_cell
+from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, all_running, on_cell, output_lines
 from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
-from labhelpers.course.toolkit.transient_task_checks import state, task
+from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import statuses_of
 from labhelpers.lab.lab import Lab
@@ -86,26 +88,66 @@ NO_SPACE = RepairableFault(
 )
 """etcd answers and has a majority, but accepts no writes."""
 
+_DEMOTIONS = "journalctl -qu patroni@17-main -o short-iso | awk '/demoting self because DCS/ {print $1}'"
+
+
+def _demotion_times(lab: Lab) -> list[str]:
+    """Return the times, as HH:MM:SS and oldest first, at which a leader demoted itself for lack of a DCS."""
+    timestamps = sorted(line for _, line in output_lines(lab, lab.topology.postgres, _DEMOTIONS))
+    return [f"{datetime.fromisoformat(timestamp):%H:%M:%S}" for timestamp in timestamps]
+
+
+def _earlier_demotion(lab: Lab, answer: str) -> str | None:
+    if any(time in answer for time in _demotion_times(lab)[:-1]):
+        return tr("that demotion belongs to an earlier outage")
+    return None
+
+
+REPORTS_NODE = "pg-3"
+_TRY_REPORTS = 'set -e; conninfo=$(cat ~postgres/reports.conninfo); psql -Xw "$conninfo" -c ""; echo "$conninfo"'
+
+
+def _reports_problem(lab: Lab) -> str:
+    """Connect as the reports do, and say what is wrong with their connection string; "" if nothing is."""
+    environment = {"PGPASSWORD": lab.secret("app"), "PGCONNECT_TIMEOUT": "2"}
+    result = lab.nodes[REPORTS_NODE].try_run(_TRY_REPORTS, user="postgres", env=environment, timeout=PROBE_SECONDS)
+    if not result.ok:
+        return tr("the connection fails: {reason}", reason=result.stderr.strip().partition("\n")[0])
+    nodes = map(lab.topology.node, lab.topology.postgres)
+    if sum(node.name in result.stdout or node.address in result.stdout for node in nodes) < 2:
+        return tr("the connection works, but only to one node")
+    return ""
+
+
 CHAPTER = ChapterSpec(
     "06",
     requires=("start.nodes", "start.healthy"),
     checks=(etcd_members, cluster_findings.alias("06.cluster"), writers),
     leaves_no_trace=True,
     tasks=(
-        shared_tasks.LEADER,
-        task(
-            "arbiters-run",
-            LazyText("No etcd member is frozen"),
-            state("e1 e2 e3", "running"),
-            LazyText("Click the card's button again, or type on this machine, not on a node."),
-            "sudo lxc-ls -f; sudo lxc-unfreeze -n …",
+        question(
+            "demotion-time",
+            LazyText("Find the time at which Patroni stopped the writes"),
+            LookupTask("pg-1", lambda lab, _: _demotion_times(lab)[-1:]),
+            LazyText("The former leader's Patroni has logged that it is demoting itself, and why."),
+            "journalctl -u patroni@17-main | grep demoting",
+            explain=_earlier_demotion,
         ),
         task(
-            "arbiters-frozen",
-            LazyText("The three etcd members are frozen"),
-            state("e1 e2 e3", "frozen"),
-            LazyText("Type it on this machine, not on a node. In a cell, begin with %%host."),
-            "sudo lxc-freeze -n …",
+            "reports-connect",
+            LazyText("The reports can connect without a primary, and depend on no single node"),
+            lambda lab: [REPORTS_NODE] if _reports_problem(lab) else [],
+            LazyText("The connection string asks for a session that can write. libpq knows other kinds of session."),
+            "target_session_attrs=any | read-only | standby | prefer-standby",
+            observe=_reports_problem,
+        ),
+        task(
+            "survives-without-dcs",
+            LazyText("The leader would stay primary without the DCS"),
+            on("pg-1", api("config", lambda config: config.get("pause") or config.get("failsafe_mode"))),
+            LazyText("Patroni has a maintenance mode, in which it demotes no instance. It also has a failsafe mode."),
+            "patronictl pause",
+            observe=lambda lab: tr("the leader demotes itself if it cannot renew its lease"),
         ),
     ),
     challenges=(
