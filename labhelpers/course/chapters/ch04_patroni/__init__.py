@@ -11,7 +11,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni import validate_patroni_config
 from labhelpers.course.chapters.ch04_patroni.cluster import client, cluster_findings, profile
 from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import PatroniFault, read_yaml, replication_login
-from labhelpers.course.chapters.shared_faults import DATA, REPLICATION_PASSWORD
+from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import (
@@ -264,8 +264,8 @@ def _application_from(network: str) -> Script:
 
 
 # pg_hba.conf applies only to new connections.
-_DISCONNECT_APPLICATION = f"""\
-until grep -qF $network {DATA}/pg_hba.conf; do sleep 0.5; done
+_DISCONNECT_APPLICATION = """\
+until grep -qF $network "$(psql -XAtc 'show hba_file')"; do sleep 0.5; done
 psql -X -c "select pg_reload_conf()" -c "select pg_sleep(1)" \\
   -c "select pg_terminate_backend(pid) from pg_stat_activity where usename = 'app'"
 """
