@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from dataclasses import replace
-from pathlib import Path
 
 from labhelpers import incidents
-from labhelpers.common import state_files
 from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
 from labhelpers.course.challenges.case_study_verdict import Verdict
+from labhelpers.recording.commit_audit import Account
 from labhelpers.recording.outage import Outage
-from labhelpers.recording.session import Session
+from labhelpers.recording.recording_file import Recording
 from labhelpers.simulation.patroni_settings import Settings
 
 
@@ -72,26 +72,25 @@ def _cause_of_delay(incident: str, outage: Outage, settings: Settings) -> str:
     return ""
 
 
-def write_page(session: Session, verdict: Verdict) -> Path:
-    """Write a self-contained page with a test's verdict and chart.
+def html_page(verdict: Verdict, recording: Recording, outage: Outage | None, accounts: Sequence[Account]) -> str:
+    """Render a self-contained page with a test's verdict and chart.
 
     Args:
-        session: The test's recording, which has ended.
         verdict: The test's result.
+        recording: The test's recording.
+        outage: The measured outage, for the time of the promotion.
+        accounts: The commit audits, whose lost commits are highlighted.
 
     Returns:
-        The page's path, in the lab's log directory.
+        The HTML document.
     """
     from labhelpers.recording.charts.incident import incident_figure
     from labhelpers.recording.charts.plotly_to_svg import picture
 
-    figure = incident_figure(session.recording, session.outage(), session.accounts, title="")
+    figure = incident_figure(recording, outage, accounts, title="")
     template = environment(language(), "labhelpers.course.challenges").get_template("case_study.html.j2")
-    page = template.render(
+    return template.render(
         title=incidents.kind_of(verdict.trial.incident).title,
         verdict=verdict,
         picture=picture(json.loads(figure.to_json()), "test"),
     )
-    path = session.lab.paths.log / f"case-study-{session.path.stem.partition('-')[2]}.html"
-    state_files.write_text(path, page)
-    return path

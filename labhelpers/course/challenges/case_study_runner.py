@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from labhelpers import incidents, recording
+from labhelpers.common import state_files
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
@@ -222,7 +223,9 @@ def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
     if verdict.passed:
         return verdict
     verdict = replace(verdict, explanation=case_study_failure.explain(verdict, outage, session.settings))
-    return replace(verdict, page=case_study_failure.write_page(session, verdict))
+    page = lab.paths.log / time.strftime("case-study-%Y%m%d-%H%M%S.html")
+    state_files.write_text(page, case_study_failure.html_page(verdict, session.recording, outage, session.accounts))
+    return replace(verdict, page=page)
 
 
 def _commits(session: Session) -> list[Attempt]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -19,6 +20,7 @@ from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, ShellCo
 from labhelpers.recording.record_types import Mark
 
 if TYPE_CHECKING:
+    from labhelpers.recording.commit_audit import Account
     from labhelpers.recording.recording_file import Recording
 
 AROUND_SECONDS = 15.0
@@ -112,13 +114,14 @@ def page_of(paths: LabPaths, shift: ShiftState) -> Path:
     return paths.log / time.strftime("shift-%Y%m%d-%H%M%S.html", time.localtime(shift.began))
 
 
-def write(paths: LabPaths, shift: ShiftState, recording: Recording) -> None:
+def write(paths: LabPaths, shift: ShiftState, recording: Recording, accounts: Sequence[Account]) -> None:
     """Write the report as an HTML page and as JSON.
 
     Args:
         paths: The lab's paths.
         shift: The state of a shift that is over.
         recording: The shift's recording, which gets a mark for each page and each completed repair.
+        accounts: The commit audits, whose lost commits are highlighted.
     """
     for call in shift.calls:
         repaired_at = None if call.case == FALSE_ALERT else call.repaired_at
@@ -127,7 +130,7 @@ def write(paths: LabPaths, shift: ShiftState, recording: Recording) -> None:
                 recording.add(Mark(recording.begin + at, f"shift-{at}", "shift", (), label, label, is_incident=False))
     ends = [*(call.fault_at for call in shift.calls[1:]), shift.now]
     calls = [
-        (call, _picture(recording, call, end), _commands(shift, begin, end))
+        (call, _picture(recording, accounts, call, end), _commands(shift, begin, end))
         for call, begin, end in zip(shift.calls, [0.0, *ends], ends, strict=False)
     ]
     template = environment(language(), "labhelpers.course.oncall").get_template("shift.html.j2")
@@ -146,10 +149,12 @@ def _commands(shift: ShiftState, begin: float, end: float) -> list[ShellCommand]
     ]
 
 
-def _picture(recording: Recording, call: Call, latest: float) -> str:
+def _picture(recording: Recording, accounts: Sequence[Account], call: Call, latest: float) -> str:
     from labhelpers.recording.charts.incident import incident_figure
     from labhelpers.recording.charts.plotly_to_svg import picture
 
     end = min(latest, (call.closed_at or latest) + AROUND_SECONDS)
-    figure = incident_figure(recording, title="", begin=max(0.0, call.fault_at - AROUND_SECONDS), end=end)
+    figure = incident_figure(
+        recording, None, accounts, title="", begin=max(0.0, call.fault_at - AROUND_SECONDS), end=end
+    )
     return picture(json.loads(figure.to_json()), f"call-{call.paged_at:.0f}")

@@ -67,7 +67,7 @@ def serve(lab: Lab) -> None:
         with changing(lab.paths) as shift:
             shift.is_over, shift.problem = True, problem
             if session:
-                report.write(lab.paths, shift, session.recording)
+                report.write(lab.paths, shift, session.recording, session.accounts)
         trainee_progress.begin()
         trainee_progress.write(
             lab.paths,
