@@ -66,7 +66,7 @@ def challenge(
         "commits. That takes up to five minutes."
     ),
     examples={
-        "case-study 11": tr("what the customer asks, and whether the lab is ready"),
+        "case-study 11": tr("what the customer asks"),
         "case-study 11 --test": tr("have your settings tested"),
         "case-study --reset": tr("undo your changes"),
     },

@@ -59,7 +59,7 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
     tr("During a shift, the commands that you type on the nodes are recorded for its report."),
     examples={
         "shift": tr("begin one, or return to it"),
-        "shift --exam --seed 7 --chapters 03-11": tr("the same exam for everybody"),
+        "shift --exam --seed 7": tr("an exam that can be repeated"),
         "shift --cause network": tr("name the cause"),
         "shift --give-up": tr("put the lab back"),
     },
