@@ -144,7 +144,7 @@ _KINDS = (
         "etcd-leader-lost",
         LazyText("Lose etcd's leader"),
         LazyText("{nodes}, etcd's own leader, frozen: etcd elects another."),
-        _FREEZE, _THAW, ("etcd", "client"),
+        LazyText("Freeze etcd's leader, {nodes}"), _THAW, ("etcd", "client"),
     ),
     IncidentSpec(
         "replica-lag",

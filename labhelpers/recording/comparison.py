@@ -34,6 +34,7 @@ NOTHING = "—"
 AND = " + "
 """The separator between the titles of simultaneous faults."""
 MAY_BREAK = "\u200b"
+_PADDING = "padding-left:0.3em;padding-right:0.3em"
 _UNBREAKABLE = re.compile(r"\b(?:[a-z]+-\d+|\d[\d.,]* m?s|\d+ → \d+)\b")
 """A node's name, a duration, or a change of timeline."""
 
@@ -52,7 +53,8 @@ class Comparison(pd.DataFrame):
         names = {name: str(name).replace("_", f"_{MAY_BREAK}") for name in self.columns}
         html = str(pd.DataFrame(self).rename(columns=names).to_html(index=False, border=0))
         html = _UNBREAKABLE.sub(r'<span style="white-space:nowrap">\g<0></span>', html)
-        html = re.sub("<t[dh](?=>)", r'\g<0> style="padding-left:0.25em;padding-right:0.25em"', html)
+        html = html.replace("<td>", f'<td style="{_PADDING}">')
+        html = html.replace("<th>", f'<th style="{_PADDING};font-size:0.85em;font-weight:normal">')
         return html.replace(AND, f"<br>{AND.lstrip()}")
 
     def __repr__(self) -> str:

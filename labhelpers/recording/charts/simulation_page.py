@@ -138,8 +138,9 @@ def recording_of(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> list[Re
     ]
     records += [sample for member in cluster.members for sample in _samples(trace, scenario, member, begin, end)]
     for member, times in trace.acknowledged.items():
+        client = f"at-{member}" if trace.outcome.two_writers_seconds else "client"  # a strip shows one writer at a time
         records += [
-            Attempt(at, at, "client", number, 1, "acknowledged", member)
+            Attempt(at, at, client, number, 1, "acknowledged", member)
             for number, at in enumerate(times)
             if begin <= at <= end
         ]
