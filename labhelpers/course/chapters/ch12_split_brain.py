@@ -7,7 +7,6 @@ settings again. The check ``12.restart`` therefore passes only during the chapte
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch06_dcs_loss import writers
 from labhelpers.course.chapters.ch07_failover import home
@@ -15,7 +14,7 @@ from labhelpers.course.chapters.ch11_synchronous_replication import settings
 from labhelpers.course.chapters.shared_faults import UNIT, change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
-from labhelpers.course.toolkit.check_helpers import on_cell, probe
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, probe, query_rows
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
 from labhelpers.lab.lab import Lab
@@ -99,6 +98,21 @@ NO_WATCHDOG = RepairableFault(
 )
 """A replica requires a watchdog device that does not exist. Never name a real device: it would be the host's."""
 
+
+def _last_commit_on_leader(lab: Lab, _node: str = "") -> list[int]:
+    """Return the ordinary client's latest sequence number on the leader; nothing if it has no row there."""
+    query = "select sequence from commits where starts_with(client, 'app-') order by at desc limit 1"
+    return [int(row) for _, row in query_rows(lab, [leader_or_first(lab)], query)]
+
+
+def _explain_commit(lab: Lab, answer: str) -> str | None:
+    if not answer.isdecimal():
+        return tr("the answer is a number from the column sequence")
+    if int(answer) > max(_last_commit_on_leader(lab), default=0):
+        return tr("the leader has no commit {number} of this client", number=answer)
+    return tr("commit {number} will survive, but so will later ones", number=answer)
+
+
 CHAPTER = ChapterSpec(
     "12",
     requires=("start.nodes", "start.healthy", "start.rewind"),
@@ -113,13 +127,13 @@ CHAPTER = ChapterSpec(
     ),
     tasks=(
         question(
-            "patroni-pid",
-            LazyText("Find the number of Patroni's process on pg-1"),
-            LookupTask("pg-1", "systemctl show -P MainPID patroni@17-main"),
-            LazyText("systemd calls it the Main PID."),
-            "systemctl status patroni@17-main",
+            "last-surviving-commit",
+            LazyText("Find the ordinary client's last commit that will survive"),
+            LookupTask("pg-2", _last_commit_on_leader),
+            LazyText("The cluster keeps the data of the node that holds the leader key. Compare the nodes' rows."),
+            "select … from commits where client like 'app-%' order by at desc limit 1",
+            explain=_explain_commit,
         ),
-        shared_tasks.SYNCHRONOUS,
     ),
     challenges=(
         Challenge(
