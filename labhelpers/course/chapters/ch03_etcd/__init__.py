@@ -18,6 +18,7 @@ from labhelpers.course.toolkit.check_helpers import Facts, on_cell, probe
 from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
+from labhelpers.course.toolkit.task_observations import listing
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
@@ -319,6 +320,24 @@ def _each_etcd_member_restarts(lab: Lab) -> None:
 
 RESTARTS = RepairTest(LazyText("each etcd member restarts"), _each_etcd_member_restarts)
 
+_INSTALLED = "for package in etcd-server etcd-client; do installed $package && echo $package; done"
+_FIRST_CANDIDATE = """\
+revision=$(etcdctl get /workshop/race -w json | jq -e '.kvs[0].create_revision') &&
+  etcdctl get /workshop/race --rev "$revision" --print-value-only"""
+
+
+def _follower(lab: Lab, answer: str) -> str | None:
+    if answer in lab.topology.etcd:
+        return tr("{node} is a follower", node=answer)
+    return tr("the answer is the name of an etcd member: {names}", names=", ".join(lab.topology.etcd))
+
+
+def _last_candidate(lab: Lab, answer: str) -> str | None:
+    if answer == lab.etcd.get("/workshop/race"):
+        return tr("{node} is the present value, so it wrote last", node=answer)
+    return None
+
+
 CHAPTER = ChapterSpec(
     "03",
     requires=("start.nodes", "start.no-etcd"),
@@ -330,9 +349,10 @@ CHAPTER = ChapterSpec(
             on("etcd", "installed etcd-server etcd-client"),
             LazyText("In a cell, apt-get can't ask you: give it -y."),
             "%%on e1 e2 e3, apt-get install -y",
+            observe=listing(LazyText("installed packages: {values}"), "etcd", _INSTALLED),
         ),
         task(
-            "first-arbiter",
+            "first-etcd-member",
             LazyText("e1 has its configuration"),
             on(
                 "e1",
@@ -341,15 +361,20 @@ CHAPTER = ChapterSpec(
                 "($own|e1):2379 && $ETCD_INITIAL_CLUSTER =~ e1=$ETCD_INITIAL_ADVERTISE_PEER_URLS && "
                 "$ETCD_INITIAL_CLUSTER =~ e2=http && $ETCD_INITIAL_CLUSTER =~ e3=http ]]",
             ),
-            LazyText("Replace everything between double braces. The addresses are in /etc/hosts."),
+            LazyText(
+                "e1 must listen on its own address and advertise it. Its entry in ETCD_INITIAL_CLUSTER must be "
+                "the same as its advertised peer URL."
+            ),
             "nano /etc/default/etcd",
+            observe=listing(LazyText("the file sets: {values}"), "e1", f"grep ^ETCD_ {FILE}"),
         ),
         task(
             "etcd-wiped",
             LazyText("No etcd member has the data of a single-member cluster"),
             on("etcd", "! grep -qs localhost:2380 ~etcd/default/member/snap/db"),
-            LazyText("ETCD_DATA_DIR says where the data is."),
+            LazyText("ETCD_DATA_DIR, in /etc/default/etcd, names the data directory. List what it contains."),
             "rm -r /var/lib/etcd/default/…",
+            observe=listing(LazyText("the data directory contains: {values}"), "etcd", "ls ~etcd/default"),
         ),
         question(
             "etcd-leader",
@@ -357,6 +382,15 @@ CHAPTER = ChapterSpec(
             LookupTask("e1", lambda lab, _: [lab.etcd.leader()]),
             LazyText("One table says which ID is the leader, another has the names."),
             "etcdctl endpoint status --cluster -w table; etcdctl member list",
+            explain=_follower,
+        ),
+        question(
+            "first-candidate",
+            LazyText("Find the candidate that wrote to /workshop/race first"),
+            LookupTask("e2", _FIRST_CANDIDATE),
+            LazyText("etcd keeps the earlier revisions of a key, and records the revision that created the key."),
+            "etcdctl get … -w json; etcdctl get … --rev …",
+            explain=_last_candidate,
         ),
     ),
     challenges=(

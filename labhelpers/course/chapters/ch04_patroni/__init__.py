@@ -22,8 +22,9 @@ from labhelpers.course.toolkit.check_helpers import (
     run_probes,
     start_commands,
 )
-from labhelpers.course.toolkit.rest_conditions import has_hba_rule
-from labhelpers.course.toolkit.transient_task_checks import on, task
+from labhelpers.course.toolkit.rest_conditions import api, has_hba_rule
+from labhelpers.course.toolkit.task_observations import listing
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
 DCS = "/etc/patroni/dcs.yml"
@@ -277,6 +278,23 @@ ANOTHER_NETWORK = RepairableFault(
     repair=(_application_from("samenet"),),
 )
 
+_SERVICE_STATE = "systemctl is-active patroni@17-main; systemctl is-enabled patroni@17-main"
+_HBA_DATABASES = api("config", lambda config: sorted({rule.split()[1] for rule in config["postgresql"]["pg_hba"]}))
+_POSTGRES_UNIT = """\
+pid=$(head -n 1 /var/lib/postgresql/17/main/postmaster.pid) &&
+  unit=$(grep -om 1 '[^/]*[.]service$' "/proc/$pid/cgroup") && echo "$unit" && echo "${unit%.service}"
+"""
+
+
+def _other_unit(lab: Lab, answer: str) -> str | None:
+    unit = answer.removesuffix(".service")
+    if unit == "postgresql":
+        return tr("the unit postgresql has no process of its own: it only starts the units of the instances")
+    if unit == "postgresql@17-main":
+        return tr("the server's process is not in that unit: look at its state with systemctl status")
+    return None
+
+
 CHAPTER = ChapterSpec(
     "04",
     requires=("start.nodes", "start.no-patroni", "start.etcd"),
@@ -288,20 +306,25 @@ CHAPTER = ChapterSpec(
             on("pg-1", "systemctl is-enabled patroni@17-main && active patroni@17-main"),
             LazyText("The service is called patroni@17-main."),
             "systemctl enable --now",
+            observe=listing(LazyText("the service is {values}"), "pg-1", _SERVICE_STATE),
         ),
-        task(
-            "visitor-gone",
-            LazyText("On pg-3, postgresql is stopped and not marked as failed"),
-            on("pg-3", "ended postgresql && ! systemctl is-failed postgresql@17-main"),
-            LazyText("systemd remembers a failure until you tell it to forget."),
-            "systemctl stop; systemctl reset-failed",
+        question(
+            "postgres-unit",
+            LazyText("Find the systemd unit that runs PostgreSQL on pg-3"),
+            LookupTask("pg-3", _POSTGRES_UNIT),
+            LazyText("Find the process ID of the PostgreSQL server. systemd knows the unit of every process."),
+            "pgrep -o postgres; systemctl status PID",
+            explain=_other_unit,
         ),
         task(
             "app-rule",
             LazyText("The dynamic configuration has the rule for app"),
             on("pg-1", has_hba_rule("host +app +app ")),
-            LazyText("As postgres on pg-1: edit-config can apply a file."),
+            LazyText(
+                "patronictl edit-config can read a file. One option merges the file in, another replaces everything."
+            ),
             "patronictl edit-config --apply … --force",
+            observe=listing(LazyText("the rules apply to these databases: {values}"), "pg-1", _HBA_DATABASES),
         ),
     ),
     challenges=(
