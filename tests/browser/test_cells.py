@@ -119,14 +119,14 @@ def test_a_task_notices_what_was_done_elsewhere_and_gives_hints_until_then(page:
     expect(card).to_contain_text("patronictl pause")
     lab.patroni.patch_config({"failsafe_mode": True})
     try:
-        expect(card).to_contain_text("✓ The leader would stay primary without the DCS")
+        expect(card).to_contain_text("✓ Task · The leader would stay primary without the DCS")
     finally:
         lab.patroni.patch_config({"failsafe_mode": None})
 
 
 def test_a_question_takes_the_right_answer_only(page: Page) -> None:
     card = run_cell(page, QUESTION)
-    for answer, feedback in (("bookworm", "it is not bookworm"), (" Trixie", "✓ Find")):
+    for answer, feedback in (("bookworm", "it is not bookworm"), (" Trixie", "✓ Task · Find")):
         card.get_by_placeholder("Your answer").fill(answer)
         page.keyboard.press("Enter")
         expect(card).to_contain_text(feedback)

@@ -178,7 +178,7 @@ def test_the_cost_is_told_in_a_sentence(monkeypatch: pytest.MonkeyPatch) -> None
 
 
 def test_a_lab_that_is_not_well_is_left_alone_and_the_way_there_is_told(lab: Lab) -> None:
-    with pytest.raises(LabError, match=r"06\.arbiters .*run 06"):
+    with pytest.raises(LabError, match=r"the check “[^.]+” does not pass.*run 06"):
         engine.begin(lab, "noon-reboot")
     assert read_challenge(lab.paths) is None
 

@@ -86,8 +86,9 @@ def notebook(monkeypatch: pytest.MonkeyPatch) -> Iterator[Notebook]:
     notebook.card.close()
 
 
+@pytest.mark.slow
 def test_a_card_shows_its_number_the_present_state_and_the_rest_on_request(notebook: Notebook) -> None:
-    assert "○ Task 1 of 1 · pg-1 is frozen" in notebook.text and "Now: pg-1 is running." in notebook.text
+    assert "○ Task 1 of 1 · Goal: pg-1 is frozen" in notebook.text and "Now: pg-1 is running." in notebook.text
     assert not any(text in notebook.text for text in ("a tool", "lxc-freeze", "task.pg-1-frozen"))
     for label in ("Hint 1 of 2", "Hint 2 of 2", "Show solution"):
         notebook.click(label)

@@ -116,7 +116,7 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
             "This challenge needs a healthy lab after chapter {chapter}, but {check} does not pass: {node}: "
             "{found}. Do the chapter, or let the workshop execute it: {run}",
             chapter=challenge.chapter,
-            check=failure.check.name,
+            check=tr("the check “{title}”", title=failure.check.title),
             node=finding.node,
             found=finding.observed,
             run=run_command,

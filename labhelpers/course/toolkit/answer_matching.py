@@ -75,7 +75,7 @@ def match_answer(answer: str, right_answers: Sequence[str], addresses: Mapping[s
     if text in right_values:
         return AnswerMatch(True, text)
     if len(text) > LONGEST_LINE or "\n" in answer.strip() or TABLE_RULE.search(text):
-        problem = tr("your answer has several lines; give only the value, or the line with it")
+        problem = tr("it has several lines; give only the value, or the line with it")
         return AnswerMatch(False, text, problem, is_ambiguous=True)
     example = right_values[0]
     if example in addresses:
@@ -120,5 +120,5 @@ def _match_values(text: str, values: Sequence[str], right_values: Sequence[str],
     if is_right or len(values) == 1:
         return AnswerMatch(is_right, values[0])
     listed = ", ".join(values[:4]) + (", …" if len(values) > 4 else "")
-    problem = tr("your answer contains several values ({listed}); give only one", listed=listed)
+    problem = tr("it contains several values ({listed}); give only one", listed=listed)
     return AnswerMatch(False, text, problem, is_ambiguous=True)

@@ -41,6 +41,8 @@ Observation = Callable[["Lab"], str]
 """A function that describes the lab's present state in a translated clause, such as "pg-3 is the leader"."""
 
 LONGEST_QUOTED_ANSWER = 60
+WRONG_ANSWER = "wrong-answer"
+"""The key of the finding for an answer that is not accepted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -245,7 +247,7 @@ def question(
         if not match.is_right:
             reason = explain(lab, match.value) if explain and not match.is_ambiguous else None
             refusal = tr("it is not {answer}", answer=shortened(match.value, LONGEST_QUOTED_ANSWER))
-            yield _unfinished_finding(reason or match.problem or refusal, title, hint, tool)
+            yield replace(_unfinished_finding(reason or match.problem or refusal, title, hint, tool), key=WRONG_ANSWER)
 
     return QuestionCheck(f"{TASK}.{name}", title, judge, lookup, judge)
 

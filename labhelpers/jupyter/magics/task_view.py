@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.chapter_tasks import ChapterTask
 from labhelpers.course.toolkit.check_spec import CheckResult
+from labhelpers.course.toolkit.transient_task_checks import WRONG_ANSWER, QuestionCheck
 from labhelpers.jupyter.magics.check_results import merged
 from labhelpers.jupyter.widgets.output_style_and_updates import FAINT, GOOD, MONO, WARN, card, escape
 
@@ -30,10 +31,15 @@ class TaskView:
 
     @property
     def heading(self) -> str:
-        """The first line, such as "○ Task 2 of 6 · pg-2 is the leader"."""
+        """The first line, such as "○ Task 2 of 6 · Goal: pg-2 is the leader"."""
         task = self.task
         name = tr("Task {number} of {total}", number=task.number, total=task.total) if task else tr("Task")
-        return f"{'✓' if self.result.passed else '○'} {name} · {self.result.check.title}"
+        check = self.result.check
+        if self.result.passed:
+            return f"✓ {name} · {check.title}"
+        # Unlike a question's, the title is a statement, which would seem to contradict the status below it.
+        goal = check.title if isinstance(check, QuestionCheck) else tr("Goal: {title}", title=check.title)
+        return f"○ {name} · {goal}"
 
     @property
     def observed(self) -> str:
@@ -43,7 +49,11 @@ class TaskView:
     @property
     def status(self) -> str:
         """The second line, such as "Now: pg-3 is the leader."; empty if the task is done."""
-        return tr("Now: {observed}.", observed=self.observed) if self.observed else ""
+        if self.result.passed:
+            return ""
+        if self.result.findings[0].key == WRONG_ANSWER:
+            return tr("Your answer is not accepted: {reason}.", reason=self.observed)
+        return tr("Now: {observed}.", observed=self.observed)
 
     @property
     def hints(self) -> list[str]:
