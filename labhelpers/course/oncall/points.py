@@ -96,6 +96,11 @@ def _repair(call: Call) -> str:
 
 
 def _safety(call: Call) -> str:
+    if call.repaired_at is None:
+        return tr(
+            "Only a complete repair earns these points. Cost of your actions: {harm}.",
+            harm=describe_harm(call.by_repair),
+        )
     return tr(
         "Cost of your actions: {harm}. A complete repair is safe if it loses no commit and costs {limit} at most.",
         harm=describe_harm(call.by_repair),

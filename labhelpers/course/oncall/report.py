@@ -15,7 +15,7 @@ from labhelpers.common.i18n import duration, language, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.oncall.host_commands import HOST
 from labhelpers.course.oncall.points import describe_harm, explain
-from labhelpers.course.oncall.scenarios import FALSE_ALERT
+from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT
 from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, ShellCommand, ShiftState
 from labhelpers.recording.record_types import Mark
 
@@ -120,10 +120,13 @@ def write(paths: LabPaths, shift: ShiftState, recording: Recording, accounts: Se
     Args:
         paths: The lab's paths.
         shift: The state of a shift that is over.
-        recording: The shift's recording, which gets a mark for each page and each completed repair.
+        recording: The shift's recording, which gets a mark for each fault, page and completed repair.
         accounts: The commit audits, whose lost commits are highlighted.
     """
     for call in shift.calls:
+        if call.case in CASES and CASES[call.case].challenge:  # an incident has marked itself
+            label = tr("fault injected")
+            recording.add(Mark(recording.begin + call.fault_at, f"shift-{call.fault_at}", "shift", (), label, label))
         repaired_at = None if call.case == FALSE_ALERT else call.repaired_at
         for at, label in ((call.paged_at, tr("page sent")), (repaired_at, tr("all checks pass"))):
             if at is not None:
