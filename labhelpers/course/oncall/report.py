@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -124,13 +125,8 @@ def write(paths: LabPaths, shift: ShiftState, recording: Recording, accounts: Se
         accounts: The commit audits, whose lost commits are highlighted.
     """
     for call in shift.calls:
-        if call.case in CASES and CASES[call.case].challenge:  # an incident has marked itself
-            label = tr("fault injected")
-            recording.add(Mark(recording.begin + call.fault_at, f"shift-{call.fault_at}", "shift", (), label, label))
-        repaired_at = None if call.case == FALSE_ALERT else call.repaired_at
-        for at, label in ((call.paged_at, tr("page sent")), (repaired_at, tr("all checks pass"))):
-            if at is not None:
-                recording.add(Mark(recording.begin + at, f"shift-{at}", "shift", (), label, label, is_incident=False))
+        for mark in _marks(call, recording.begin):
+            recording.add(mark)
     ends = [*(call.fault_at for call in shift.calls[1:]), shift.now]
     calls = [
         (call, _picture(recording, accounts, call, end), _commands(shift, begin, end))
@@ -142,6 +138,18 @@ def write(paths: LabPaths, shift: ShiftState, recording: Recording, accounts: Se
     )
     state_files.write_text(page_of(paths, shift), page)
     state_files.write(page_of(paths, shift).with_suffix(".json"), shift)
+
+
+def _marks(call: Call, began: float) -> Iterator[Mark]:
+    def mark(at: float, label: str) -> Mark:
+        return Mark(began + at, f"shift-{at}", "shift", (), label, label, is_incident=False)
+
+    yield mark(call.paged_at, tr("page sent"))
+    if call.case in CASES and CASES[call.case].challenge:  # an incident has marked itself
+        until = began + (call.repaired_at or call.closed_at or call.due_at)
+        yield replace(mark(call.fault_at, tr("fault injected")), is_incident=True, until=until)
+    elif call.case != FALSE_ALERT and call.repaired_at is not None:
+        yield mark(call.repaired_at, tr("all checks pass"))
 
 
 def _commands(shift: ShiftState, begin: float, end: float) -> list[ShellCommand]:
