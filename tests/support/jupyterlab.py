@@ -336,10 +336,10 @@ def extent(element: Locator, side: Literal["width", "height"]) -> float:
 
 
 def sideways(page: Page, selector: str) -> list[str]:
-    """The elements below ``selector`` that are wider than the place they have."""
+    """The HTML elements below ``selector`` that are wider than the place they have."""
     return page.locator(selector).first.evaluate(
         """top => [top, ...top.querySelectorAll('*')]
-            .filter(e => e.scrollWidth > e.clientWidth + 1 && e.clientWidth > 0
+            .filter(e => e instanceof HTMLElement && e.scrollWidth > e.clientWidth + 1 && e.clientWidth > 0
                 && getComputedStyle(e).display !== 'inline')
             .map(e => `${e.tagName}.${e.className} ${e.scrollWidth} > ${e.clientWidth}`)"""
     )

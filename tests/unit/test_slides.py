@@ -132,7 +132,7 @@ def test_question_comes_from_its_cell(decks: Decks) -> None:
 def test_chart_comes_from_the_executed_notebook(decks: Decks) -> None:
     chart = slides(decks, "en")[2].select_one(".chart svg")
     assert chart is not None
-    assert "pg-1" in str(chart["aria-label"])
+    assert "pg-2 took over" in str(chart["aria-label"])
 
 
 def test_deck_of_a_chapter_that_was_not_executed_lacks_its_charts_and_says_so(decks: Decks) -> None:
