@@ -8,6 +8,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.rest_conditions import LEADS, api, in_shop
+from labhelpers.course.toolkit.task_observations import listing
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
@@ -80,46 +81,65 @@ def _second_node_is_not_primary(lab: Lab, _: str) -> bool:
     return not any(in_shop(api("primary"), version)(lab, "pg-2") for version in (15, 17))
 
 
+def _shop_sql(query: str) -> str:
+    """Return the script that runs a query in the shop's database."""
+    return f'sql "{query}" -p 5433 -d app'
+
+
+def _explain_old_leader(_: Lab, answer: str) -> str | None:
+    return tr("pg-1 is the leader of 17-shop, which is another cluster") if answer == "pg-1" else None
+
+
+_APP_SESSIONS = "select count(*) from pg_stat_activity where usename = 'app'"
+_SUBSCRIBER_LAG = "select pg_current_wal_lsn() - replay_lsn from pg_stat_replication where application_name = 'upgrade'"
+_NEXT_ORDER = "select last_value + is_called::int from orders_id_seq"
+_HAS_STATISTICS = "exists (select from pg_stats where tablename = 'orders')"
+_INDEX_IS_REBUILT = "exists (select from pg_class where relname = 'orders_customer_key' and relfilenode <> oid)"
+"""pg_upgrade keeps the number of an index's file, which equals its OID until the index is rebuilt."""
+_COLLATION_IS_CURRENT = (
+    "(select collversion = pg_collation_actual_version(oid) from pg_collation where collname = 'fr')"
+)
+
 CHAPTER = ChapterSpec(
     "19",
     requires=("start.nodes", "start.healthy"),
     checks=(sequences, statistics, cluster_findings.alias("19.cluster")),
     leaves_no_trace=True,
     tasks=(
-        task(
-            "fifteen-installed",
-            LazyText("PostgreSQL 15 is installed"),
-            on("pg-1 pg-2", "installed postgresql-15"),
-            LazyText("apt-get also takes the paths of files."),
-            "apt-get install /srv/packages/…/*.deb",
-        ),
         question(
             "old-shop-leader",
             LazyText("Find the leader of 15-shop"),
             LookupTask("e1", lambda lab, node: [lab.etcd.get(patroni_key("15-shop", "leader"), node)]),
             LazyText("patronictl can show any cluster of the same DCS."),
             "patronictl list 15-shop",
+            explain=_explain_old_leader,
         ),
         task(
-            "shop-published",
-            LazyText("The shop publishes its tables"),
+            "shop-cut-off",
+            LazyText("The application is locked out of version 15, and the subscriber has caught up"),
             on(
                 "pg-1",
-                "holds \"select count(*) >= 2 from pg_publication_tables where pubname = 'upgrade'\" -p 5433 -d app",
+                f'holds "select not rolcanlogin and ({_APP_SESSIONS}) = 0 and ({_SUBSCRIBER_LAG}) <= 0 '
+                "from pg_roles where rolname = 'app'\" -p 5433",
             ),
-            LazyText("Connect to the database app on pg-1, port 5433, as postgres."),
-            "CREATE PUBLICATION … FOR ALL TABLES",
+            LazyText("Changing a role does not end its open sessions. pg_stat_replication lists the subscriber too."),
+            "ALTER ROLE; pg_terminate_backend(); pg_current_wal_lsn()",
+            observe=listing(
+                LazyText("the old leader shows: {values}"),
+                "pg-1",
+                _shop_sql(
+                    f"select format('rolcanlogin=%s, sessions=%s, lag=%s', rolcanlogin, ({_APP_SESSIONS}), "
+                    f"({_SUBSCRIBER_LAG})) from pg_roles where rolname = 'app'"
+                ),
+            ),
         ),
         task(
             "shop-sequence",
             LazyText("The next order gets a new number"),
-            on(
-                "pg-3",
-                "holds 'select last_value + is_called::int > (select max(id) from orders) from orders_id_seq' -p 5433 "
-                "-d app",
-            ),
-            LazyText("Compare orders_id_seq with the highest id."),
+            on("pg-3", f'holds "select ({_NEXT_ORDER}) > max(id) from orders" -p 5433 -d app'),
+            LazyText("Compare the sequence orders_id_seq with the highest id in the table orders."),
             "setval()",
+            observe=listing(LazyText("the next order would get the number {values}"), "pg-3", _shop_sql(_NEXT_ORDER)),
         ),
         task(
             "shop-upgraded",
@@ -127,19 +147,33 @@ CHAPTER = ChapterSpec(
             on("pg-1", in_shop(LEADS), in_shop(_RUNS_17), _second_node_is_not_primary),
             LazyText("A member that is stopped cannot take over."),
             "systemctl stop patroni@15-shop; upgrade; shop join 17",
+            observe=listing(
+                LazyText("the shop runs on: {values}"),
+                "pg-1 pg-2",
+                _shop_sql(
+                    "select current_setting('server_version_num')::int / 10000 || "
+                    "case when pg_is_in_recovery() then ' replica' else ' primary' end"
+                ),
+            ),
         ),
         task(
             "shop-tuned",
             LazyText("Statistics, index and collation are up to date"),
             on(
                 "pg-1",
-                'holds "select collversion = pg_collation_actual_version(c.oid) and exists (select from '
-                "pg_stats where tablename = 'orders') and exists (select from pg_class where relname = "
-                "'orders_customer_key' and relfilenode <> oid) from pg_collation c where collname = 'fr'\""
-                " -p 5433 -d app",
+                f'holds "select {_HAS_STATISTICS} and {_INDEX_IS_REBUILT} and {_COLLATION_IS_CURRENT}" -p 5433 -d app',
             ),
-            LazyText("The warning above names the last of three commands."),
+            LazyText("Rebuild the indexes that use the collation fr, then record the collation's new version."),
             "ANALYZE; REINDEX; ALTER COLLATION",
+            observe=listing(
+                LazyText("not up to date: {values}"),
+                "pg-1",
+                _shop_sql(
+                    f"select step from (values ('pg_stats', {_HAS_STATISTICS}), "
+                    f"('orders_customer_key', {_INDEX_IS_REBUILT}), ('collversion', {_COLLATION_IS_CURRENT})) "
+                    "as steps (step, done) where not done"
+                ),
+            ),
         ),
     ),
     challenges=(
