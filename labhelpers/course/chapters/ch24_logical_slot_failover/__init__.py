@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, edit_config, run_sql
@@ -12,6 +11,7 @@ from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_ce
 from labhelpers.course.toolkit.check_helpers import on_cell as on_cell
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api
+from labhelpers.course.toolkit.task_observations import dynamic_setting, listing
 from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 
@@ -99,6 +99,24 @@ _IGNORES_WAREHOUSE = api(
     "config", lambda config: any(slot.get("name") in (None, "warehouse") for slot in config["ignore_slots"])
 )
 
+_WAREHOUSE_SLOT = listing(
+    LazyText("the slot warehouse on the leader: {values}"),
+    "pg-2",
+    "sql \"select format('database=%s, plugin=%s, failover=%s', database, plugin, failover) "
+    "from pg_replication_slots where slot_name = 'warehouse'\"",
+)
+
+
+def _observe_settings(lab: Lab) -> str:
+    if parameters := sorted({name for _, name in query_rows(lab, lab.topology.postgres, _OFF)}):
+        return tr("still off on at least one member: {parameters}", parameters=", ".join(parameters))
+    return dynamic_setting("ignore_slots")(lab)
+
+
+def _replicas_with_copy(lab: Lab, _: str) -> list[str]:
+    return [node for node, _ in query_rows(lab, ["pg-2", "pg-3"], f"{_LOGICAL} and synced")]
+
+
 CHAPTER = ChapterSpec(
     "24",
     requires=("start.nodes", "start.healthy"),
@@ -109,27 +127,17 @@ CHAPTER = ChapterSpec(
             "wal-logical",
             LazyText("wal_level is logical on all three"),
             on("postgres", "shows wal_level logical", lambda lab, node: LEADS(lab, node) or STREAMS(lab, node)),
-            LazyText("Wait for the stars in the list before you restart."),
+            LazyText("wal_level needs a restart. Wait until patronictl list shows a pending restart for every member."),
             "patronictl edit-config -p; patronictl restart",
+            observe=listing(LazyText("wal_level in effect: {values}"), "postgres", "sql 'show wal_level'"),
         ),
-        task(
-            "warehouse-reads",
-            LazyText("The consumer reads from its slot"),
-            on(
-                "pg-1",
-                'holds "select active and confirmed_flush_lsn is not null from pg_replication_slots where'
-                " slot_name = 'warehouse'\"",
-            ),
-            LazyText("The service is on backup."),
-            "systemctl start; select * from pg_replication_slots",
-        ),
-        shared_tasks.PG_2_LEADS,
         task(
             "slots-synchronised",
             LazyText("PostgreSQL copies slots, and Patroni leaves this one alone"),
             on("postgres", "shows sync_replication_slots on && shows hot_standby_feedback on", _IGNORES_WAREHOUSE),
             LazyText("ignore_slots is a list at the top of the dynamic configuration."),
             "patronictl edit-config -p … -s 'ignore_slots=[{name: …}]'",
+            observe=_observe_settings,
         ),
         task(
             "failover-slot",
@@ -141,17 +149,22 @@ CHAPTER = ChapterSpec(
             ),
             LazyText("A logical slot belongs to the database in which you create it."),
             "pg_create_logical_replication_slot(…, failover => true)",
+            observe=_WAREHOUSE_SLOT,
         ),
-        shared_tasks.PG_1_LEADS,
         task(
             "old-slot-dropped",
-            LazyText("The old slot on pg-2 is gone"),
+            LazyText("Nothing prevents the replicas from synchronising the slot"),
             on(
-                "pg-2",
+                "pg-2 pg-3",
                 "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'warehouse' and not synced\"",
             ),
-            LazyText("A slot can be dropped on a replica too."),
+            LazyText(
+                "Compare the column synced of pg_replication_slots on both replicas, and read their PostgreSQL logs."
+            ),
             "pg_drop_replication_slot()",
+            observe=listing(
+                LazyText("replicas with a synchronised copy of the slot: {values}"), "pg-2", _replicas_with_copy
+            ),
         ),
     ),
     challenges=(
