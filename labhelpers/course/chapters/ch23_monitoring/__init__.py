@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import re
-from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PATRONI as PATRONI
@@ -17,8 +15,8 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.challenge_spec import Script as Script
 from labhelpers.course.toolkit.challenge_spec import change_file as change_file
-from labhelpers.course.toolkit.check_helpers import on_cell, postgres_cell, query_rows
-from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, query_rows
+from labhelpers.course.toolkit.task_observations import listing
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
@@ -66,9 +64,24 @@ DELAYED_REPLAY = RepairableFault(
 )
 
 
-def _previous_leader(history: list[list[Any]]) -> list[str]:
-    """Return the leader before the last promotion: pg-1, the first leader, unless the history names another."""
-    return [name for line in history[-2:-1] for name in line[4:5] if name] or ["pg-1"]
+def _promotion_times(lab: Lab, _: str) -> list[str]:
+    """Return the time of the leader's last promotion. The journal and Patroni each add one, and they may differ."""
+    script = f"journalctl -qu {UNIT} | grep 'promoted self' | tail -n 1 | grep -oE '[0-9]+:[0-9]+:[0-9]+'"
+    return LookupTask(leader_or_first(lab), script).answers(lab)
+
+
+def _explain_metric(_: Lab, answer: str) -> str | None:
+    if answer.startswith("patroni_xlog_"):
+        return tr("while nothing is written, this metric is the same on a connected and on a disconnected replica")
+    if answer in ("patroni_replica", "patroni_postgres_running"):
+        return tr("this metric stays at 1 on a disconnected replica")
+    return None
+
+
+def _explain_time(lab: Lab, answer: str) -> str | None:
+    if re.fullmatch(r"\d\d:\d\d:\d\d", answer):
+        return tr("the last promotion in the log of {node} has another time", node=leader_or_first(lab))
+    return tr("give the time alone, as HH:MM:SS")
 
 
 CHAPTER = ChapterSpec(
@@ -78,13 +91,15 @@ CHAPTER = ChapterSpec(
     leaves_no_trace=True,
     tasks=(
         question(
-            "replay-metric",
+            "streaming-metric",
             LazyText("Find the metric's name"),
             LookupTask(
-                "pg-2", lambda lab, node: re.findall("(?m)^patroni_xlog_paused", lab.patroni.get(node, "metrics"))
+                "pg-2",
+                lambda lab, node: re.findall("(?m)^patroni_postgres_streaming", lab.patroni.get(node, "metrics")),
             ),
-            LazyText("Patroni still calls the WAL xlog."),
+            LazyText("Each metric has a line that begins with # HELP and describes it."),
             "curl -s pg-2:8008/metrics",
+            explain=_explain_metric,
         ),
         task(
             "etcd-alarm",
@@ -92,14 +107,20 @@ CHAPTER = ChapterSpec(
             on("backup", "timeout 5 /etc/alarms/etcd && ! unshare --net timeout 8 /etc/alarms/etcd"),
             LazyText("The script must be executable. A frozen node never answers, so set a time limit."),
             "curl -sf -m 3 http://e1:2379/health",
+            observe=listing(
+                LazyText("the alert's exit status, with and without a network: {values}"),
+                "backup",
+                '[ -e /etc/alarms/etcd ] && for prefix in "" "unshare --net"; do '
+                "$prefix timeout 4 /etc/alarms/etcd &>/dev/null; echo $?; done",
+            ),
         ),
-        shared_tasks.PROMOTED_MEMBER,
         question(
-            "silent-member",
-            LazyText("Find the member that did not answer"),
-            LookupTask("pg-2", api("history", _previous_leader)),
-            LazyText("Look for the last warning before the promotion."),
-            "journalctl -u patroni@17-main --reverse",
+            "promotion-time",
+            LazyText("Find the time of the promotion"),
+            LookupTask("pg-2", _promotion_times),
+            LazyText('Find the leader, then search its log for the last line with "promoted self".'),
+            "journalctl -u patroni@17-main",
+            explain=_explain_time,
         ),
     ),
     challenges=(
