@@ -44,6 +44,8 @@ SETTINGS: dict[str, dict[str, Any]] = {
     },
     # Milliseconds. On a busy machine the kernel's first completion takes more than the one second that is the default.
     "@jupyterlab/completer-extension:manager": {"providerTimeout": 10_000},
+    # Beside the panel, long commands would be cut off.
+    "@jupyterlab/notebook-extension:tracker": {"codeCellConfig": {"lineNumbers": False, "lineWrap": True}},
     # Its height is better spent on the terminal; the notebook's toolbar also shows the kernel's state.
     "@jupyterlab/statusbar-extension:plugin": {"visible": False},
     "@jupyterlab/terminal-extension:plugin": {"fontSize": 12},

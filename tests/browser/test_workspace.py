@@ -13,7 +13,6 @@ from tests.support.jupyterlab import (
     JupyterLab,
     await_in_page,
     await_kernel,
-    cell_with,
     command,
     opened,
     ran,
@@ -28,6 +27,7 @@ pytestmark = [pytest.mark.browser]
 FRONT = ".jp-NotebookPanel:not(.lm-mod-hidden)"
 SIZES = [(1024, 768), (1440, 900), (1920, 1080)]
 TERMINAL_ROWS = "[...window.jupyterapp.shell.widgets('main')].find(w => w.content?._term).content._term.rows"
+PROSE = ["# Section\n\n" + "A sentence of a long paragraph. " * 40] * 10
 PANEL = """\
 from labhelpers.jupyter.widgets.side_area import EdgeSidecar
 with EdgeSidecar(title="Cluster"):
@@ -108,9 +108,8 @@ def test_notebook_opens_above_the_terminal_that_has_the_focus(page: Page) -> Non
 
 
 def test_reload_returns_to_the_active_cell(page: Page, jupyterlab: JupyterLab) -> None:
-    expect(cell_with(page, "%check")).to_be_in_viewport()
-    index = page.evaluate(f"({NOTEBOOK}).content.activeCellIndex")
-    assert index > 10
+    index = page.evaluate(f"({NOTEBOOK}).content.widgets.length") // 2
+    page.evaluate(f"index => {{ ({NOTEBOOK}).content.activeCellIndex = index }}", index)
     page.goto(jupyterlab.url("lab/workspaces/workshop-en/tree/en/07_failover.ipynb"))
     opened(page)
     await_front(page, "en/07_failover.ipynb")
@@ -143,9 +142,8 @@ def test_notebook_opens_above_the_terminal_after_all_were_closed(page: Page) -> 
 
 
 def test_run_all_shows_the_running_cell(page: Page, jupyterlab: JupyterLab) -> None:
-    prose = ["# Section\n\n" + "A paragraph.\n\n" * 10] * 10
     waiting = "import os, time\nwhile not os.path.exists('go'): time.sleep(0.1)"
-    open_path(page, jupyterlab.write_notebook("run-all", "1", *prose, waiting, *prose, "2"))
+    open_path(page, jupyterlab.write_notebook("run-all", "1", *PROSE, waiting, *PROSE, "2"))
     await_kernel(page)
     command(page, "notebook:run-all-cells")
     try:
@@ -162,9 +160,10 @@ def test_panel_closes_the_file_list_and_takes_one_column(
     page.set_viewport_size({"width": width, "height": height})
     page.evaluate("window.jupyterapp.shell.expandLeft()")
     expect(page.locator(".jp-DirListing")).to_be_visible()
-    open_path(page, jupyterlab.write_notebook(f"panel-{width}", PANEL))
+    open_path(page, jupyterlab.write_notebook(f"panel-{width}", *PROSE, PANEL, *PROSE))
     await_kernel(page)
-    ran(run_cell(page, "EdgeSidecar"))
+    cell = run_cell(page, "EdgeSidecar")
+    ran(cell)
     expect(page.locator(".jp-DirListing")).to_be_hidden()
     panel = page.locator(".jupyterlab-sidecar:not(.lm-mod-hidden)")
     expect(panel).to_have_text("the panel")
@@ -172,4 +171,5 @@ def test_panel_closes_the_file_list_and_takes_one_column(
     assert box(panel)["width"] > 0.39 * width
     assert box(panel)["height"] > 0.88 * height
     assert_notebook_above_terminal(page)
+    expect(cell).to_be_in_viewport()
     page.screenshot(path=SCREENSHOTS / f"panel-{width}.png")
