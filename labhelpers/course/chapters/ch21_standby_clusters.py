@@ -13,7 +13,8 @@ from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
-from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api, primary_among
+from labhelpers.course.toolkit.rest_conditions import STREAMS, api, primary_among
+from labhelpers.course.toolkit.task_observations import dynamic_setting, listing
 from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 
@@ -48,6 +49,13 @@ _IS_STANDBY_LEADER = api("patroni", lambda status: status["role"] == "standby_le
 _PHYSICAL_SLOT_EXISTS = "holds \"select slot_type = 'physical' from pg_replication_slots where slot_name = 'lyon'\""
 _SLOT_IS_GONE = "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'lyon'\""
 
+_SLOTS_IN_PARIS = listing(
+    LazyText("the replication slots in Paris: {values}"),
+    "pg-1 pg-2",
+    "sql 'select slot_name from pg_replication_slots'",
+)
+_ADMITTED_ROLES = "admits app app >/dev/null && echo app; admits rewind postgres >/dev/null && echo rewind"
+
 CHAPTER = ChapterSpec(
     "21",
     requires=("start.nodes", "start.healthy", "start.rewind"),
@@ -58,40 +66,39 @@ CHAPTER = ChapterSpec(
             "site-slot",
             LazyText("Paris has a permanent slot for Lyon"),
             on("pg-1", api("config", lambda config: "lyon" in config["slots"]), _PHYSICAL_SLOT_EXISTS),
-            LazyText("The section is called slots. Each slot has a name and a type."),
+            LazyText("Permanent slots are in the section slots of the dynamic configuration, with a name and a type."),
             "patronictl edit-config -s slots.….type=…",
+            observe=dynamic_setting("slots"),
         ),
         task(
             "site-rules",
-            LazyText("Lyon lets app and rewind in"),
+            LazyText("Lyon is ready for the application and for a rewind"),
             on("pg-3", "admits app app && admits rewind postgres"),
-            LazyText("Copy the two lines from the difference above."),
+            LazyText("Compare the pg_hba rules of both clusters for the roles app and rewind."),
             "patronictl edit-config 17-lyon",
+            observe=listing(LazyText("of the roles app and rewind, Lyon admits: {values}"), "pg-3", _ADMITTED_ROLES),
         ),
         task(
             "paris-writes",
             LazyText("Paris writes, and Lyon follows"),
             on("pg-3", _IS_STANDBY_LEADER, STREAMS, primary_among("pg-1", "pg-2")),
-            LazyText("The same three steps, with the sites exchanged."),
+            LazyText("Demote Lyon, wait until both sites are at the same WAL position, then promote Paris."),
             "patronictl edit-config 17-lyon; patronictl edit-config 17-main",
-        ),
-        task(
-            "lyon-writes",
-            LazyText("Lyon accepts writes"),
-            on("pg-3", LEADS),
-            LazyText("It is the last of the three steps."),
-            "patronictl edit-config 17-lyon",
+            observe=listing(
+                LazyText("the members' roles: {values}"), "postgres", api("patroni", lambda status: [status["role"]])
+            ),
         ),
         task(
             "no-site-slot",
-            LazyText("The slot for Lyon is gone"),
+            LazyText("Nothing fills the disks in Paris any more"),
             on(
                 "pg-1 pg-2",
                 api("config", lambda config: (config.get("slots") or {}).get("lyon") is None),
                 _SLOT_IS_GONE,
             ),
-            LazyText("If you drop it by SQL, Patroni creates it again."),
+            LazyText("An inactive slot retains WAL. If you drop a permanent slot by SQL, Patroni creates it again."),
             "patronictl edit-config",
+            observe=_SLOTS_IN_PARIS,
         ),
     ),
     challenges=(
