@@ -10,14 +10,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import read_yaml
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config, run_sql
-from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, postgres_cell, probe
+from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, output_lines, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.transient_task_checks import on, task
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration
 
@@ -218,32 +217,62 @@ ALTERED_SYSTEM = RepairableFault(
 )
 """A setting made by ALTER SYSTEM, only on the leader."""
 
+_NO_WORK_MEM_OVERRIDE = on(
+    "postgres",
+    "shows work_mem 8MB",
+    "! grep -E '^ *work_mem' /etc/patroni/17-main.yml /var/lib/postgresql/17/main/postgresql.auto.conf",
+)
+
+
+def _work_mem_values(lab: Lab) -> str:
+    values = output_lines(lab, lab.topology.postgres, "psql -XAtc 'show work_mem'", "postgres")
+    return ", ".join(f"{node}: {value}" for node, value in values)
+
+
+def _work_mem_override_count(lab: Lab) -> str:
+    """Count the correct nodes without naming any, because finding the wrong one is part of the task."""
+    count = len(lab.topology.postgres) - len(_NO_WORK_MEM_OVERRIDE(lab))
+    return tr("nodes that take work_mem from the dynamic configuration: {count} of 3", count=count)
+
+
+def _explain_connections(lab: Lab, answer: str) -> str | None:
+    if answer == str(TARGET_VALUE):
+        return tr("{value} is in use now, but is no longer stored anywhere", value=answer)
+    if answer in ("lots", "0"):
+        return tr("Patroni does not pass an invalid value to PostgreSQL, which would start normally")
+    return None
+
+
 CHAPTER = ChapterSpec(
     "08",
     requires=("start.nodes", "start.healthy", "start.default-connections"),
     checks=(applied, one_source, timeouts),
     tasks=(
-        shared_tasks.TTL,
-        task(
-            "connections-stored",
-            LazyText("max_connections is 123 in the dynamic configuration"),
-            on("pg-2", api("config", lambda config: str(config["postgresql"]["parameters"][PARAMETER]) == "123")),
-            LazyText("PostgreSQL's settings are below postgresql.parameters."),
-            "patronictl edit-config --force -p …=…",
-        ),
         task(
             "work-mem",
             LazyText("All three instances use a work_mem of 8 MB"),
             on("postgres", "shows work_mem 8MB"),
-            LazyText("pg_settings tells where each instance takes its value from."),
-            "patronictl edit-config; select setting, sourcefile from pg_settings where name = 'work_mem'",
+            LazyText("One change of the dynamic configuration reaches all members within loop_wait."),
+            "patronictl edit-config --force -p …=…",
+            observe=_work_mem_values,
         ),
         task(
-            "own-work-mem",
-            LazyText("Patroni on pg-3 has read the new line"),
-            on("pg-3", "grep -E '^ +work_mem:' /etc/patroni/17-main.yml && shows work_mem 12MB"),
-            LazyText("It belongs to the last section of the file, indented by four spaces."),
-            "nano /etc/patroni/17-main.yml; systemctl reload patroni@17-main",
+            "work-mem-restored",
+            LazyText("No node overrides work_mem"),
+            _NO_WORK_MEM_OVERRIDE,
+            LazyText("pg_settings shows which source wins. After you have removed one, look again."),
+            "select setting, sourcefile from pg_settings where name = 'work_mem'",
+            observe=_work_mem_override_count,
+        ),
+        question(
+            "connections-after-restart",
+            LazyText("Find the max_connections that a restart would apply"),
+            LookupTask(
+                "pg-2", api("patroni", lambda status: [status["pending_restart_reason"][PARAMETER]["new_value"]])
+            ),
+            LazyText("Each Patroni logs what it makes of a new value, and the list of members has a column for it."),
+            "sudo -iu postgres patronictl list",
+            explain=_explain_connections,
         ),
     ),
     challenges=(
