@@ -11,7 +11,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
@@ -26,9 +25,8 @@ from labhelpers.course.toolkit.check_helpers import (
     run_probes,
 )
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
-from labhelpers.course.toolkit.rest_conditions import api, members_with
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
-from labhelpers.lab.clients.etcd import encode
+from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
 from labhelpers.lab.lab import Lab
@@ -412,15 +410,25 @@ def _each_node_archives(lab: Lab) -> None:
 ARCHIVE = RepairTest(LazyText("each node becomes leader once, and archives"), _each_node_archives)
 
 
-def _leader_key_values(lab: Lab, node: str) -> list[str]:
-    """Return the leader's name, both plain and in base64, as etcd's gateway shows it."""
-    return [value for name in members_with("leader")(lab, node) or () for value in (name, encode(name))]
+def names_stanza(command: str) -> bool:
+    """Return whether a pgBackRest command names the lab's stanza.
+
+    Args:
+        command: A shell command, such as the value of ``archive_command``.
+    """
+    return bool(re.search(rf"--stanza[= ]+['\"]?{STANZA}\b", command))
 
 
 def _archives_with_pgbackrest(config: Mapping[str, Any]) -> bool:
     parameters = config["postgresql"]["parameters"]
     is_enabled = parameters["archive_mode"] in (True, "on")
-    return is_enabled and bool(re.search("archive-push.*%p", parameters["archive_command"]))
+    command = parameters["archive_command"]
+    return is_enabled and names_stanza(command) and bool(re.search("archive-push.*%p", command))
+
+
+def _archiving_settings(lab: Lab) -> str:
+    parameters = parameters_of(lab.patroni.config())
+    return ", ".join(f"{name}: {parameters.get(name, '—')}" for name in ("archive_mode", "archive_command"))
 
 
 CHAPTER = ChapterSpec(
@@ -428,22 +436,16 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy", "start.no-archiving"),
     checks=(config, keys, stanza, archiving, leader_script, backup),
     tasks=(
-        question(
-            "leader-key",
-            LazyText("Read the leader's name in the leader key"),
-            LookupTask("pg-1", _leader_key_values),
-            LazyText("The field value is encoded."),
-            "echo … | base64 -d",
-        ),
         task(
             "archiving-stored",
             LazyText("Archiving is in the dynamic configuration"),
             on("pg-1", api("config", _archives_with_pgbackrest)),
-            LazyText("PostgreSQL's settings are below postgresql.parameters."),
-            "patronictl edit-config --force -p …=…",
+            LazyText(
+                "Set archive_mode and archive_command. The command needs the stanza's name and the segment's path."
+            ),
+            "patronictl edit-config --force -p archive_mode=… -p 'archive_command=pgbackrest … archive-push …'",
+            observe=_archiving_settings,
         ),
-        shared_tasks.PG_2_LEADS,
-        shared_tasks.PG_1_LEADS,
     ),
     challenges=(
         Challenge(
