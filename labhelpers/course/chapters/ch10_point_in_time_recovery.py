@@ -9,14 +9,21 @@ from typing import Any
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import read_yaml
-from labhelpers.course.chapters.ch09_backups import read_stanza, stores_archiving
+from labhelpers.course.chapters.ch09_backups import names_stanza, read_stanza, stores_archiving
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config, run_sql
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe, run_probes
+from labhelpers.course.toolkit.check_helpers import (
+    PROBE_SECONDS,
+    leader_or_first,
+    on_cell,
+    postgres_cell,
+    probe,
+    run_probes,
+)
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
-from labhelpers.lab.clients.etcd import patroni_key
+from labhelpers.course.toolkit.task_observations import dynamic_setting
+from labhelpers.course.toolkit.transient_task_checks import TOOLS, on, task
 from labhelpers.lab.clients.pgbackrest import STANZA
 from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab
@@ -264,12 +271,42 @@ DELETED_ROW = RepairableFault(
 )
 
 
-def _has_forgotten_cluster(lab: Lab, node: str) -> bool:
-    return not any(key.startswith(patroni_key("17-main", "")) for key in lab.etcd.contents(node))
-
-
 def _restores_from_archive(config: Mapping[str, Any]) -> bool:
-    return bool(re.search("archive-get.*%f.*%p", config["postgresql"]["recovery_conf"]["restore_command"]))
+    command = config["postgresql"]["recovery_conf"]["restore_command"]
+    return names_stanza(command) and bool(re.search("archive-get.*%f.*%p", command))
+
+
+_SAVED_IDS = r"grep -oP '^\d+(?=,.?\d{4}-)' ~postgres/late_orders.csv | sort -n"
+"""A command that prints the id of each line with an id and a date, and so skips a header."""
+_LATE_ORDERS_SAVED = (
+    f'ids=$({_SAVED_IDS}); [ -n "$ids" ] && [ "$ids" = '
+    '"$(sql "select id from orders where at > \'$(cat ~postgres/before_the_mistake)\' order by id" -d app)" ]'
+)
+_MISSING_ORDERS = (
+    f"sql \"select count(*) from unnest('{{$({_SAVED_IDS} | paste -sd,)}}'::bigint[]) saved (id) "
+    'where id not in (select id from orders)" -d app'
+)
+_SEQUENCE_IS_AHEAD = "holds 'select last_value >= (select max(id) from orders) from orders_id_seq' -d app"
+
+
+def _output_on_pg_1(lab: Lab, script: str) -> str:
+    return lab.nodes["pg-1"].try_run(TOOLS + script, timeout=PROBE_SECONDS).stdout.strip()
+
+
+def _saved_orders(lab: Lab) -> str:
+    return tr("orders in late_orders.csv: {count}", count=len(_output_on_pg_1(lab, _SAVED_IDS).split()))
+
+
+def _recovery_target(lab: Lab) -> str:
+    settings = _output_on_pg_1(lab, f"grep ^recovery_target {lab.topology.data_directory}/postgresql.auto.conf")
+    return ", ".join(settings.splitlines()) or tr("the data directory of pg-1 has no recovery target")
+
+
+def _missing_orders(lab: Lab) -> str:
+    count = _output_on_pg_1(lab, _MISSING_ORDERS)
+    if count == "0":
+        return tr("the saved orders are back, but the sequence is behind the highest id")
+    return tr("saved orders that are missing from the table: {count}", count=count or "?")
 
 
 CHAPTER = ChapterSpec(
@@ -277,28 +314,13 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy", "start.backup"),
     checks=(cluster, rows, config_kept, backup_after, method),
     tasks=(
-        question(
-            "backup-label",
-            LazyText("Find the label of the newest backup"),
-            LookupTask(
-                "backup", "runuser -u postgres -- pgbackrest info --output=json | jq -r '.[0].backup[-1].label'"
-            ),
-            LazyText("Ask pgBackRest, as postgres on backup."),
-            "pgbackrest --stanza main info",
-        ),
-        question(
-            "orders",
-            LazyText("Count the orders"),
-            LookupTask("pg-1", "sql 'select count(*) from orders' -d app"),
-            LazyText("The table orders is in the database app."),
-            "sudo -iu postgres psql -d app",
-        ),
         task(
-            "replicas-stopped",
-            LazyText("Patroni is stopped on both replicas"),
-            on("pg-2 pg-3", "ended patroni@17-main"),
-            LazyText("The service is called patroni@17-main."),
-            "systemctl stop",
+            "late-orders-saved",
+            LazyText("The orders that the recovery will discard are saved"),
+            on("pg-1", _LATE_ORDERS_SAVED),
+            LazyText("The recovery replays the archived WAL up to the target. Compare the column at with that time."),
+            'psql -d app -c "copy (select … where …) to stdout (format csv)" > late_orders.csv',
+            observe=_saved_orders,
         ),
         task(
             "restored",
@@ -309,29 +331,27 @@ CHAPTER = ChapterSpec(
                 "grep ^recovery_target_time postgresql.auto.conf && grep "
                 "'^recovery_target_action.*promote' postgresql.auto.conf",
             ),
-            LazyText("Work as postgres. The moment contains a space, so quote it."),
+            LazyText("pgBackRest needs the type of the target and its value. The time contains a space, so quote it."),
             "pgbackrest --stanza main --delta --type=time --target=… --target-action=promote restore",
+            observe=_recovery_target,
         ),
         task(
-            "cluster-forgotten",
-            LazyText("The DCS has forgotten 17-main"),
-            on("e1", _has_forgotten_cluster),
-            LazyText("patronictl has a command for it, which takes the cluster's name."),
-            "patronictl remove",
-        ),
-        task(
-            "replicas-started",
-            LazyText("Patroni runs on pg-2 and pg-3"),
-            on("pg-2 pg-3", "active patroni@17-main"),
-            LazyText("First empty /var/lib/postgresql/17/main there, and never on pg-1."),
-            "rm -r; systemctl start",
+            "late-orders-back",
+            LazyText("The saved orders are back, and their numbers are taken"),
+            on("pg-1", f'[ "$({_MISSING_ORDERS})" = 0 ]', _SEQUENCE_IS_AHEAD),
+            LazyText(
+                "COPY keeps the numbers in the file. Then compare the sequence orders_id_seq with the highest id."
+            ),
+            "psql -d app -c '\\copy orders from … (format csv)' -c \"select setval(…)\"",
+            observe=_missing_orders,
         ),
         task(
             "restore-command",
             LazyText("All members have a restore_command"),
             on("pg-1", api("config", _restores_from_archive)),
-            LazyText("It belongs below postgresql.recovery_conf."),
-            "patronictl edit-config --force -s …=…",
+            LazyText("The command needs the stanza's name, archive-get, and then the segment's name and path."),
+            "patronictl edit-config --force -s 'postgresql.recovery_conf.restore_command=pgbackrest …'",
+            observe=dynamic_setting("postgresql", "recovery_conf", "restore_command"),
         ),
     ),
     challenges=(
