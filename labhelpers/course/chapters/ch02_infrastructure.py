@@ -88,6 +88,12 @@ def parse_hosts(text: str) -> dict[str, str]:
     return table
 
 
+def _owner_of_address(lab: Lab, answer: str) -> str | None:
+    """Say which node has the address of a wrong answer."""
+    owner = next((name for name in lab.topology.names if lab.topology.node(name).address == answer), None)
+    return owner and tr("that is the address of {node}", node=owner)
+
+
 CHAPTER = ChapterSpec(
     "02",
     requires=("start.nodes",),
@@ -97,22 +103,24 @@ CHAPTER = ChapterSpec(
             "first-address",
             LazyText("Find the address of pg-1"),
             LookupTask("pg-1", "hostname -I | xargs"),
-            LazyText("SSH calls it HostName."),
-            "ssh -G pg-1",
+            LazyText("In the output of workshop ssh-config, a node's address is called HostName."),
+            "workshop ssh-config",
+            explain=_owner_of_address,
         ),
         question(
             "kernel",
             LazyText("Find the version of the kernel on e1"),
             LookupTask("e1", "uname -r"),
-            LazyText("Log in there first."),
+            LazyText("uname prints information about the kernel. Run it on e1."),
             "ssh e1 uname -r",
         ),
         question(
             "backup-address",
             LazyText("Find the address of backup"),
             LookupTask("pg-1", "getent hosts backup | cut -d ' ' -f 1"),
-            LazyText("It is in /etc/hosts on each node."),
+            LazyText("The file /etc/hosts on each node lists the names and their addresses."),
             "ssh pg-1 cat /etc/hosts",
+            explain=_owner_of_address,
         ),
     ),
 )
