@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -50,6 +51,9 @@ def book(sources: tuple[Path, ...], output: Path | None) -> None:
         _warn_of_missing_outputs(built_book, language)
     address = built_book.directory.as_uri()
     click.echo(tr("{pages} chapters. Open {directory}/index.html", pages=len(built_book.editions), directory=address))
+    if built_book.has_pyodide:
+        command = shlex.join(["python3", "-m", "http.server", "-b", "localhost", "-d", str(built_book.directory)])
+        click.echo(tr("For settings that are not precomputed, the simulator needs a server: {serve}", serve=command))
 
 
 def _warn_of_missing_outputs(built_book: Book, language: Language) -> None:
@@ -64,7 +68,8 @@ def _warn_of_missing_outputs(built_book: Book, language: Language) -> None:
     if unexecuted:
         chapters = f"{unexecuted} " if any(edition.executed_at for edition in editions) else ""
         message = tr(
-            "In {language}, these chapters have no outputs: {without}. Execute them: {run}",
+            "In {language}, these chapters have no outputs: {without}. Execute them: {run}. After a run with "
+            "--output DIR, name that directory: --from DIR",
             language=name,
             without=unexecuted,
             run=command_hint(f"run {chapters}--language {language}"),

@@ -18,6 +18,35 @@ PREDICT = "%%predict "
 
 
 @dataclass(frozen=True, slots=True)
+class Question:
+    """The texts of a ``%%predict`` cell.
+
+    Attributes:
+        key: The name by which ``%outcome`` refers to the question.
+        text: The question.
+        answers: The label of each answer, in order.
+    """
+
+    key: str
+    text: str
+    answers: tuple[str, ...]
+
+
+def read_question(source: str) -> Question | None:
+    """Return the question in a ``%%predict`` cell; None if the cell is of another kind.
+
+    Args:
+        source: The source of a code cell.
+    """
+    head, _, body = source.partition("\n")
+    if not head.startswith(PREDICT):
+        return None
+    document = yaml.load(body, Loader=yaml.BaseLoader)
+    labels = [next(iter(answer)) if isinstance(answer, dict) else answer for answer in document["answers"]]
+    return Question(head.split()[1], document["question"].strip(), tuple(label.strip() for label in labels))
+
+
+@dataclass(frozen=True, slots=True)
 class Titles:
     """The course's titles and questions in one language.
 
@@ -49,7 +78,6 @@ def titles(language: Language) -> Titles:
         notebook = json.loads(file.notebook(language).read_text(encoding="utf-8"))
         chapters[file.number] = notebook["metadata"]["workshop"]["title"]
         for cell in notebook["cells"]:
-            head, _, body = "".join(cell["source"]).partition("\n")
-            if head.startswith(PREDICT):
-                questions[file.number, head.split()[1]] = yaml.safe_load(body)["question"]
+            if question := read_question("".join(cell["source"])):
+                questions[file.number, question.key] = question.text
     return Titles(chapters, questions)

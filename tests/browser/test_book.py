@@ -40,12 +40,25 @@ def draw_chart(page: Page) -> None:
 
 
 def test_a_person_comes_from_the_first_page_to_a_chapter(browser: Browser, book: Path) -> None:
-    with reading(browser, f"{book.as_uri()}/index.html") as page:
-        page.get_by_role("link", name="Français").click()
+    with reading(browser, f"{book.as_uri()}/index.html", locale="fr-FR") as page:
         page.get_by_role("main").get_by_role("link", name="Bascule").click()
         expect(page.locator("h1")).to_have_text("05 · Bascule")
         page.get_by_role("link", name="Suivant").click()
         expect(page.locator("h1")).to_have_text("06 · Perte du DCS")
+
+
+def test_without_scripts_the_first_page_asks_for_the_language(browser: Browser, book: Path) -> None:
+    with reading(browser, f"{book.as_uri()}/index.html", java_script_enabled=False) as page:
+        page.get_by_role("link", name="Français").click()
+        expect(page.get_by_role("heading", name="Chapitres")).to_be_visible()
+
+
+@pytest.mark.parametrize(("answer", "verdict"), [("under ten seconds", "✗ Not in this run."), ("longer", "✓ Right.")])
+def test_click_on_an_answer_reveals_the_outcome(page: Page, answer: str, verdict: str) -> None:
+    result = page.locator(".prediction .result")
+    expect(result).to_be_hidden()
+    page.get_by_role("radio", name=answer).check()
+    expect(result).to_have_text(f"{verdict} The answer: longer Measured: 26.7 s", use_inner_text=True)
 
 
 def test_chart_is_drawn_when_it_comes_into_view_and_answers_the_mouse(page: Page) -> None:
@@ -121,7 +134,7 @@ def label_of(page: Page) -> str:
     return colour
 
 
-def test_copied_cell_is_what_was_typed(browser: Browser, book: Path) -> None:
+def test_copied_command_is_what_one_types_in_a_terminal(browser: Browser, book: Path) -> None:
     with reading(browser, f"{book.as_uri()}/{CHAPTER}", permissions=["clipboard-read", "clipboard-write"]) as page:
         button = page.locator(".cell.code .copy").first
         page.clock.install(time=0)
@@ -130,7 +143,7 @@ def test_copied_cell_is_what_was_typed(browser: Browser, book: Path) -> None:
         expect(button).to_have_text("Copied")
         page.clock.run_for(1500)
         expect(button).to_have_text("Copy")
-        assert page.evaluate("navigator.clipboard.readText()") == "%%on pg-1 --user postgres\npatronictl list"
+        assert page.evaluate("navigator.clipboard.readText()") == "patronictl list"
 
 
 @pytest.mark.parametrize("clipboard", ["undefined", "{writeText: () => Promise.reject(new Error('no focus'))}"])
@@ -141,7 +154,7 @@ def test_cell_is_copied_where_the_browser_keeps_its_clipboard(browser: Browser, 
             "document.addEventListener('copy', () => { window.copied = String(document.activeElement.value) })"
         )
         page.locator(".cell.code .copy").first.click()
-        page.wait_for_function("window.copied === '%%on pg-1 --user postgres\\npatronictl list'")
+        page.wait_for_function("window.copied === 'patronictl list'")
 
 
 def test_long_output_is_folded_until_asked_for(page: Page) -> None:
@@ -152,10 +165,10 @@ def test_long_output_is_folded_until_asked_for(page: Page) -> None:
 
 
 def test_folded_cell_opens_by_keyboard(page: Page) -> None:
-    expect(page.get_by_text("pg_is_in_recovery")).not_to_be_visible()
-    page.get_by_text("Show the cell").focus()
+    expect(page.get_by_text("rec.show()")).not_to_be_visible()
+    page.locator(".folded summary").first.focus()
     page.keyboard.press("Enter")
-    page.get_by_text("pg_is_in_recovery").wait_for()
+    page.get_by_text("rec.show()").wait_for()
 
 
 def test_other_language_opens_at_the_same_place(page: Page) -> None:
@@ -166,7 +179,7 @@ def test_other_language_opens_at_the_same_place(page: Page) -> None:
     expect(page.locator("h2", has_text="cela a coûté")).to_be_in_viewport()
 
 
-@pytest.mark.parametrize("name", ["index.html", "en/index.html", CHAPTER, "fr/06_loss.html", "en/99_glossary.html"])
+@pytest.mark.parametrize("name", ["en/index.html", CHAPTER, "fr/06_loss.html", "en/99_glossary.html"])
 def test_phone_reads_without_scrolling_sideways(browser: Browser, book: Path, name: str) -> None:
     with reading(browser, f"{book.as_uri()}/{name}", viewport=PHONE, has_touch=True) as page:
         if page.locator("figure.chart").count():
@@ -190,11 +203,12 @@ def test_reader_without_scripts_has_text_contents_and_still_chart(browser: Brows
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
-@pytest.mark.parametrize("name", ["index.html", "fr/index.html", CHAPTER, "fr/06_loss.html"])
+@pytest.mark.parametrize("name", ["fr/index.html", CHAPTER, "fr/06_loss.html"])
 def test_no_serious_barrier(browser: Browser, book: Path, name: str, scheme: str) -> None:
     with reading(browser, f"{book.as_uri()}/{name}", color_scheme=scheme) as page:
         if page.locator("figure.chart").count():
             draw_chart(page)
+            page.get_by_role("radio").first.check()
             page.get_by_role("searchbox").fill("cluster")
             page.locator(".results a").first.wait_for()
             page.evaluate("document.querySelectorAll('details').forEach((one) => { one.open = true; })")

@@ -38,17 +38,23 @@ def served(book: Path) -> Iterator[str]:
         server.shutdown()
 
 
-def test_a_reader_freezes_the_leader_and_reads_who_leads(browser: Browser, book: Path) -> None:
+def test_front_page_has_a_failover_drawn_and_says_what_needs_a_server(browser: Browser, book: Path) -> None:
     with reading(browser, f"{book.as_uri()}/en/index.html") as page:
-        page.get_by_role("link", name="Simulator").click()
-        page.get_by_role("button", name="Freeze the primary").click()
+        expect(page.get_by_role("img", name="A typical run")).to_be_in_viewport(ratio=1)
         expect(page.locator(".said")).to_contain_text("pg-2 or pg-3 leads after 2")
         expect(page.get_by_role("img", name="A typical run")).to_contain_text("primary · TL 2")
         assert serious_findings(page) == []
-        page.locator("[name=synchronous_mode]").select_option("on")
+        page.get_by_role("button", name="Lose the whole DCS").click()
+        expect(page.locator(".said")).to_contain_text("Read-only")
+        page.get_by_role("button", name="Freeze the primary").click()
+        page.locator(".presets select").select_option("ttl 20, loop_wait 6, retry_timeout 6, synchronous_mode on")
+        expect(page.locator(".basis")).to_contain_text("ttl 20,")
         expect(page.locator(".said")).to_contain_text("No commit is lost.")
+        page.get_by_text("Other settings").click()
         page.get_by_label("pg-2").select_option("nofailover")
-        expect(page.locator(".said")).to_contain_text("python3 -m http.server")
+        expect(page.locator(".said")).to_contain_text("needs a web server")
+        expect(page.locator(".serve pre")).to_be_visible()
+        expect(page.locator(".serve pre")).to_have_text(f"python3 -m http.server -b localhost -d '{book}/'")
         expect(page.get_by_role("img", name="A typical run")).to_be_hidden()
 
 
@@ -63,8 +69,8 @@ def test_each_chapters_experiment_is_answered_from_a_folder(browser: Browser, bo
 
 
 def test_patroni_itself_answers_for_other_settings(browser: Browser, served: str) -> None:
-    with reading(browser, f"{served}en/simulator.html?ttl=5&pg-2=nofailover", home=served) as page:
-        page.get_by_role("button", name="Freeze the primary").click()
+    with reading(browser, f"{served}en/index.html?ttl=5&pg-2=nofailover", home=served) as page:
+        expect(page.locator(".serve")).to_be_hidden()
         expect(page.locator(".said")).not_to_have_text("Simulating …", timeout=120_000 * timeout_factor())
         expect(page.locator(".said")).to_contain_text("pg-3 leads after")
         expect(page.locator(".basis")).to_contain_text("ttl 20,")

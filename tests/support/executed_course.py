@@ -9,7 +9,8 @@ import nbformat
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.find_chapters import read_course
-from labhelpers.course.authoring.generate_notebooks import generate
+from labhelpers.course.authoring.generate_notebooks import generate, notebook_json
+from labhelpers.jupyter.widgets.output_style_and_updates import STATUS
 from labhelpers.recording.charts.embed_in_notebook import bundle
 from labhelpers.recording.charts.incident import incident_figure
 from labhelpers.recording.outage import measure_outage
@@ -42,6 +43,19 @@ La machine du primaire reçoit de la mémoire. Le leader tient un **bail**.
 |---|---|
 | **Il vous faut** | un leader et deux secondaires en réplication |
 
+```{code-cell} ipython3
+%load_ext labhelpers
+%chapter 05
+
+from labhelpers import experiment
+```
+
+```{code-cell} ipython3
+:tags: [parameters]
+
+ttl = 30
+```
+
 +++ {"lang": "en", "anchor": "healthy"}
 
 ## Begin with a healthy cluster
@@ -73,11 +87,69 @@ ssh pg-1 sudo -iu postgres patronictl list
 patronictl list
 ```
 
++++ {"lang": "en"}
+
+A replica is in recovery.
+
+**Your turn.** Is pg-1 a replica?
+
++++ {"lang": "fr"}
+
+Un secondaire est en recovery.
+
+**À vous.** pg-1 est-il un secondaire ?
+
+```{code-cell} ipython3
+:tags: [hide-input]
+
+%task task.recovery
+```
+
+```{code-cell} ipython3
+:tags: [exercise]
+
+%%sql pg-1
+```
+
++++ {"lang": "en"}
+
+<details><summary>Solution</summary>
+
+Ask PostgreSQL itself.
+</details>
+
++++ {"lang": "fr"}
+
+<details><summary>Solution</summary>
+
+Interrogez PostgreSQL.
+</details>
+
 ```{code-cell} ipython3
 :tags: [solution]
 
+%%solution task.recovery
 %%sql pg-1
 SELECT pg_is_in_recovery();
+```
+
+```{code-cell} ipython3
+:tags: [predict]
+
+%%predict outage
+question: How long is the outage?
+answers:
+  - under ten seconds: value < 10
+  - longer: value >= 10
+```
+
+```{code-cell} ipython3
+%outcome outage --unit s 26.7
+```
+
+```{code-cell} ipython3
+experiment.adjust(lab)
+%check
 ```
 
 +++ {"lang": "en", "anchor": "cost"}
@@ -160,7 +232,9 @@ def execute(
     stop: bool = False,
 ) -> Path:
     """The chapter as papermill leaves it in ``runs``; ``stop``: its last cell failed."""
-    notebook = nbformat.read(notebooks / language / f"{chapter}.ipynb", as_version=4)
+    course = read_course(notebooks)
+    [source] = [entry for entry in course if entry.name == chapter]
+    notebook = nbformat.reads(notebook_json(source, language, course, for_batch=True), as_version=4)
     cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
     for number, cell in enumerate(cells, start=1):
         cell.execution_count = number
@@ -186,11 +260,21 @@ def _outputs(source: str) -> list[Any]:
     new = nbformat.v4.new_output
     if source.startswith("%%on"):
         return [new("stream", name="stdout", text=LISTING)]
+    if source.startswith("%%solution"):
+        return [_card("task.recovery does not pass yet", STATUS), new("stream", name="stdout", text="f")]
+    if source.startswith("%outcome"):
+        return [_card("26.7 s", {"kind": "outcome", "name": "outage", "measured": "26.7 s", "right": ["longer"]})]
+    if source.startswith(("%load_ext", "%task", "%%predict", "experiment")):
+        return [_card("for the trainee", None)]
     if source.startswith("rec"):
         return [new("display_data", data=chart())]
     if source.startswith("lab"):
         return [new("execute_result", data={"text/html": HOSTILE, "text/plain": "a table"}, execution_count=1)]
     return [new("execute_result", data={"text/plain": "done"}, execution_count=1)]
+
+
+def _card(text: str, report: object) -> Any:
+    return nbformat.v4.new_output("display_data", data={"text/plain": text}, metadata={"workshop": report})
 
 
 def chart() -> dict[str, Any]:

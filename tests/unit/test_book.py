@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 from pathlib import Path
+from typing import Any
 
 import nbformat
 import pytest
@@ -15,11 +16,16 @@ from labhelpers.cli.main import main
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.course.authoring.find_chapters import notebooks_directory
+from labhelpers.jupyter.magics.base import NotebookSession
+from labhelpers.jupyter.magics.prediction_questions import PredictionMagics
+from labhelpers.jupyter.widgets.prediction_question import parse_question
 from labhelpers.trainer.book import Book, build_book
 from labhelpers.trainer.book.build import _put
-from labhelpers.trainer.book.chapter import terms_of
+from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.choose_notebooks import Edition
-from labhelpers.trainer.book.code_listing import listing
+from labhelpers.trainer.book.code_listing import Listing, listings
+from labhelpers.trainer.book.predictions import Outcome, Predictions
+from labhelpers.trainer.titles_and_questions import Question
 from tests.support import executed_course
 from tests.support.book_links import broken
 
@@ -105,7 +111,7 @@ def test_executed_chapter_and_glossary_have_no_notice(book: Book) -> None:
 
 def test_nothing_executed_names_the_command(course: Path, tmp_path: Path) -> None:
     shutil.copytree(course, tmp_path / "runs")
-    with pytest.raises(UsageError, match=r"No executed notebook .* \./workshop run"):
+    with pytest.raises(UsageError, match=r"No executed notebook .* \./workshop run.* --from DIR"):
         build_book([tmp_path / "runs"], tmp_path / "book", notebooks=course)
     assert not (tmp_path / "book").exists()
 
@@ -278,11 +284,83 @@ def test_every_word_of_the_glossary_is_known_as_it_is_read(language: Language) -
         assert terms["standby"] == "replica"
 
 
-def test_folded_cells_stay_folded(book: Book) -> None:
+def test_commands_are_open_and_python_is_folded(book: Book) -> None:
     page = soup(book, "en/05_switchover.html")
-    assert [first(fold, "summary").get_text() for fold in page.select("details")] == ["In a terminal", "Show the cell"]
+    assert [first(fold, "summary").get_text() for fold in page.select("details")] == [
+        "In a terminal",
+        "Python",
+        "Python",
+    ]
     assert page.select("details[open]") == []
-    assert "pg_is_in_recovery" in page.select("details")[1].get_text()
+    commands = [block.get_text().strip() for block in page.select(".cell > .listing pre")]
+    assert commands == ["patronictl list", "SELECT pg_is_in_recovery();"]
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_what_operates_the_notebook_is_left_out(book: Book, language: Language) -> None:
+    text = first(soup(book, f"{language}/05_switchover.html"), "article").get_text()
+    plumbing = r"%%?[a-z]+|import |ttl = |adjust|task\.recovery|for the trainee|value [<>]"
+    assert re.findall(plumbing, text) == []
+
+
+@pytest.mark.parametrize(
+    ("language", "text"),
+    [
+        ("en", "Task 1 Your turn. Is pg-1 a replica? Worked solution Ask PostgreSQL itself. SQL on pg-1 SELECT"),
+        ("fr", "Tâche 1 À vous. pg-1 est-il un secondaire ? Solution Interrogez PostgreSQL. SQL sur pg-1 SELECT"),
+    ],
+)
+def test_task_is_its_goal_and_its_worked_solution(book: Book, language: Language, text: str) -> None:
+    task = first(soup(book, f"{language}/05_switchover.html"), ".task")
+    assert " ".join(task.get_text(" ").split()).startswith(text)
+    assert first(task, ".outputs").get_text() == "f"
+
+
+def test_prediction_has_no_answer_filled_in_and_knows_the_right_one(book: Book) -> None:
+    page = soup(book, "en/05_switchover.html")
+    labels = page.select(".prediction label")
+    assert [(label.get_text(strip=True), label["class"]) for label in labels] == [
+        ("under ten seconds", ["wrong"]),
+        ("longer", ["right"]),
+    ]
+    assert page.select("input[checked]") == []
+    assert "The answer: longer Measured: 26.7 s" in " ".join(first(page, ".outcome").get_text().split())
+
+
+def test_book_reads_what_the_magic_reports_as_the_outcome(monkeypatch: pytest.MonkeyPatch) -> None:
+    body = "question: Is it lost?\nanswers:\n  - no: value == 0\n  - yes: value > 0"
+    outputs: list[dict[str, Any]] = []
+    monkeypatch.setattr("IPython.display.display", lambda *_, metadata, **__: outputs.append({"metadata": metadata}))
+    session = NotebookSession()
+    session.predictions["lost"] = parse_question("lost", body)
+    magics: Any = PredictionMagics(None, session)
+    magics.outcome("lost --unit s 2.5")
+    cells: list[dict[str, Any]] = [
+        {"cell_type": "code", "source": f"%%predict lost  # caption\n{body}", "outputs": []},
+        {"cell_type": "code", "source": "%outcome", "outputs": [{"output_type": "display_data", **outputs[0]}]},
+    ]
+    question = Question("lost", "Is it lost?", ("no", "yes"))
+    assert Predictions(cells).outcome_of(question) == Outcome(question, "2.5 s", ("yes",))
+
+
+@pytest.mark.parametrize("first_line", ["%load_ext", "%task", "%outcome", "experiment.adjust"])
+def test_cell_that_failed_is_shown_whole_and_grades_nothing(runs: Path, first_line: str) -> None:
+    notebook = nbformat.read(runs / "one" / "05_switchover.ipynb", as_version=4)
+    cell = next(cell for cell in notebook.cells if cell.source.startswith(first_line))
+    cell.outputs.append(nbformat.v4.new_output("error", ename="LabError", evalue="no leader", traceback=[]))
+    page = BeautifulSoup(render_chapter(notebook, "en", "05.html", {}, "99.html").html, "html.parser")
+    section = first(page, "section:has(.error)").get_text()
+    assert first_line in section and "no leader" in section
+    assert bool(page.select(".prediction .right")) == (first_line != "%outcome")
+
+
+@pytest.mark.slow
+def test_run_with_parameters_says_so(course: Path, runs: Path, tmp_path: Path) -> None:
+    notebook = nbformat.read(runs / "one" / "05_switchover.ipynb", as_version=4)
+    notebook.metadata.papermill["parameters"] = {"ttl": 60}
+    nbformat.write(notebook, runs / "one" / "05_switchover.ipynb")
+    book = build_book([runs], tmp_path / "book", notebooks=course)
+    assert "ttl = 60" in first(soup(book, "en/05_switchover.html"), ".notice").get_text()
 
 
 def test_previous_and_next_follow_the_course(book: Book) -> None:
@@ -294,37 +372,49 @@ def test_previous_and_next_follow_the_course(book: Book) -> None:
 
 
 @pytest.mark.parametrize(
-    ("language", "title"), [("en", "Begin with a healthy cluster"), ("fr", "Qu'est-ce que cela a coûté\u202f?")]
+    ("language", "title", "command"),
+    [
+        ("en", "Begin with a healthy cluster", "On pg-1, as postgres patronictl list"),
+        ("fr", "Partir d'un cluster en bonne santé", "SQL sur pg-1 SELECT pg_is_in_recovery();"),
+    ],
 )
-def test_index_has_every_section_with_its_text(book: Book, language: str, title: str) -> None:
+def test_index_has_every_section_with_its_text(book: Book, language: str, title: str, command: str) -> None:
     script = (book.directory / "assets" / f"index-{language}.js").read_text(encoding="utf-8")
     entries = json.loads(script.removeprefix("window.bookIndex = ").rstrip(";\n"))
     assert len(entries) == 5
     match = next(entry for entry in entries if entry["title"] == title)
     assert soup(book, f"{language}/{match['page']}").find(id=match["anchor"])
-    assert ("%%on pg-1 --user postgres patronictl list" if language == "en" else "rec.show()") in match["text"]
+    assert command in match["text"]
     assert not match["text"].startswith(title[:12])
 
 
 def test_index_has_nothing_of_folded_cells(book: Book) -> None:
-    assert "pg_is_in_recovery" not in (book.directory / "assets" / "index-en.js").read_text(encoding="utf-8")
+    assert "rec.show" not in (book.directory / "assets" / "index-en.js").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize(
-    ("source", "head", "body", "lexer"),
+    ("source", "caption", "body", "lexer"),
     [
-        ("%%on pg-1\npatronictl list", "%%on pg-1", "patronictl list", "bash"),
-        ("%%sql pg-1\nSELECT 1", "%%sql pg-1", "SELECT 1", "postgresql"),
-        ("%%solution 03.cluster\n%%on e1\nls", "%%solution 03.cluster\n%%on e1", "ls", "bash"),
-        ("%%file /etc/patroni/dcs.yml pg-1\na: 1", "%%file /etc/patroni/dcs.yml pg-1", "a: 1", "yaml"),
-        ("%%file /etc/pgbackrest.conf pg-1\n[main]", "%%file /etc/pgbackrest.conf pg-1", "[main]", "ini"),
-        ("%%file /etc/default/etcd e1\nA=1", "%%file /etc/default/etcd e1", "A=1", "bash"),
-        ("%%file /etc/hosts e1\n::1 a", "%%file /etc/hosts e1", "::1 a", "text"),
-        ("%check 04.dcs", "", "%check 04.dcs", "ipython3"),
-        ("%%on pg-1", "%%on pg-1", "", "bash"),
+        ("%%on pg-1\npatronictl list", "On pg-1, as root", "patronictl list", "bash"),
+        ("%%on postgres --user postgres\nls", "On each PostgreSQL node, as postgres", "ls", "bash"),
+        ('%%host --input "\\ny"\nls', "On the host · answers to its prompts: Enter, y", "ls", "bash"),
+        ("%%sql leader --into rows\nSELECT 1", "SQL on the leader", "SELECT 1", "postgresql"),
+        ("%%file /etc/patroni/dcs.yml pg-1 pg-2\na: 1", "File /etc/patroni/dcs.yml on pg-1, pg-2", "a: 1", "yaml"),
+        ("%%file /etc/pgbackrest.conf pg-1\n[main]", "File /etc/pgbackrest.conf on pg-1", "[main]", "ini"),
+        ("%%file /etc/default/etcd e1 --append\nA=1", "Appended to /etc/default/etcd on e1", "A=1", "bash"),
+        ("%%file /etc/hosts e1\n::1 a", "File /etc/hosts on e1", "::1 a", "text"),
+        ("%watch e1 --until healthy -- ls -l", "On e1, as root · repeated; its last output is shown", "ls -l", "bash"),
+        ('panel.inject("primary-frozen");', "Incident injected: Freeze the primary", "", "text"),
+        ("%%on 'pg-1\nls", "%%on 'pg-1", "ls", "text"),
+        ("freeze.stop()", "Python", "freeze.stop()", "ipython3"),
     ],
 )
-def test_cell_is_shown_as_what_it_runs(source: str, head: str, body: str, lexer: str) -> None:
-    markup = listing(source)
-    assert (markup.head, markup.body, markup.lexer) == (head, body, lexer)
-    assert bool(markup.html) == bool(body)
+def test_cell_is_shown_as_what_it_runs(source: str, caption: str, body: str, lexer: str) -> None:
+    [listing] = listings(source)
+    assert listing == Listing(caption, body, lexer)
+    assert bool(listing.html) == bool(body)
+
+
+def test_watched_command_stands_between_the_python_around_it() -> None:
+    source = "freeze.start()\n%watch pg-1 -- patronictl list\nfreeze.stop()"
+    assert [listing.body for listing in listings(source)] == ["freeze.start()", "patronictl list", "freeze.stop()"]

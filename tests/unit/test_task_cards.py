@@ -115,6 +115,15 @@ def test_run_all_does_the_task(notebook: Notebook) -> None:
     assert notebook.states == {"pg-1": "frozen"}
 
 
+def test_the_messages_around_a_solution_are_marked_for_the_book(
+    notebook: Notebook, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    marks = []
+    monkeypatch.setattr("IPython.display.display", lambda *_, metadata, **__: marks.append(metadata))
+    notebook.run_solution(0.02)
+    assert marks == [{"workshop": {"kind": "status"}}] * 2
+
+
 def test_the_solution_of_a_finished_task_does_nothing(notebook: Notebook) -> None:
     notebook.states["pg-1"] = "frozen"
     notebook.send(9, "solution", "1", "1 / 0")

@@ -2,9 +2,9 @@
 
 The book's files are:
 
-    book/index.html            asks for the language
+    book/index.html            chooses the language
+    book/en/index.html         the simulator and the table of contents
     book/en/05_switchover.html
-    book/en/simulator.html     the cluster in a browser
     book/assets/               styles, scripts, plotly.js, and a search index for each language
     book/book.json             the notebook state that each page was made from
 """
@@ -27,7 +27,7 @@ from labhelpers.trainer.batch.extract_notebook_charts import plotly_js
 from labhelpers.trainer.book import pyodide, simulator
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.choose_notebooks import Edition, editions, read_notebook
-from labhelpers.trainer.book.pages import chapter_page, contents_page, first_page, search_index, simulator_page
+from labhelpers.trainer.book.pages import chapter_page, first_page, front_page, search_index
 
 ASSETS = Path(__file__).parent / "assets"
 PYODIDE = "assets/pyodide"
@@ -69,7 +69,7 @@ def build_book(
         sources: The directories that are searched for executed notebooks, at any depth.
         output: The book's directory. An earlier book there is replaced.
         notebooks: A ``notebooks/`` directory to use instead of the clone's.
-        with_simulator: Include the simulator's page.
+        with_simulator: Include the simulator.
         on_page: Called as each page begins, with its edition, its number from 1, and the total.
 
     Returns:
@@ -86,7 +86,10 @@ def build_book(
     if not any(edition.executed_at for edition in all_editions):
         listed, run = ", ".join(map(str, sources)), command_hint("run")
         message = tr(
-            "No executed notebook of the course is in {listed}. Execute the course first: {run}", listed=listed, run=run
+            "No executed notebook of the course is in {listed}. Execute the course first: {run}. After a run with "
+            "--output DIR, name that directory: --from DIR",
+            listed=listed,
+            run=run,
         )
         raise UsageError(message)
     staging = output.with_name(f".{output.name}.{os.getpid()}")
@@ -94,8 +97,6 @@ def build_book(
         staging.mkdir(parents=True)
         try:
             _write(staging, all_editions, on_page, with_simulator)
-            if with_simulator:
-                _add_simulator(staging, all_editions)
             _put(staging, output)
         finally:
             shutil.rmtree(staging, ignore_errors=True)
@@ -133,6 +134,9 @@ def _write(
     assets = directory / "assets"
     shutil.copytree(ASSETS, assets)
     (assets / "plotly.min.js").write_text(plotly_js(), encoding="utf-8")
+    if has_simulator:
+        simulator.write_tables(assets)
+    has_pyodide = has_simulator and pyodide.put_into(directory / PYODIDE)
     position = 0
     for language in LANGUAGES:
         translated = [edition for edition in all_editions if edition.language == language]
@@ -150,19 +154,11 @@ def _write(
             html = chapter_page(edition, chapter, translated, has_simulator=has_simulator)
             (pages / edition.page).write_text(html, encoding="utf-8")
             chapters.append((edition, chapter))
-        (pages / "index.html").write_text(contents_page(translated, has_simulator=has_simulator), encoding="utf-8")
+        html = front_page(translated, has_simulator=has_simulator, has_pyodide=has_pyodide)
+        (pages / "index.html").write_text(html, encoding="utf-8")
         (assets / f"index-{language}.js").write_text(search_index(chapters), encoding="utf-8")
     (directory / "index.html").write_text(first_page(), encoding="utf-8")
     write(directory / MARK, _mark(all_editions))
-
-
-def _add_simulator(directory: Path, all_editions: Sequence[Edition]) -> None:
-    simulator.write_tables(directory / "assets")
-    has_pyodide = pyodide.put_into(directory / PYODIDE)
-    for language in LANGUAGES:
-        translated = [edition for edition in all_editions if edition.language == language]
-        page = simulator_page(translated, has_pyodide=has_pyodide)
-        (directory / language / simulator.PAGE).write_text(page, encoding="utf-8")
 
 
 def _mark(all_editions: Sequence[Edition]) -> dict[str, object]:

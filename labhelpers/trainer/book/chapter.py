@@ -13,10 +13,12 @@ from html import escape
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.common.i18n import Language, LazyText, translator
+from labhelpers.common.i18n import Language, LazyText, speaking, translator
 from labhelpers.course.authoring.generate_notebooks import other
 from labhelpers.recording.charts.embed_in_notebook import PLOTLY_MIME
-from labhelpers.trainer.book.code_listing import is_folded, listing
+from labhelpers.trainer.book.code_listing import listings
+from labhelpers.trainer.book.predictions import Predictions
+from labhelpers.trainer.book.select_cells import select_cells
 
 if TYPE_CHECKING:
     from bs4 import BeautifulSoup, Tag
@@ -24,8 +26,8 @@ if TYPE_CHECKING:
 TEMPLATES = Path(__file__).parent / "templates"
 NOTEBOOK_LINK = re.compile(r"(?P<page>[^:?#]*)\.ipynb(?:#(?:cell-id=)?(?P<anchor>.+)|#)?")
 TEXT_COLOUR = re.compile(r"(?<![\w-])color:\s*(#[0-9a-fA-F]{6})\b")
-NOTEBOOK_ONLY_TAGS = {"navigation", "papermill-error-cell-tag"}
-"""Cells with these tags are left out: the page has its own navigation and its own message for an incomplete run."""
+TASK_GOAL = re.compile(r"Your turn|À vous")
+"""The bold words with which a chapter's text begins the goal of a task."""
 
 PICTURES = ("image/png", "image/jpeg")
 
@@ -55,11 +57,13 @@ class ChapterHtml:
         html: The HTML of its cells.
         sections: Its sections, in order.
         has_charts: True if it contains a chart.
+        parameters: The parameters that its run was given, by name; empty for the chapter's own values.
     """
 
     html: str
     sections: tuple[Section, ...]
     has_charts: bool
+    parameters: Mapping[str, Any]
 
 
 def render_chapter(
@@ -85,11 +89,13 @@ def render_chapter(
     _drop_notebook_markup(soup)
     _rewrite_links(soup)
     sections = tuple(_sections(soup))
+    _group_tasks(soup, language)
     if page != glossary:
         _link_terms(soup, terms, glossary)
     _add_heading_links(soup, language, page)
     _make_scrollable(soup, language)
-    return ChapterHtml(str(soup), sections, soup.select_one("figure.chart") is not None)
+    parameters = notebook.metadata.get("papermill", {}).get("parameters", {})
+    return ChapterHtml(str(soup), sections, soup.select_one("figure.chart") is not None, parameters)
 
 
 def terms_of(notebook: Any) -> dict[str, str]:
@@ -117,16 +123,16 @@ def _names_of(words: str) -> Iterator[str]:
 def _cells_html(notebook: Any, language: Language) -> str:
     from nbconvert.exporters import HTMLExporter
 
-    cells = [cell for cell in notebook.cells if not NOTEBOOK_ONLY_TAGS & set(cell.metadata.get("tags", ()))]
-    cells = [cell for cell in cells if cell.source.strip()]
+    cells = list(select_cells(notebook))
     exporter = HTMLExporter(
         template_name="cells",
         extra_template_basedirs=[str(TEMPLATES)],
         exclude_anchor_links=True,
-        filters={"listing": listing, "is_folded": is_folded, "forms": best_form, "error_text": error_text},
+        filters={"listings": listings, "forms": best_form, "error_text": error_text},
     )
-    exporter.environment.globals["tr"] = translator(language)
-    html, _ = exporter.from_notebook_node(type(notebook)({**notebook, "cells": cells}))
+    exporter.environment.globals.update(tr=translator(language), predictions=Predictions(cells))
+    with speaking(language):
+        html, _ = exporter.from_notebook_node(type(notebook)({**notebook, "cells": cells}))
     return str(html)
 
 
@@ -175,8 +181,7 @@ def _sections(soup: BeautifulSoup) -> Iterator[Section]:
             if anchor:
                 yield Section(anchor, title, level, " ".join(texts))
             anchor, title, level, texts = str(cell["id"]), heading.get_text(), int(heading.name[1]), []
-        code_parts = [] if cell.select_one(".folded") else cell.select(".head, .listing pre")
-        for part in code_parts if "code" in cell["class"] else [cell]:
+        for part in [cell] if "prose" in cell["class"] else cell.select(":scope > .listing > *, legend"):
             texts.append(_flat(part.get_text()).removeprefix(_flat(title)).strip())
     if anchor:
         yield Section(anchor, title, level, " ".join(texts))
@@ -190,6 +195,40 @@ def _flat(text: str) -> str:
 def _heading(cell: Tag) -> Tag | None:
     first = cell.find(True) if "prose" in cell["class"] else None
     return first if first and first.name in ("h1", "h2") else None
+
+
+def _group_tasks(soup: BeautifulSoup, language: Language) -> None:
+    """Put each task's goal and its worked solution into one numbered box."""
+    for number, solution in enumerate(soup.select("section.solution"), start=1):
+        box = solution.wrap(soup.new_tag("div", attrs={"class": "task"}))
+        explanation = box.find_previous_sibling("section")
+        fold = explanation.select_one(":scope > details:only-child") if explanation else None
+        if explanation and fold and fold.summary and fold.summary.get_text() == "Solution":
+            box.insert(0, explanation)
+            if fold.find("p"):
+                fold.summary.decompose()
+                fold.unwrap()
+            else:  # only the same commands again
+                fold.summary.string = LazyText("In a terminal").translate(language)
+                box.append(explanation)
+        goal = soup.new_tag("div", attrs={"class": "prose"})
+        goal.extend(_goal_before(box))
+        title = soup.new_tag("p", attrs={"class": "kind"})
+        title.string = LazyText("Task {number}").translate(language, number=number)
+        subtitle = soup.new_tag("p", attrs={"class": "kind worked"})
+        subtitle.string = LazyText("Worked solution").translate(language)
+        for element in (subtitle, goal, title):
+            box.insert(0, element)
+
+
+def _goal_before(box: Tag) -> list[Tag]:
+    """Return the end of the text before a task, from its last "Your turn" on; empty if it has none."""
+    prose = box.find_previous_sibling(True)
+    leads = prose.select("section.prose > p > strong:first-child") if prose else []
+    for lead in reversed(leads if prose and prose.name == "section" else []):
+        if TASK_GOAL.match(lead.get_text()) and (paragraph := lead.parent):
+            return [paragraph, *paragraph.find_next_siblings(True)]
+    return []
 
 
 def _link_terms(soup: BeautifulSoup, terms: Mapping[str, str], glossary: str) -> None:

@@ -1,6 +1,6 @@
 """Renders the HTML pages and the search index of the book, the course's static website (``workshop book``).
 
-The pages are the chapters, the table of contents, the simulator and the choice of language. Each comes from a Jinja
+The pages are the chapters, the front page with the simulator, and the choice of language. Each comes from a Jinja
 template. The functions return text and write no files.
 """
 
@@ -48,41 +48,32 @@ def chapter_page(edition: Edition, chapter: ChapterHtml, editions: Sequence[Edit
         sections=chapter.sections,
         has_charts=chapter.has_charts,
         html=chapter.html,
+        parameters=chapter.parameters,
         has_simulator=has_simulator,
         experiment=simulator.link_of(edition.chapter.number),
         colours=ON_BACKGROUND,
     )
 
 
-def contents_page(editions: Sequence[Edition], *, has_simulator: bool) -> str:
-    """Render the table of contents, which is the first page of a language.
+def front_page(editions: Sequence[Edition], *, has_simulator: bool, has_pyodide: bool) -> str:
+    """Render the first page of a language: the simulator and the table of contents.
 
     Args:
         editions: All chapters in that language, in order.
         has_simulator: True if the book includes the simulator.
-
-    Returns:
-        The page's HTML.
-    """
-    return _page("contents.html.j2", "index.html", editions, sections=(), has_simulator=has_simulator)
-
-
-def simulator_page(editions: Sequence[Edition], *, has_pyodide: bool) -> str:
-    """Render the simulator's page.
-
-    Args:
-        editions: All chapters in the page's language, in order.
         has_pyodide: True if the book includes Pyodide, so that any settings can be simulated.
 
     Returns:
         The page's HTML.
     """
-    values = {"times": TIMES, "controls": simulator.controls(editions[0].language), "has_pyodide": has_pyodide}
-    return _page("simulator.html.j2", simulator.PAGE, editions, has_simulator=True, **values)
+    values = {"times": TIMES, "controls": simulator.controls(editions[0].language)} if has_simulator else {}
+    return _page(
+        "front.html.j2", "index.html", editions, has_simulator=has_simulator, has_pyodide=has_pyodide, **values
+    )
 
 
 def first_page() -> str:
-    """Return the HTML of the page that asks for the language."""
+    """Return the HTML of the page that opens the front page in the browser's language, or else asks for one."""
     return _environment("en").get_template("choose.html.j2").render()
 
 

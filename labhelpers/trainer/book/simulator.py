@@ -1,4 +1,4 @@
-"""Prepares the data of the book's page ``simulator.html``, which simulates the cluster in a browser.
+"""Prepares the data of the simulator on the book's front page, which simulates the cluster in a browser.
 
 A precomputed table answers for the chapters' settings at once, in every browser and from a folder. For other
 settings the page runs Patroni itself, on Pyodide (see the module ``pyodide``).
@@ -23,7 +23,6 @@ from labhelpers.incidents.target_selection import choose
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.recording.charts.palette import MEMBER_COLOURS
 
-PAGE = "simulator.html"
 USUAL, QUICK = TIMINGS
 EXPERIMENTS: Mapping[str, Mapping[str, Any]] = {
     "06": {"fault": "dcs-lost", **USUAL},
@@ -48,7 +47,7 @@ def link_of(chapter: str) -> str | None:
     Returns:
         A relative URL, or None if the chapter has no such experiment.
     """
-    return f"{PAGE}?{urlencode(EXPERIMENTS[chapter])}" if chapter in EXPERIMENTS else None
+    return f"index.html?{urlencode(EXPERIMENTS[chapter])}#simulator" if chapter in EXPERIMENTS else None
 
 
 def controls(language: Language) -> dict[str, Any]:
@@ -58,7 +57,8 @@ def controls(language: Language) -> dict[str, Any]:
         language: The language of the incidents' texts.
 
     Returns:
-        The nodes and their colours, and each incident of the panel with its title, its explanation and its fault.
+        The nodes and their colours; each incident of the panel with its title, its explanation and its fault; the
+        incident that is drawn first; and the settings that the precomputed table has.
     """
     topology = load_topology("main")
     state, incidents = in_health(topology, {}), {}
@@ -74,6 +74,8 @@ def controls(language: Language) -> dict[str, Any]:
         "etcd_members": topology.etcd,
         "colours": MEMBER_COLOURS,
         "incidents": incidents,
+        "first_fault": EXPERIMENTS["07"]["fault"],
+        "presets": SETTINGS,
     }
 
 

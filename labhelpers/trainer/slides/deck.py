@@ -17,6 +17,7 @@ from labhelpers.common.french_typography import french
 from labhelpers.common.i18n import Language
 from labhelpers.course.authoring.chapter_source import Cell, Chapter
 from labhelpers.trainer.book.chapter import make_inert
+from labhelpers.trainer.titles_and_questions import read_question
 
 INVERSION = re.compile(r"(?<=[a-zéè])-(?=(?:t-)?(?:ils?|elles?|on|ce|vous|la|le|en)\b)")
 
@@ -94,11 +95,9 @@ def _notes(prose: Iterable[str], language: Language) -> str:
 
 def _question(cell: Cell, language: Language) -> str:
     """Render the question of a ``%%predict`` cell and its answers."""
-    import yaml
-
-    quiz = yaml.load(cell.text.partition("\n")[2], Loader=yaml.BaseLoader)
-    answers = [next(iter(answer)) if isinstance(answer, dict) else answer for answer in quiz["answers"]]
-    question, *items = (escape(_typeset(text, language)) for text in (quiz["question"], *answers))
+    quiz = read_question(cell.text)
+    assert quiz is not None  # parse_chapter has checked that the slide is followed by a question
+    question, *items = (escape(_typeset(text, language)) for text in (quiz.text, *quiz.answers))
     listed = "".join(f"<li>{item}</li>" for item in items)
     return f'<div class="question"><p>{question}</p><ol>{listed}</ol></div>'
 

@@ -33,12 +33,8 @@
     }
   });
 
-  // --- copy: a cell with its magic, as it would be typed
-  const source = (block) => {
-    const head = block.querySelector(".head");
-    const body = block.querySelector("pre");
-    return [head, body].filter(Boolean).map((part) => part.textContent.replace(/\n$/, "")).join("\n");
-  };
+  // --- copy: a command, as it would be typed
+  const source = (block) => block.querySelector("pre").textContent.replace(/\n$/, "");
   async function put(text) {
     try {
       await navigator.clipboard.writeText(text);

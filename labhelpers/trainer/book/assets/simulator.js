@@ -1,13 +1,16 @@
-// The simulator's page: reads the controls, finds the answer in the table or asks Patroni, and draws it.
+// The simulator: reads the controls, finds the answer in the table or asks Patroni, and draws it.
 (() => {
   const one = (selector) => document.querySelector(`.simulator ${selector}`);
   const form = one("form");
-  const { members, etcd_members, colours, incidents } = JSON.parse(form.dataset.controls);
+  const { members, etcd_members, colours, incidents, first_fault, presets } = JSON.parse(form.dataset.controls);
   const words = JSON.parse(form.dataset.words);
   const language = document.documentElement.lang;
   const TAGS = { "": {}, nofailover: { nofailover: true }, nosync: { nosync: true }, priority: { failover_priority: 2 } };
-  const [WIDTH, LEFT, ROW, BEFORE_SECONDS] = [860, 110, 32, 5];
-  let fault, worker;
+  const [LEFT, ROW, BEFORE_SECONDS] = [100, 32, 5];
+  const spelled = (values) => String(Object.entries(values).sort());
+  const presetMenu = one(".presets select");
+  let fault = first_fault;
+  let worker, drawnSketch;
   let number = 0;
 
   function settings() {
@@ -20,12 +23,11 @@
   }
 
   function ask() {
-    if (!fault || !form.reportValidity()) return;
+    if (!form.reportValidity()) return;
     number += 1;
-    for (const button of form.querySelectorAll("button")) button.setAttribute("aria-pressed", button.value === fault);
-    history.replaceState(null, "", `?${new URLSearchParams([["fault", fault], ...new FormData(form)])}`);
-    one(".what").textContent = incidents[fault].text;
-    const spelled = (values) => String(Object.entries(values).sort());
+    for (const button of form.querySelectorAll(".faults button")) button.setAttribute("aria-pressed", button.value === fault);
+    one(".what").textContent = `${incidents[fault].title} · ${incidents[fault].text}`;
+    presetMenu.selectedIndex = presets.findIndex((preset) => spelled(preset) === spelled(settings()));
     const tags = Object.fromEntries(members.map((name) => [name, TAGS[form.elements[name]?.value ?? ""]]));
     const row = window.simulated.find((each) => each.fault === fault && spelled(each.settings) === spelled(settings()));
     worker?.postMessage({ number });
@@ -34,6 +36,7 @@
   }
 
   function simulate(question) {
+    one(".other").open = true;
     if (!form.dataset.worker) return say(words.without_pyodide);
     if (!("Suspending" in WebAssembly)) return say(words.old_browser);
     if (location.protocol === "file:") return say(words.from_folder);
@@ -59,13 +62,14 @@
       .map(([at, member, text, source]) => `${at.toFixed(1).padStart(5)} s  ${member}  ${source.padEnd(10)}  ${text}`)
       .join("\n");
     one(".run").hidden = false;
-    draw(sketch);
+    draw((drawnSketch = sketch));
   }
 
   function draw({ seconds, states, keys, writes, runs }) {
     const svg = one("svg");
+    const fullWidth = one(".drawing").clientWidth;
     const end = Math.max(seconds, ...runs);
-    const x = (at) => LEFT + ((WIDTH - LEFT - 20) * Math.max(at + BEFORE_SECONDS, 0)) / (end + BEFORE_SECONDS);
+    const x = (at) => LEFT + ((fullWidth - LEFT - 20) * Math.max(at + BEFORE_SECONDS, 0)) / (end + BEFORE_SECONDS);
     const colour = (member) => colours[members.indexOf(member)];
     let y = -ROW;
 
@@ -86,7 +90,8 @@
         const left = place ? x(at) : LEFT;
         const width = x(kept[place + 1]?.[0] ?? seconds) - left;
         add("rect", { x: left, y: y + 3, width, height: ROW - 6, fill: fill ?? "grey", opacity });
-        if (width > 6.5 * text.length + 6) add("text", { x: left + 5, y: y + 20 }, text);
+        const label = [text, text.split(" · ").pop()].find((option) => width > 6.5 * option.length + 3);
+        if (label) add("text", { x: left + 4, y: y + 20 }, label);
       });
     }
 
@@ -115,24 +120,43 @@
     for (const at of runs) add("path", { d: `M${x(at)} ${y + 7}v${ROW - 14}`, stroke: "currentColor" });
     y += ROW;
     add("path", { d: `M${x(0)} 0V${y}`, stroke: "currentColor", "stroke-dasharray": "3 3" });
-    for (let at = 0; at <= end; at += 5 * Math.ceil(end / 50)) {
+    for (let at = 0; at <= end; at += 5 * Math.ceil((12 * end) / (fullWidth - LEFT))) {
       add("text", { x: x(at), y: y + 16, "text-anchor": "middle", class: "soft" }, `${at} s`);
     }
-    svg.setAttribute("viewBox", `0 0 ${WIDTH} ${y + 24}`);
+    svg.setAttribute("viewBox", `0 0 ${fullWidth} ${y + 24}`);
   }
 
-  form.addEventListener("change", ask);
-  form.addEventListener("click", ({ target }) => {
-    if (!target.matches("button")) return;
-    fault = target.value;
+  function fill(values) {
+    for (const field of form.querySelectorAll("[name]")) {
+      if (field.type === "checkbox") field.checked = values.has(field.name);
+      else field.value = values.get(field.name) ?? field.defaultValue ?? "";
+    }
+  }
+
+  function askAndLink() {
+    history.replaceState(null, "", `?${new URLSearchParams([["fault", fault], ...new FormData(form)])}#simulator`);
     ask();
+  }
+
+  form.addEventListener("change", ({ target }) => {
+    if (target === presetMenu) fill(new URLSearchParams(presets[presetMenu.selectedIndex]));
+    askAndLink();
+  });
+  form.addEventListener("click", ({ target }) => {
+    if (!target.matches(".faults button")) return;
+    fault = target.value;
+    askAndLink();
     one(".answer").scrollIntoView({ block: "nearest" });
   });
-  const given = new URLSearchParams(location.search);
-  for (const field of form.querySelectorAll("[name]")) {
-    if (field.type === "checkbox") field.checked = given.has(field.name);
-    else field.value = given.get(field.name) ?? field.value;
+  addEventListener("resize", () => one(".run").hidden || draw(drawnSketch));
+  if (location.protocol === "file:" && form.dataset.worker) {
+    // On Windows, the path of a file's URL has a slash before the drive.
+    const folder = decodeURIComponent(new URL("..", location).pathname).replace(/^\/(?=\w:)/, "");
+    one(".serve pre").append(` -d '${folder.replaceAll("'", "'\\''")}'`);
+    one(".serve").hidden = false;
   }
-  if (Object.hasOwn(incidents, given.get("fault"))) fault = given.get("fault");
+  const query = new URLSearchParams(location.search);
+  fill(query);
+  if (Object.hasOwn(incidents, query.get("fault"))) fault = query.get("fault");
   ask();
 })();

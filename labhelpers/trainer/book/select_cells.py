@@ -1,0 +1,72 @@
+"""Selects the cells, lines and outputs of an executed notebook that the book shows.
+
+What only operates the notebook is left out: its setup, parameters, task cards, exercise cells and checks. The selection
+depends on sources, tags and the outputs' ``workshop`` metadata, never on HTML. A cell that failed is always kept whole.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+OMITTED_TAGS = {"navigation", "papermill-error-cell-tag", "exercise", "parameters", "injected-parameters"}
+"""The page has its own navigation, and its own notices for an incomplete run and for changed parameters."""
+OMITTED_CELL = re.compile(r"%load_ext labhelpers|%task ")
+OMITTED_LINE = re.compile(r"%check\b|import \w|from [\w.]+ import [^(]+$|(experiment\.adjust|panel\.open)\(.*\);?$")
+"""A cell that has only such lines is left out with its outputs."""
+OUTPUT_ONLY_LINE = re.compile(r"%outcome |%case_study ")
+
+
+def select_cells(notebook: Any) -> Iterator[Any]:
+    """Yield the cells that the book shows, in order.
+
+    Args:
+        notebook: The notebook, as ``read_notebook`` returns it. It is not changed.
+
+    Yields:
+        Each cell; of a code cell, a copy with the lines and outputs to show.
+    """
+    for cell in notebook.cells:
+        if cell.cell_type == "code" and has_failed(cell):
+            yield cell
+        elif not cell.source.strip() or OMITTED_TAGS & set(cell.metadata.get("tags", ())):
+            continue
+        elif cell.cell_type != "code":
+            yield cell
+        elif (source := _shown_source(cell)) is not None:
+            outputs = [output for output in cell.outputs if not _is_status(output)]
+            if source or outputs:
+                yield type(cell)({**cell, "source": source, "outputs": outputs})
+
+
+def has_failed(cell: Mapping[str, Any]) -> bool:
+    """Return whether a code cell ended with an error.
+
+    Args:
+        cell: The cell, in nbformat's structure.
+    """
+    return any(output["output_type"] == "error" for output in cell["outputs"])
+
+
+def _shown_source(cell: Any) -> str | None:
+    """Return the lines to show; an empty text if only the outputs are shown, and None if not even they are."""
+    if OMITTED_CELL.match(cell.source):
+        return None
+    lines = cell.source.splitlines()
+    if lines[0].startswith("%%solution "):
+        lines = lines[1:]
+    if lines and lines[0].startswith("%%"):  # its body is not Python
+        return "\n".join(lines)
+    lines = [line for line in lines if not OMITTED_LINE.match(line)]
+    if not any(lines):
+        return None
+    if "hide-input" in cell.metadata.get("tags", ()):
+        return ""
+    return "\n".join(line for line in lines if not OUTPUT_ONLY_LINE.match(line)).strip("\n")
+
+
+def _is_status(output: Mapping[str, Any]) -> bool:
+    """Return whether an output is a message for the trainee, or the list of reports that ``%check`` leaves."""
+    report = output.get("metadata", {}).get("workshop")
+    return isinstance(report, list) or (isinstance(report, Mapping) and report.get("kind") == "status")
