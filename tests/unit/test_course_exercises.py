@@ -53,6 +53,12 @@ def test_each_task_has_its_card_and_each_check_of_a_task_is_used() -> None:
     assert {name for name in used_checks if name.startswith("task.")} == {check.name for check in checks_of("task")}
 
 
+def test_two_chapters_do_not_declare_different_tasks_with_one_name() -> None:
+    for chapter in read_course():
+        for task in load_chapter(chapter.number).tasks:
+            assert find_check(task.name) is task, f"{chapter.name}: {task.name}"
+
+
 def test_a_chapter_declares_the_tasks_of_its_cards_in_their_order() -> None:
     for chapter in read_course():
         cards = [cell.text.split()[1] for cell in chapter.cells if cell.text.startswith("%task task.")]

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
+
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch11_synchronous_replication import settings
@@ -11,9 +12,11 @@ from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
-from labhelpers.course.toolkit.check_helpers import on_cell, probe
+from labhelpers.course.toolkit.check_helpers import on_cell, output_lines, probe
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
 from labhelpers.lab.lab import Lab
 
+_TIME_OF_DAY = re.compile(r"\d\d:\d\d:\d\d")
 _UNREACHABLE = """\
 for way in {ways}; do
   timeout 2 bash -c "</dev/tcp/${{way%:*}}/${{way#*:}}" || echo $way &
@@ -76,12 +79,57 @@ END"""),
 )  # fmt: skip
 """The other members cannot query a replica's REST API for its lag, so they reject it as a candidate."""
 
+
+def _demotion_time(lab: Lab, _node: str = "") -> list[str]:
+    """Return the time of day of the latest demotion on any node; nothing if no log has one."""
+    script = f"journalctl -qu {lab.topology.patroni_unit} -o cat | grep 'Demoting self' | tail -n 1"
+    log_lines = sorted(line for _, line in output_lines(lab, lab.topology.postgres, script))  # they begin with the date
+    return _TIME_OF_DAY.findall(log_lines[-1])[:1] if log_lines else []
+
+
+def _explain_time(lab: Lab, answer: str) -> str:
+    time_of_day = _TIME_OF_DAY.search(answer)
+    if time_of_day is None:
+        return tr("the answer is a time in the form HH:MM:SS")
+    if [time_of_day[0]] < _demotion_time(lab):
+        return tr("{time} is before the old leader's decision", time=time_of_day[0])
+    return tr("at {time}, the old leader had already begun to stop its primary", time=time_of_day[0])
+
+
+def _unreachable_etcd_members(lab: Lab, _node: str) -> list[str]:
+    script = _UNREACHABLE.format(ways=" ".join(f"{node}:2379" for node in lab.topology.etcd))
+    return [endpoint.partition(":")[0] for _, endpoint in output_lines(lab, lab.topology.postgres, script)]
+
+
+def _explain_member(lab: Lab, answer: str) -> str:
+    if answer in lab.topology.etcd:
+        return tr("all three PostgreSQL nodes reach {member}", member=answer)
+    return tr("the answer is one of {members}", members=", ".join(lab.topology.etcd))
+
+
 CHAPTER = ChapterSpec(
     "13",
     requires=("start.nodes", "start.healthy", "start.rewind"),
     checks=(network, cluster_findings.alias("13.cluster"), home.alias("13.home"), settings.alias("13.settings")),
     leaves_no_trace=True,
-    tasks=(shared_tasks.LEADER, shared_tasks.TIMELINE, shared_tasks.SYNCHRONOUS),
+    tasks=(
+        question(
+            "partition-demotion-time",
+            LazyText("Find the time at which the old leader gave up its role"),
+            LookupTask("pg-1", _demotion_time),
+            LazyText("Read the log of the node that was the leader before the partition. Patroni calls it demoting."),
+            "journalctl -u patroni@17-main -o cat | grep -i …",
+            explain=_explain_time,
+        ),
+        question(
+            "unreachable-etcd-member",
+            LazyText("Find the etcd member that one node cannot reach"),
+            LookupTask("pg-1", _unreachable_etcd_members),
+            LazyText("A link has two ends: try each etcd member from each PostgreSQL node."),
+            "curl -m 2 http://…:2379/health",
+            explain=_explain_member,
+        ),
+    ),
     challenges=(
         Challenge(
             "nobody-else-noticed",

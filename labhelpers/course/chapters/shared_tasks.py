@@ -87,13 +87,6 @@ STANDBY = question(
     "sudo -iu postgres patronictl list",
     explain=_role_of,
 )
-TIMELINE = question(
-    "timeline",
-    LazyText("Find the present timeline"),
-    LookupTask("pg-2", members_with("leader", "timeline")),
-    LazyText("It is the column TL."),
-    "sudo -iu postgres patronictl list",
-)
 PAUSED = task(
     "paused",
     LazyText("All members are in maintenance mode"),
