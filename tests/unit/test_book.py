@@ -316,6 +316,14 @@ def test_task_is_its_goal_and_its_worked_solution(book: Book, language: Language
     assert first(task, ".outputs").get_text() == "f"
 
 
+def test_goal_below_a_heading_is_part_of_its_task(runs: Path) -> None:
+    notebook = nbformat.read(runs / "one" / "05_switchover.ipynb", as_version=4)
+    cell = next(cell for cell in notebook.cells if "**Your turn.**" in cell.source)
+    cell.source = "## Your turn: recovery\n\nIs pg-1 a replica?"
+    page = BeautifulSoup(render_chapter(notebook, "en", "05.html", {}, "99.html").html, "html.parser")
+    assert first(page, ".task > .prose").get_text() == "Is pg-1 a replica?"
+
+
 def test_prediction_has_no_answer_filled_in_and_knows_the_right_one(book: Book) -> None:
     page = soup(book, "en/05_switchover.html")
     labels = page.select(".prediction label")

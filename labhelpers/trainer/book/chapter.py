@@ -27,7 +27,7 @@ TEMPLATES = Path(__file__).parent / "templates"
 NOTEBOOK_LINK = re.compile(r"(?P<page>[^:?#]*)\.ipynb(?:#(?:cell-id=)?(?P<anchor>.+)|#)?")
 TEXT_COLOUR = re.compile(r"(?<![\w-])color:\s*(#[0-9a-fA-F]{6})\b")
 TASK_GOAL = re.compile(r"Your turn|À vous")
-"""The bold words with which a chapter's text begins the goal of a task."""
+"""The bold words, or the heading, with which a chapter's text begins the goal of a task."""
 
 PICTURES = ("image/png", "image/jpeg")
 
@@ -222,12 +222,14 @@ def _group_tasks(soup: BeautifulSoup, language: Language) -> None:
 
 
 def _goal_before(box: Tag) -> list[Tag]:
-    """Return the end of the text before a task, from its last "Your turn" on; empty if it has none."""
+    """Return the end of the text before a task: from its last "Your turn" on, or below such a heading."""
     prose = box.find_previous_sibling(True)
-    leads = prose.select("section.prose > p > strong:first-child") if prose else []
-    for lead in reversed(leads if prose and prose.name == "section" else []):
-        if TASK_GOAL.match(lead.get_text()) and (paragraph := lead.parent):
-            return [paragraph, *paragraph.find_next_siblings(True)]
+    if prose is None or "prose" not in prose["class"]:
+        return []
+    for lead in reversed(prose.select(":scope > p > strong:first-child, :scope > h2, :scope > h3")):
+        if TASK_GOAL.match(lead.get_text()):
+            paragraph = lead.find_parent("p")
+            return [paragraph, *paragraph.find_next_siblings(True)] if paragraph else [*lead.find_next_siblings(True)]
     return []
 
 
