@@ -31,7 +31,7 @@ PROSE = ["# Section\n\n" + "A sentence of a long paragraph. " * 40] * 10
 PANEL = """\
 from labhelpers.jupyter.widgets.side_area import EdgeSidecar
 with EdgeSidecar(title="Cluster"):
-    print("the panel")"""
+    print("the panel at {width}")"""
 
 
 @pytest.fixture(scope="module")
@@ -160,13 +160,13 @@ def test_panel_closes_the_file_list_and_takes_one_column(
     page.set_viewport_size({"width": width, "height": height})
     page.evaluate("window.jupyterapp.shell.expandLeft()")
     expect(page.locator(".jp-DirListing")).to_be_visible()
-    open_path(page, jupyterlab.write_notebook(f"panel-{width}", *PROSE, PANEL, *PROSE))
+    open_path(page, jupyterlab.write_notebook(f"panel-{width}", *PROSE, PANEL.format(width=width), *PROSE))
     await_kernel(page)
     cell = run_cell(page, "EdgeSidecar")
     ran(cell)
     expect(page.locator(".jp-DirListing")).to_be_hidden()
     panel = page.locator(".jupyterlab-sidecar:not(.lm-mod-hidden)")
-    expect(panel).to_have_text("the panel")
+    expect(panel).to_have_text(f"the panel at {width}")
     assert settled(lambda: round(box(page.locator(FRONT))["width"] / width, 1), 0.6) == 0.6
     assert box(panel)["width"] > 0.39 * width
     assert box(panel)["height"] > 0.88 * height

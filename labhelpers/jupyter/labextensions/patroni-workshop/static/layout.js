@@ -38,6 +38,7 @@ function placePanel(shell, panel) {
   shell.collapseLeft();
   if (otherPanel) dock.addWidget(panel, { mode: "tab-after", ref: otherPanel });
   resize(panel, PANEL_WIDTH);
+  dock.selectWidget(panel);
 }
 
 /** The text wraps differently beside the panel, which moves the cells. The last cell is active during "Run All". */
