@@ -25,9 +25,10 @@ def executed_texts(node: ast.AST) -> Iterator[str]:
         if not text.startswith("%%"):
             yield text
     elif function not in SHOWN_BY:
-        children = list(ast.iter_child_nodes(node))
-        for child in children[:-1] if function in ("task", "question") else children:  # the last is the hint's command
-            yield from executed_texts(child)
+        hint_command = node.args[-1:] if isinstance(node, ast.Call) and function in ("task", "question") else []
+        for child in ast.iter_child_nodes(node):
+            if child not in hint_command:
+                yield from executed_texts(child)
 
 
 def fixed_endpoints(source: str) -> list[str]:
@@ -48,6 +49,8 @@ def test_no_check_task_fault_or_watch_condition_has_a_fixed_endpoint() -> None:
         ("Script('node', f'until curl -s http://{node}:8008/patroni; do sleep 1; done')", True),
         ("Script('node', 'curl -sf http://127.0.0.1:2379/v3/maintenance/alarm')", True),
         ("task(name, title, on('pg-2', LEADS), hint, 'curl pg-2:8008/primary')", False),
+        ("task(name, title, goal, hint, 'curl pg-2:8008/primary', observe=current_leader)", False),
+        ("task(name, title, goal, hint, 'patronictl list', observe=output('curl pg-2:8008/primary'))", True),
     ],
 )
 def test_a_request_is_rejected_unless_it_is_a_hint(source: str, is_rejected: bool) -> None:

@@ -56,6 +56,10 @@ def _has_forgotten_shop(lab: Lab, node: str) -> bool:
     return lab.etcd.contents(node).keys().isdisjoint(patroni_key("17-shop", name) for name in ("initialize", "config"))
 
 
+def _clusters_with_keys(lab: Lab, node: str) -> list[str]:
+    return sorted({key.split("/")[2] for key in lab.etcd.contents(node) if key.startswith("/postgresql-common/")})
+
+
 CHAPTER = ChapterSpec(
     "18",
     requires=("start.nodes", "start.healthy"),
@@ -91,7 +95,7 @@ CHAPTER = ChapterSpec(
             observe=listing(
                 LazyText("the DCS has keys of these clusters: {values}"),
                 "e1",
-                "etcdctl get --prefix --keys-only /postgresql-common/ | cut -s -d / -f 3 | sort -u",
+                _clusters_with_keys,
             ),
         ),
         task(
