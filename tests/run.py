@@ -39,8 +39,8 @@ PARTS_WITH_LAB = ("tour", "wrong_states", "live", "trials", "fresh_machine", "la
 PARTS_WITHOUT_LAB = ("simulation", "fuzz", "processes", "unit", "static")
 NOTEBOOK_TOOLS = ("papermill", "nbval")
 READER_PACE = "reader_pace"
-"""This part waits for about seven hours, so it runs only when it is named."""
-PARTS = (*NOTEBOOK_TOOLS, *PARTS_WITH_LAB, *PARTS_WITHOUT_LAB, "fast")
+"""The longest part: it waits for about seven hours."""
+PARTS = (READER_PACE, *NOTEBOOK_TOOLS, *PARTS_WITH_LAB, *PARTS_WITHOUT_LAB, "fast")
 
 SIDE_BY_SIDE = max(2, min(4, os.cpu_count() or 1))
 """How many pytest sessions run at a time, and into how many shards the notebooks are divided."""
@@ -209,9 +209,8 @@ def main(arguments: Sequence[str], everything: bool, language: str | None, shard
         os.chdir(ROOT)
         selection = [f"--{name}={value}" for name, value in (("language", language), ("shard", shard)) if value]
         os.execv(sys.executable, [sys.executable, "-m", "pytest", *arguments, *selection])
-    names = (*PARTS, READER_PACE)
-    if unknown := [part for part in parts if part not in names]:
-        raise click.UsageError(f"There is no part {unknown[0]!r}. Give a file below tests/, or: {', '.join(names)}.")
+    if unknown := [part for part in parts if part not in PARTS]:
+        raise click.UsageError(f"There is no part {unknown[0]!r}. Give a file below tests/, or: {', '.join(PARTS)}.")
     jobs = plan(parts, everything, language, shard)
     if os.geteuid() != 0 and any(job.needs_lab for job in jobs):
         raise LabError("These tests create a lab, so run them as root: sudo ./workshop test. Without root: test fast")

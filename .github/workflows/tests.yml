@@ -71,7 +71,10 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/test
         with:
-          arguments: --all
+          # Every part except reader_pace, which would exceed this job's time limit and has the next job.
+          arguments: >-
+            papermill nbval tour wrong_states live trials fresh_machine lab image browser smoke
+            simulation fuzz processes unit static fast --all
           seed: ${{ github.run_number }}
 
   reader-pace:

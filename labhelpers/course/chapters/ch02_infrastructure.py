@@ -103,8 +103,8 @@ CHAPTER = ChapterSpec(
             "first-address",
             LazyText("Find the address of pg-1"),
             LookupTask("pg-1", "hostname -I | xargs"),
-            LazyText("In the output of workshop ssh-config, a node's address is called HostName."),
-            "workshop ssh-config",
+            LazyText("In the SSH configuration of the lab, a node's address is called HostName."),
+            command_hint("ssh-config"),
             explain=_owner_of_address,
         ),
         question(
