@@ -14,8 +14,6 @@ from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.lab.nodes.container_states import StatesReader
-from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.recording.annotations import Marks
 from labhelpers.recording.incident_journal_poller import IncidentFollower
 from labhelpers.recording.record_types import Header, KeyEvent, Mark, NodeChange, Record
@@ -45,15 +43,8 @@ class Monitor:
         self._lab_changes = LabChangeWatch(lab.paths.recordings)
         marks = Marks(lambda: self._events, self._add, lambda _mark, _leader: None)
         self._incidents = IncidentFollower(lab.paths.journal, lambda: incidents.active(lab), marks.began, marks.ended)
-        self._sampler = Sampler(
-            topology,
-            topology.scope,
-            self._add,
-            states=StatesReader(lab.containers, topology.names),
-            conninfo=lambda node: lab.postgres.conninfo([node]),
-            may_send=lambda: bridge_is_up(topology),
-            every=SAMPLE_SECONDS,
-            on_poll=self._poll_incidents,
+        self._sampler = Sampler.of_lab(
+            lab, topology.scope, self._add, on_poll=self._poll_incidents, every=SAMPLE_SECONDS
         )
         self._sampler.start()
 

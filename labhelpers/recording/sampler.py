@@ -24,6 +24,8 @@ from typing import TYPE_CHECKING, Any, cast
 import httpx
 
 from labhelpers.lab.clients.endpoint_discovery import Service, etcd_service, patroni_service
+from labhelpers.lab.nodes.container_states import StatesReader
+from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.recording import record_types
 from labhelpers.recording.leader_key_watch import KeyWatch
 from labhelpers.recording.patroni_sample import read_answer
@@ -32,6 +34,7 @@ from labhelpers.recording.record_types import EtcdSample, KeyEvent, MemberSample
 from labhelpers.recording.recorder_stalls import BEAT_SECONDS, SAMPLER, Heartbeat
 
 if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
     from labhelpers.lab.nodes.topology import Topology
 
 SAMPLE_SECONDS = 0.25
@@ -96,6 +99,40 @@ class Sampler:
         self._main: asyncio.Task[None] | None = None
         self._stopping = threading.Event()
         self.error: BaseException | None = None
+
+    @classmethod
+    def of_lab(
+        cls,
+        lab: Lab,
+        scope: str,
+        on_record: RecordCallback,
+        *,
+        on_poll: Callable[[], None],
+        every: float = SAMPLE_SECONDS,
+    ) -> Sampler:
+        """Create the sampler of a real lab, which sends no request while the lab's bridge is down.
+
+        Args:
+            lab: The lab to sample.
+            scope: The cluster whose leader key is watched.
+            on_record: Receives each record, normally on the sampler's thread.
+            on_poll: Called on the sampler's thread after each poll of the LXC states.
+            every: Seconds between two samples of a PostgreSQL node.
+
+        Returns:
+            A sampler that has not started yet.
+        """
+        topology = lab.topology
+        return cls(
+            topology,
+            scope,
+            on_record,
+            states=StatesReader(lab.containers, topology.names),
+            conninfo=lambda node: lab.postgres.conninfo([node]),
+            may_send=lambda: bridge_is_up(topology),
+            every=every,
+            on_poll=on_poll,
+        )
 
     # Starting and stopping
 

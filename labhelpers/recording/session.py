@@ -23,8 +23,6 @@ from labhelpers.common.i18n import seconds, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.prediction import Prediction, Settings, SimQuery, predict
-from labhelpers.lab.nodes.container_states import StatesReader
-from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.recording.annotations import Marks, question_by_hand
 from labhelpers.recording.commit_audit import Account, account_on
 from labhelpers.recording.incident_journal_poller import IncidentFollower
@@ -103,15 +101,7 @@ class Session:
             self._writer.write(self.header)
             on_failure.pop_all()
         self._key_log = KeyLog(lab.paths.log)
-        self.sampler = Sampler(
-            topology,
-            recorded_cluster.scope,
-            self._on_record,
-            states=StatesReader(lab.containers, topology.names),
-            conninfo=lambda node: lab.postgres.conninfo([node]),
-            may_send=lambda: bridge_is_up(topology),
-            on_poll=self._poll_changes,
-        )
+        self.sampler = Sampler.of_lab(lab, recorded_cluster.scope, self._on_record, on_poll=self._poll_changes)
         self.marks = marks = Marks(lambda: self.recording, self._writer.write, partial(question_by_hand, initial_state))
         self._incidents = IncidentFollower(lab.paths.journal, lambda: incidents.active(lab), marks.began, marks.ended)
         self.viewers: list[Callable[[Session], None]] = []

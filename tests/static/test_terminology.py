@@ -53,14 +53,13 @@ ALIASES_IN_SOURCES = (
 )
 STORED_NAMES_IN_SOURCES = (
     r'"arbiter"|[{$]arbiter\b|\barbiter=',  # a key in the state file of a running challenge
-    # Checks, tasks, challenges and questions, whose names are in progress logs.
-    r"06\\?\.arbiters|(?:first|deaf|reinstalled|busy)-arbiters?|arbiters?-(?:run|frozen)|no_arbiter",
+    # Checks and challenges, whose names are in progress logs.
+    r"06\\?\.arbiters|(?:deaf|reinstalled|busy)-arbiters?",
 )
 ALLOWED_IN_SOURCES = re.compile("|".join((*ALIASES_IN_SOURCES, *STORED_NAMES_IN_SOURCES)))
 
 EXCEPTIONS_IN_CHAPTERS = (
     r"(?:calls it|l'appelle) \*agrégat\*",  # the glossary's note on Dalibo's handout
-    r'"14-arbiters"',  # the name of a stored recording
 )
 ALLOWED_IN_CHAPTERS = re.compile("|".join((*EXCEPTIONS_IN_CHAPTERS, *STORED_NAMES_IN_SOURCES)))
 

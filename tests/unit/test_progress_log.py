@@ -16,8 +16,7 @@ from labhelpers.cli.main import main
 from labhelpers.common.errors import LabError
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.checks import CheckFailedError
-from labhelpers.jupyter.magics import is_typed
-from labhelpers.jupyter.magics.base import NotebookSession
+from labhelpers.jupyter.magics.base import NotebookSession, is_typed
 from labhelpers.jupyter.magics.chapter_commands import CourseMagics
 from labhelpers.jupyter.magics.prediction_questions import PredictionMagics
 from labhelpers.jupyter.widgets.prediction_question import parse_question, to_progress_entry

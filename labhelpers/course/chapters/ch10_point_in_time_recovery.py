@@ -14,7 +14,6 @@ from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import (
-    PROBE_SECONDS,
     leader_or_first,
     on_cell,
     postgres_cell,
@@ -23,7 +22,7 @@ from labhelpers.course.toolkit.check_helpers import (
 )
 from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.task_observations import dynamic_setting
-from labhelpers.course.toolkit.transient_task_checks import TOOLS, on, task
+from labhelpers.course.toolkit.transient_task_checks import on, script_output, task
 from labhelpers.lab.clients.pgbackrest import STANZA
 from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab
@@ -289,21 +288,17 @@ _MISSING_ORDERS = (
 _SEQUENCE_IS_AHEAD = "holds 'select last_value >= (select max(id) from orders) from orders_id_seq' -d app"
 
 
-def _output_on_pg_1(lab: Lab, script: str) -> str:
-    return lab.nodes["pg-1"].try_run(TOOLS + script, timeout=PROBE_SECONDS).stdout.strip()
-
-
 def _saved_orders(lab: Lab) -> str:
-    return tr("orders in late_orders.csv: {count}", count=len(_output_on_pg_1(lab, _SAVED_IDS).split()))
+    return tr("orders in late_orders.csv: {count}", count=len(script_output(lab, "pg-1", _SAVED_IDS).split()))
 
 
 def _recovery_target(lab: Lab) -> str:
-    settings = _output_on_pg_1(lab, f"grep ^recovery_target {lab.topology.data_directory}/postgresql.auto.conf")
+    settings = script_output(lab, "pg-1", f"grep ^recovery_target {lab.topology.data_directory}/postgresql.auto.conf")
     return ", ".join(settings.splitlines()) or tr("the data directory of pg-1 has no recovery target")
 
 
 def _missing_orders(lab: Lab) -> str:
-    count = _output_on_pg_1(lab, _MISSING_ORDERS)
+    count = script_output(lab, "pg-1", _MISSING_ORDERS)
     if count == "0":
         return tr("the saved orders are back, but the sequence is behind the highest id")
     return tr("saved orders that are missing from the table: {count}", count=count or "?")

@@ -10,7 +10,7 @@ from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
-from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
+from labhelpers.course.chapters.shared_faults import UNREAD_SLOT, UNREAD_SLOT_GUIDANCE
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, postgres_cell, probe, query_rows
@@ -148,14 +148,7 @@ CHAPTER = ChapterSpec(
             ),
             (UNREAD_SLOT,),
             ("16.slots", "16.cluster"),
-            guidance=Guidance(
-                hint=LazyText("On the leader, look for an inactive slot in pg_replication_slots."),
-                problem=LazyText("The permanent slot {slot} has no consumer, and retains WAL."),
-                repair=LazyText(
-                    "Remove the slot with patronictl edit-config -s slots.{slot}=null. If you only drop it in SQL, "
-                    "Patroni creates it again."
-                ),
-            ),
+            guidance=UNREAD_SLOT_GUIDANCE,
         ),
     ),
 )

@@ -9,7 +9,7 @@ from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
-from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api
+from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
 from labhelpers.course.toolkit.task_observations import listing
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
@@ -46,10 +46,6 @@ _POSTGRES_KEPT_RUNNING = f'holds "select pg_postmaster_start_time() < {_INSTALLE
 _VERSIONS = listing(LazyText("the running versions of Patroni: {values}"), "postgres", _RUNNING_VERSION)
 
 
-def _leads_or_streams(lab: Lab, node: str) -> object:
-    return LEADS(lab, node) or STREAMS(lab, node)
-
-
 def _explain_version(lab: Lab, answer: str) -> str | None:
     if answer in lab.nodes["pg-1"].try_run("patroni --version").stdout.split()[-1:]:
         return tr("{version} is the version on disk", version=answer)
@@ -80,7 +76,7 @@ CHAPTER = ChapterSpec(
         task(
             "members-updated",
             LazyText("All members run the new Patroni"),
-            on("postgres", _RUNS_NEW_PATRONI, _leads_or_streams),
+            on("postgres", _RUNS_NEW_PATRONI, leads_or_streams),
             LazyText("Clients do not notice the restart of a replica, and the leader can be made a replica."),
             "systemctl daemon-reload; systemctl restart patroni@17-main; patronictl switchover",
             observe=_VERSIONS,
@@ -93,7 +89,7 @@ CHAPTER = ChapterSpec(
                 _RUNS_OLD_PATRONI,
                 f'[ -z "$({_OUTDATED.format(unit=UNIT)})" ]',
                 _POSTGRES_KEPT_RUNNING,
-                _leads_or_streams,
+                leads_or_streams,
             ),
             LazyText("Every member must have entered maintenance mode before its Patroni stops."),
             "patronictl pause --wait; dpkg; systemctl restart patroni@17-main",

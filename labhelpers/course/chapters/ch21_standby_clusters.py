@@ -9,12 +9,12 @@ from dataclasses import replace
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
-from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
+from labhelpers.course.chapters.shared_faults import UNREAD_SLOT, UNREAD_SLOT_GUIDANCE
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
 from labhelpers.course.toolkit.rest_conditions import STREAMS, api, primary_among
-from labhelpers.course.toolkit.task_observations import dynamic_setting, listing
+from labhelpers.course.toolkit.task_observations import MEMBER_ROLES, dynamic_setting, listing
 from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 
@@ -84,9 +84,7 @@ CHAPTER = ChapterSpec(
             on("pg-3", _IS_STANDBY_LEADER, STREAMS, primary_among("pg-1", "pg-2")),
             LazyText("Demote Lyon, wait until both sites are at the same WAL position, then promote Paris."),
             "patronictl edit-config 17-lyon; patronictl edit-config 17-main",
-            observe=listing(
-                LazyText("the members' roles: {values}"), "postgres", api("patroni", lambda status: [status["role"]])
-            ),
+            observe=MEMBER_ROLES,
         ),
         task(
             "no-site-slot",
@@ -128,14 +126,7 @@ CHAPTER = ChapterSpec(
             LazyText("The second site was closed last month. Since then, the disks here have been filling up."),
             (SLOT_OF_A_SITE,),
             ("16.slots", "21.cluster"),
-            guidance=Guidance(
-                hint=LazyText("On the leader, look for an inactive slot in pg_replication_slots."),
-                problem=LazyText("The permanent slot {slot} has no consumer, and retains WAL."),
-                repair=LazyText(
-                    "Remove the slot with patronictl edit-config -s slots.{slot}=null. If you only drop it in SQL, "
-                    "Patroni creates it again."
-                ),
-            ),
+            guidance=UNREAD_SLOT_GUIDANCE,
         ),
     ),
 )

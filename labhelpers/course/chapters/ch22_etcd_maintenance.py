@@ -15,7 +15,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
-from labhelpers.course.toolkit.task_observations import listing
+from labhelpers.course.toolkit.task_observations import MEMBER_ROLES, listing
 from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 
@@ -78,9 +78,7 @@ CHAPTER = ChapterSpec(
             on("postgres", lambda lab, node: LEADS(lab, node) or (STREAMS(lab, node) and _SEES_LEADER(lab, node))),
             LazyText("Compare the WAL positions, and restart Patroni on the most advanced member first, alone."),
             "curl pg-1:8008/patroni; systemctl restart patroni@17-main",
-            observe=listing(
-                LazyText("the members' roles: {values}"), "postgres", api("patroni", lambda status: [status["role"]])
-            ),
+            observe=MEMBER_ROLES,
         ),
         task(
             "etcd-users",

@@ -2,7 +2,15 @@
 
 from __future__ import annotations
 
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, RepairableFault, Script, change_file, edit_config
+from labhelpers.common.i18n import LazyText
+from labhelpers.course.toolkit.challenge_spec import (
+    A_REPLICA,
+    Guidance,
+    RepairableFault,
+    Script,
+    change_file,
+    edit_config,
+)
 
 ETCD = "/etc/default/etcd"
 PATRONI = "/etc/patroni/17-main.yml"
@@ -79,6 +87,15 @@ UNREAD_SLOT = RepairableFault(
     repair=(edit_config("slots=null"),),
 )  # fmt: skip
 """A permanent slot whose consumer no longer exists. Patroni creates the slot again if somebody drops it."""
+
+UNREAD_SLOT_GUIDANCE = Guidance(
+    hint=LazyText("On the leader, look for an inactive slot in pg_replication_slots."),
+    problem=LazyText("The permanent slot {slot} has no consumer, and retains WAL."),
+    repair=LazyText(
+        "Remove the slot with patronictl edit-config -s slots.{slot}=null. If you only drop it in SQL, "
+        "Patroni creates it again."
+    ),
+)
 
 
 def _leader_script(scope: str) -> Script:

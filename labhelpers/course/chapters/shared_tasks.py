@@ -40,13 +40,6 @@ LEADER = question(
     "sudo -iu postgres patronictl list",
     explain=_role_of,
 )
-PG_1_LEADS = task(
-    "pg-1-leads",
-    LazyText("pg-1 is the leader"),
-    on("pg-1", LEADS),
-    LazyText("It is a planned change. In a cell, --force skips the questions."),
-    "patronictl switchover --candidate …",
-)
 PG_2_LEADS = task(
     "pg-2-leads",
     LazyText("pg-2 is the leader"),

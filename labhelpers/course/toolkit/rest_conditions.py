@@ -104,3 +104,13 @@ def primary_among(*nodes: str) -> Condition:
 LEADS = api("primary", lambda status: status["role"] == "primary" and status["state"] == "running")
 STREAMS = api("patroni", lambda status: status["replication_state"] == "streaming")
 THREE_MEMBERS = api("cluster", lambda cluster: len(cluster["members"]) == 3)
+
+
+def leads_or_streams(lab: Lab, node: str) -> object:
+    """Return a true value if a member is the running primary or a streaming replica.
+
+    Args:
+        lab: The lab to inspect.
+        node: The member's node.
+    """
+    return LEADS(lab, node) or STREAMS(lab, node)

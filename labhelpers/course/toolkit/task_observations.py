@@ -9,7 +9,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.course.toolkit.rest_conditions import Lookup, api
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, Observation
+from labhelpers.course.toolkit.transient_task_checks import LookupTask, Observation, describe_leader
 from labhelpers.lab.lab import Lab
 
 
@@ -48,8 +48,7 @@ def current_leader(lab: Lab) -> str:
     Returns:
         A translated clause.
     """
-    leader = lab.patroni.leader()
-    return tr("{found} is the leader", found=leader) if leader else tr("there is no leader")
+    return describe_leader(lab.patroni.leader())
 
 
 def dynamic_setting(*keys: str) -> Observation:
@@ -73,3 +72,9 @@ def dynamic_setting(*keys: str) -> Observation:
         return tr("the dynamic configuration has {name}: {value}", name=name, value=json.dumps(value))
 
     return observe
+
+
+MEMBER_ROLES = listing(
+    LazyText("the members' roles: {values}"), "postgres", api("patroni", lambda status: [status["role"]])
+)
+"""The role that each member reports for itself, which also works without the DCS or across two clusters."""

@@ -78,12 +78,32 @@ def on(nodes: str, *conditions: str | Condition) -> Goal:
         if absent := [node for node in failing if lab.containers.state(node) != "running"]:
             return _describe_states(lab, absent)
         if LEADS in conditions and (leader := lab.patroni.leader()) not in failing:
-            return tr("{found} is the leader", found=leader) if leader else tr("there is no leader")
+            return describe_leader(leader)
         if passing := [node for node in lab.topology.expand(nodes.split()) if node not in failing]:
             return tr("done on {done}, not yet on {open}", done=", ".join(passing), open=", ".join(failing))
         return tr("not done yet (checked on {nodes})", nodes=", ".join(failing))
 
     return _DescribedGoal(failing_nodes, describe)
+
+
+def describe_leader(leader: str | None) -> str:
+    """Return the translated clause that says which member is the leader.
+
+    Args:
+        leader: The leader's node, or None if there is no leader.
+    """
+    return tr("{found} is the leader", found=leader) if leader else tr("there is no leader")
+
+
+def script_output(lab: Lab, node: str, script: str) -> str:
+    """Run a task's script as root, and return its output without surrounding white space, even if it fails.
+
+    Args:
+        lab: The lab to inspect.
+        node: The node that runs the script.
+        script: Shell commands, which may call the functions of ``TOOLS``.
+    """
+    return lab.nodes[node].try_run(TOOLS + script, timeout=PROBE_SECONDS).stdout.strip()
 
 
 def _describe_states(lab: Lab, nodes: list[str]) -> str:
@@ -180,7 +200,7 @@ class LookupTask:
         """
         values: Iterable[object] = ()
         if isinstance(self.source, str):
-            output = lab.nodes[self.node].try_run(TOOLS + self.source, timeout=PROBE_SECONDS).stdout.strip()
+            output = script_output(lab, self.node, self.source)
             values = () if output == "null" else output.splitlines()
         else:
             with suppress_and_log(ServiceUnreachableError):

@@ -30,7 +30,7 @@ def load(ipython: Any) -> None:
         ipython: The kernel's interactive shell.
     """
     from labhelpers.common.logs import configure_logging
-    from labhelpers.jupyter.magics.base import NotebookSession
+    from labhelpers.jupyter.magics.base import NotebookSession, is_typed
     from labhelpers.jupyter.magics.chapter_commands import CourseMagics
     from labhelpers.jupyter.magics.completion import make_matcher
     from labhelpers.jupyter.magics.errors import explain_cell_errors
@@ -61,18 +61,3 @@ def load(ipython: Any) -> None:
     matchers = ipython.Completer.custom_matchers
     matchers[:] = [matcher for matcher in matchers if getattr(matcher, "matcher_identifier", "") != "workshop"]
     matchers.append(make_matcher(magics_by_name))
-
-
-def is_typed(ipython: Any) -> bool:
-    """Return whether a person, and not a batch, executes the present cell.
-
-    JupyterLab sends the cell's id (``cellId``); nbclient, which runs batches, does not.
-
-    Args:
-        ipython: The kernel's interactive shell.
-
-    Returns:
-        True if the request has a cell id.
-    """
-    parent: dict[str, Any] = getattr(ipython, "get_parent", dict)()
-    return "cellId" in (parent.get("metadata") or {})

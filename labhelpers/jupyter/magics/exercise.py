@@ -18,7 +18,7 @@ from labhelpers.course.authoring.find_chapters import chapter_files, choose
 from labhelpers.course.checks import PROPAGATION_TIMEOUT_SECONDS, Check, CheckFailedError, find_check, run_check
 from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
 from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_comment
-from labhelpers.jupyter.magics.base import NotebookSession, WorkshopMagics
+from labhelpers.jupyter.magics.base import NotebookSession, WorkshopMagics, is_typed
 from labhelpers.jupyter.magics.task_view import TaskView
 from labhelpers.jupyter.widgets.output_style_and_updates import MUTED, STATUS, NotebookCanvas, card, draw_widget, escape
 from labhelpers.lab import trainee_progress
@@ -145,8 +145,8 @@ class ExerciseMagics(WorkshopMagics):
 
     def _requested_at(self) -> datetime.datetime | None:
         """Return when JupyterLab sent the present cell, by the browser's clock; None if another program sent it."""
-        request: dict[str, Any] = getattr(self.shell, "get_parent", dict)()
-        return request["header"]["date"] if "cellId" in (request.get("metadata") or {}) else None
+        shell: Any = self.shell
+        return shell.get_parent()["header"]["date"] if is_typed(shell) else None
 
     def _is_attended(self, shown: _ShownCard | None) -> bool:
         """Return whether a person ran the present cell, other than together with the task's card."""

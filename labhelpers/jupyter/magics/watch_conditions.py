@@ -212,7 +212,9 @@ def _undisturbed_leader(observation: Observation, since: float) -> str | None:
     A leader that has just lost the DCS still looks healthy, so it must have reached the DCS during the wait.
     """
     lab, cluster = observation.lab, observation.cluster
-    if cluster is None or cluster.leader is None or cluster.has_scheduled_switchover or not _is_healthy(observation):
+    if cluster is None or cluster.leader is None or cluster.has_scheduled_switchover or incidents.active(lab):
+        return None
+    if not _is_healthy(observation):  # last, because it asks every member
         return None
     status = lab.patroni.node_status(cluster.leader.node) or {}
-    return cluster.leader.node if status.get("dcs_last_seen", 0) > since and not incidents.active(lab) else None
+    return cluster.leader.node if status.get("dcs_last_seen", 0) > since else None

@@ -10,7 +10,7 @@ from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, Repair
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.check_helpers import on_cell as on_cell
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
-from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api
+from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
 from labhelpers.course.toolkit.task_observations import dynamic_setting, listing
 from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
@@ -126,7 +126,7 @@ CHAPTER = ChapterSpec(
         task(
             "wal-logical",
             LazyText("wal_level is logical on all three"),
-            on("postgres", "shows wal_level logical", lambda lab, node: LEADS(lab, node) or STREAMS(lab, node)),
+            on("postgres", "shows wal_level logical", leads_or_streams),
             LazyText("wal_level needs a restart. Wait until patronictl list shows a pending restart for every member."),
             "patronictl edit-config -p; patronictl restart",
             observe=listing(LazyText("wal_level in effect: {values}"), "postgres", "sql 'show wal_level'"),
