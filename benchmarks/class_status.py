@@ -23,8 +23,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from labhelpers.lifecycle.run_ansible import ansible_playbook
-from labhelpers.trainer.classroom.ansible import FORKS, SETTINGS
 from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
+from labhelpers.trainer.classroom.run_playbook import FORKS, SETTINGS
 from labhelpers.trainer.classroom.status import HostConnections
 
 ATTEMPTS = 20

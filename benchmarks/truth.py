@@ -36,7 +36,7 @@ from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.records import read_snapshots
 from labhelpers.lifecycle.up import ensure_up
 from labhelpers.recording import experiment
-from labhelpers.recording.batch_parameters import ordinary_client, set_lease
+from labhelpers.recording.apply_batch_parameters import ordinary_client, set_lease
 from labhelpers.recording.invariants import dual_acknowledgement
 from tests.support import recorded_trials
 from tests.support.cluster_lab import trial_lab

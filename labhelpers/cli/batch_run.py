@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.command_decorators import workshop_command
+from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.lab_lifecycle import ensure_up
 from labhelpers.cli.options import DIRECTORY, chapters_argument, lab_option, language_option
 from labhelpers.common import i18n
@@ -126,7 +126,7 @@ def _reject_options_with_resume(context: click.Context) -> None:
 
 def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> list[RunRecord]:
     """Execute a request's runs one after the other. A resumed request does not repeat the runs that passed."""
-    from labhelpers.lab.nodes.host import require_root_without_terminal
+    from labhelpers.lab.nodes.host_machine import require_root_without_terminal
     from labhelpers.trainer.batch import runner
     from labhelpers.trainer.batch.chapter_checkpoints import LabCheckpoints
     from labhelpers.trainer.batch.progress import watcher

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.class_options import class_option, host_steps, hosts_option, log_line, print_problems, problems_of
-from labhelpers.cli.command_decorators import workshop_command
+from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import chapters_argument, language_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common import i18n

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.class_options import class_option, complete_hosts, host_steps, print_answers, print_problems
-from labhelpers.cli.command_decorators import workshop_command
+from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import steps
 from labhelpers.common.command_hints import command_hint
@@ -37,21 +37,21 @@ host_argument = click.argument(
 def fetch(classroom: Classroom, host: str, lab: str) -> int:
 
     from labhelpers.lab.lab import open_lab
-    from labhelpers.trainer.classroom import lab_transfer
+    from labhelpers.trainer.classroom import fetch_and_return_lab
 
     local_lab = open_lab(lab)
     with host_steps([host], "give_lab.yml") as host_report:
-        answer, file = lab_transfer.fetch(classroom, host, host_report)
+        answer, file = fetch_and_return_lab.fetch(classroom, host, host_report)
     if not answer.ok:
         return print_problems({host: answer.problem})
     try:
         with steps() as report:
-            lab_transfer.open_here(classroom, local_lab, host, file, report)
+            fetch_and_return_lab.open_here(classroom, local_lab, host, file, report)
     except WaitTimeoutError as problem:
-        if lab_transfer.guest(classroom, local_lab) is None:
+        if fetch_and_return_lab.guest(classroom, local_lab) is None:
             raise  # the trainer's own lab could not be kept, and is still here
         click.echo(tr("It is as broken here as it was there: {problem}", problem=problem))
-    guest = lab_transfer.guest(classroom, local_lab)
+    guest = fetch_and_return_lab.guest(classroom, local_lab)
     assert guest is not None
     message = tr(
         "The lab of {host} stands here now; yours is kept. Look at it: {look}\nOnce it is repaired: {back}\n"
@@ -76,21 +76,21 @@ def fetch(classroom: Classroom, host: str, lab: str) -> int:
 @host_argument
 def return_(classroom: Classroom, host: str, lab: str) -> int:
     from labhelpers.lab.lab import open_lab
-    from labhelpers.trainer.classroom import lab_transfer
+    from labhelpers.trainer.classroom import fetch_and_return_lab
 
     classroom.chosen([host])
     local_lab = open_lab(lab)
-    lab_transfer.require_guest(classroom, local_lab, host)
-    remote_snapshots = lab_transfer.snapshots_there(classroom, host)
+    fetch_and_return_lab.require_guest(classroom, local_lab, host)
+    remote_snapshots = fetch_and_return_lab.snapshots_there(classroom, host)
     if not remote_snapshots.ok:
         return print_problems({host: remote_snapshots.problem})
     with steps() as report:
-        file = lab_transfer.pack(classroom, local_lab, host, remote_snapshots, report)
+        file = fetch_and_return_lab.pack(classroom, local_lab, host, remote_snapshots, report)
     with host_steps([host], "take_lab.yml") as host_report:
-        answer = lab_transfer.give_back(classroom, host, file, host_report)
+        answer = fetch_and_return_lab.give_back(classroom, host, file, host_report)
     exit_status = print_answers({host: answer})
     if answer.ok:
         with steps() as report:
-            result = lab_transfer.restore_own_state(classroom, local_lab, report)
+            result = fetch_and_return_lab.restore_own_state(classroom, local_lab, report)
         click.echo(result.describe())
     return exit_status

@@ -17,8 +17,8 @@ from labhelpers.common.i18n import LazyText, duration, tr
 from labhelpers.trainer.classroom.current_inventory import CLASS_FILE, VARIABLE, select
 
 if TYPE_CHECKING:
-    from labhelpers.trainer.classroom.ansible import HostProgressCallback, HostResult
     from labhelpers.trainer.classroom.inventory import Classroom
+    from labhelpers.trainer.classroom.run_playbook import HostProgressCallback, HostResult
 
 ALL = "all"
 
@@ -123,7 +123,7 @@ def host_steps(names: Sequence[str], playbook: str) -> Iterator[HostProgressCall
     from rich.console import Console
     from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn
 
-    from labhelpers.trainer.classroom.ansible import task_count
+    from labhelpers.trainer.classroom.run_playbook import task_count
 
     step_count = task_count(playbook)
     columns = (TextColumn("{task.description}"), BarColumn(), TimeElapsedColumn(), TextColumn("{task.fields[step]}"))

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 
 import click
 
+from labhelpers.cli.class_batch_run import run
+from labhelpers.cli.class_lab_transfer import fetch, return_
 from labhelpers.cli.class_options import class_option, host_steps, hosts_argument, print_answers, print_problems
-from labhelpers.cli.class_run import run
-from labhelpers.cli.class_transfer import fetch, return_
-from labhelpers.cli.command_decorators import workshop_command
+from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import ALIASES, EXISTING_FILE, force_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps
 from labhelpers.cli.shift import shift_options
@@ -62,9 +62,9 @@ def class_() -> None:
 @class_option
 @hosts_argument(required=False)
 def check(classroom: Classroom, hosts: list[str]) -> int:
-    from labhelpers.trainer.classroom.ansible import play
     from labhelpers.trainer.classroom.course_bundle import course_commit
     from labhelpers.trainer.classroom.preflight import course_text, facts, unfit
+    from labhelpers.trainer.classroom.run_playbook import play
 
     answers = play(classroom, "check.yml", only=hosts)
     commit, rows = course_commit(), []
@@ -91,9 +91,9 @@ def check(classroom: Classroom, hosts: list[str]) -> int:
 @class_option
 @hosts_argument(required=False)
 def setup(classroom: Classroom, hosts: list[str]) -> int:
-    from labhelpers.trainer.classroom.ansible import play
     from labhelpers.trainer.classroom.course_bundle import prepare
     from labhelpers.trainer.classroom.preflight import unfit
+    from labhelpers.trainer.classroom.run_playbook import play
 
     check_results = play(classroom, "check.yml", only=hosts)
     unfit_hosts = unfit(check_results)
@@ -172,7 +172,7 @@ def cards(classroom: Classroom) -> None:
 
 def _run_on_hosts(classroom: Classroom, hosts: list[str], *words: str) -> int:
     """Run a command of the workshop on the machines, and print their answers."""
-    from labhelpers.trainer.classroom.ansible import play
+    from labhelpers.trainer.classroom.run_playbook import play
 
     names = [host.name for host in classroom.chosen(hosts)]
     with host_steps(names, "command.yml") as report:

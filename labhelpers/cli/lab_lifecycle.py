@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.command_decorators import workshop_command
+from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import json_option, lab_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps, warn
 from labhelpers.common import json_output_schemas
@@ -209,7 +209,7 @@ def status(lab: str, as_json: bool) -> None:
     from labhelpers.course.challenges.state import reminder
     from labhelpers.lab.lab import Lab
     from labhelpers.lab.nodes.topology import load_topology
-    from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
+    from labhelpers.lifecycle.snapshots.interrupted_warning import unfinished_text
     from labhelpers.lifecycle.status import lab_status
 
     topology = load_topology(lab)

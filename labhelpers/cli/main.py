@@ -21,7 +21,7 @@ from typing import Any
 
 import click
 
-from labhelpers.cli.command_decorators import NO_REWRAP
+from labhelpers.cli.command_help import NO_REWRAP
 from labhelpers.cli.options import ALIASES
 from labhelpers.common import json_output_schemas
 from labhelpers.common.command_hints import command_hint, program
@@ -48,7 +48,7 @@ GROUPS = {
         "ssh-config": "ssh:ssh_config",
     },
     tr("Course"): {
-        "check": "check:check",
+        "check": "chapter_checks:check",
         "challenge": "challenge:challenge",
         "case-study": "challenge:case_study",
         "shift": "shift:shift",
@@ -65,7 +65,7 @@ GROUPS = {
         "book": "book:book",
         "slides": "slides:slides",
     },
-    tr("Maintenance"): {"notebooks": "notebooks:notebooks", "test": "run_tests:test"},
+    tr("Maintenance"): {"notebooks": "generate_notebooks:notebooks", "test": "run_tests:test"},
 }
 """The commands by group, in the order of the help, each as ``module:function`` in this package."""
 COMMANDS = {name: location for group in GROUPS.values() for name, location in group.items()}

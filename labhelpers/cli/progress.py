@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.command_decorators import workshop_command
+from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common import json_output_schemas

@@ -8,7 +8,7 @@ from typing import Any
 import click
 from click.shell_completion import CompletionItem
 
-from labhelpers.cli.command_decorators import workshop_command
+from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import FILE, json_option
 from labhelpers.cli.simulate_options import cluster_options
 from labhelpers.common.errors import UsageError
@@ -130,7 +130,7 @@ def simulate(
         raise UsageError(tr("--recommend needs an objective, such as --rto 30 --rpo 0."))
     runs = runs or (RUNS if has_objectives or against else TABLE_RUNS)
     with Simulator(range(seed, seed + runs)) as simulator:
-        from labhelpers.cli.simulate_report import Report
+        from labhelpers.cli.simulate_and_print import Report
         from labhelpers.simulation.report.cluster_cli_options import ClusterOptions
         from labhelpers.simulation.report.cluster_spec import describe, describe_other
         from labhelpers.simulation.report.objectives import objectives_for, select_scenarios

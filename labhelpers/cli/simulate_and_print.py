@@ -13,7 +13,6 @@ from labhelpers.cli import simulate_json, simulate_output
 from labhelpers.common import json_output_schemas
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report import formatting
-from labhelpers.simulation.report.advice import Paragraph, recommendation_paragraphs, verdict_paragraphs
 from labhelpers.simulation.report.apply_setting_changes import Change, assignments
 from labhelpers.simulation.report.clamped_settings import effective_settings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
@@ -24,6 +23,7 @@ from labhelpers.simulation.report.recommendation import recommend
 from labhelpers.simulation.report.remedies import Remedy, find_remedy
 from labhelpers.simulation.report.scenario_results import ScenarioResult, Surprise, surprises
 from labhelpers.simulation.report.scenarios import Scenario
+from labhelpers.simulation.report.verdict_text import Paragraph, recommendation_paragraphs, verdict_paragraphs
 
 OBJECTIVES_MISSED = 3
 """The exit status. It differs from 1, so that a script can tell a verdict from a failure."""
@@ -44,7 +44,7 @@ class Report:
         self, simulator: Simulator, spec: ClusterSpec, sources: Sequence[str], as_json: bool, page: Path | None
     ) -> None:
         if page:
-            from labhelpers.recording.charts.simulation_page import require_place
+            from labhelpers.recording.charts.simulation_report_page import require_place
 
             require_place(page)
         self._simulator, self._spec, self._page = simulator, spec, page
@@ -142,7 +142,7 @@ class Report:
             LabError: A simulation has failed. With JSON, the document says so instead, and the exit status is 1.
         """
         if self._page:
-            from labhelpers.recording.charts.simulation_page import write_page
+            from labhelpers.recording.charts.simulation_report_page import write_page
 
             write_page(
                 self._page,

@@ -7,7 +7,7 @@ import shutil
 
 import click
 
-from labhelpers.cli.command_decorators import workshop_command
+from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import complete_nodes, lab_option, warn_if_unfinished
 from labhelpers.common import command_hints
 from labhelpers.common.errors import HostError, LabError, LabNotFoundError
@@ -28,7 +28,7 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
 
     from labhelpers.lab import exam_mode
     from labhelpers.lab.nodes.containers import Containers
-    from labhelpers.lab.nodes.host import bridge_is_up
+    from labhelpers.lab.nodes.host_machine import bridge_is_up
     from labhelpers.lab.nodes.topology import load_topology
 
     topology = load_topology(lab)

@@ -9,7 +9,7 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
-from labhelpers.cli.command_decorators import workshop_command
+from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.lab_lifecycle import ensure_up
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import warn
@@ -46,7 +46,7 @@ def start(lab: str, language: Language | None, port: int, no_browser: bool) -> N
 
     from labhelpers.course.execution.kernel_setup import ensure_kernels, environment
     from labhelpers.jupyter import jupyterlab_settings, server_extension
-    from labhelpers.lab.nodes.host import require_root_without_terminal
+    from labhelpers.lab.nodes.host_machine import require_root_without_terminal
 
     first_chapter = chapter_files()[0]
     require_root_without_terminal()

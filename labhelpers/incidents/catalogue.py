@@ -13,7 +13,7 @@ from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.incidents.actions import Action, action_for
 from labhelpers.incidents.journal import Group, Incident
-from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.incidents.prediction import SimQuery
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.named_incidents import NAMED_INCIDENTS, TargetKind

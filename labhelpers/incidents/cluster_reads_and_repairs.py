@@ -13,9 +13,9 @@ from datetime import datetime
 from labhelpers.common.errors import EtcdUnreachableError, LabError, PatroniRefusedError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.incidents import safe_reinit
-from labhelpers.incidents.member_details import read_member_details
+from labhelpers.incidents import prepare_reinit
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
+from labhelpers.incidents.read_prediction_inputs import read_member_details
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis import Problem, health_problems, rejoin, why_etcd_fails
 from labhelpers.lab.lab import Lab
@@ -196,7 +196,7 @@ class LiveCluster:
             CopyImpossibleError: It could not.
             LabError: Patroni does not answer.
         """
-        safe_reinit.check_new_copy(self._lab, self._nodes, node, with_backup=with_backup)
+        prepare_reinit.check_new_copy(self._lab, self._nodes, node, with_backup=with_backup)
 
     def keep_old_data(self, node: str) -> str:
         """Stop a member's PostgreSQL, and copy its data aside.
@@ -210,7 +210,7 @@ class LiveCluster:
         Raises:
             CopyImpossibleError: The copy could not be made.
         """
-        return safe_reinit.keep_old_data(self._lab, self._nodes, node)
+        return prepare_reinit.keep_old_data(self._lab, self._nodes, node)
 
     def reinitialize(self, node: str) -> None:
         """Ask Patroni to delete a member's data and copy it again.

@@ -21,7 +21,7 @@ from labhelpers.incidents.deferred_signals import signals_blocked
 from labhelpers.incidents.eventlog import say
 from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.incidents.target_selection import choose, groups_of
 
 DEFAULT_MINUTES = 5.0

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labhelpers.incidents.client_namespace import ClientNetwork
-from labhelpers.incidents.live_cluster import LiveCluster
+from labhelpers.incidents.cluster_reads_and_repairs import LiveCluster
 from labhelpers.incidents.network_faults import HostNetwork
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers

@@ -16,7 +16,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.incidents.safe_reinit import CopyImpossibleError
+from labhelpers.incidents.prepare_reinit import CopyImpossibleError
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis import Problem
 

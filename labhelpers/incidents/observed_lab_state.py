@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from labhelpers.incidents.journal import Incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.prediction import PredictionInput, Settings
-from labhelpers.incidents.prediction.from_lab import LONG_AGO_SECONDS
+from labhelpers.incidents.prediction.query_from_lab_state import LONG_AGO_SECONDS
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.nodes.topology import Topology

@@ -16,10 +16,10 @@ from typing import Any
 import msgspec
 
 from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.incidents.prediction import Settings, SimQuery, healthy
 from labhelpers.incidents.prediction.cached_predictor import TABLE
-from labhelpers.incidents.prediction.from_lab import DEBIANS
+from labhelpers.incidents.prediction.query_from_lab_state import DEBIANS
 from labhelpers.incidents.target_selection import choose
 from labhelpers.lab.nodes.topology import Topology, load_topology
 from labhelpers.simulation.model import RUNS

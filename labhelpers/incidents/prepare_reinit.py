@@ -17,7 +17,7 @@ from labhelpers.lab.nodes.ssh import Nodes
 
 COPY_SECONDS = 120.0
 """The timeout for reading or copying all data of a member."""
-_CHECK = files(__package__).joinpath("check_new_copy.py").read_text(encoding="utf-8")
+_CHECK = files(__package__).joinpath("reinit_precheck.py").read_text(encoding="utf-8")
 """Read at the import, because the clone may be moved or deleted during an incident."""
 _KEEP = """\
 set -e

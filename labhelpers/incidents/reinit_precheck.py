@@ -1,7 +1,7 @@
 """Checks that Patroni could copy the leader's data to this node. It changes no data.
 
 This program runs on the node, as ``postgres`` and with the node's own Python, so that the password stays there:
-``python3 check_new_copy.py PATRONI_FILE SOURCE_HOST:PORT DYNAMIC_POSTGRESQL_SECTION_AS_JSON [--backup]``. If a copy
+``python3 reinit_precheck.py PATRONI_FILE SOURCE_HOST:PORT DYNAMIC_POSTGRESQL_SECTION_AS_JSON [--backup]``. If a copy
 would fail, it prints the kind of obstacle and its details, and exits with status 1.
 """
 

@@ -15,7 +15,7 @@ from labhelpers.common.i18n import LazyText, state_text, tr
 from labhelpers.incidents.catalogue import title_of
 from labhelpers.incidents.errors import IncidentNotPossibleError
 from labhelpers.incidents.journal import Group
-from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.lab.nodes.topology import Role, Topology
 from labhelpers.simulation.named_incidents import TargetKind
 

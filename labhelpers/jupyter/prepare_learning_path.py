@@ -21,7 +21,7 @@ from labhelpers.common.command_hints import command_hint, default_lab
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import language, speaking, tr
 from labhelpers.course.authoring.find_chapters import PATHS
-from labhelpers.course.authoring.start_state_cells import FIRST_THAT_CHANGES
+from labhelpers.course.authoring.find_start_state_cells import FIRST_THAT_CHANGES
 from labhelpers.course.execution.start_states import is_at_start
 from labhelpers.lab.lab import open_lab
 from labhelpers.lab.lock import locked, say_waiting

@@ -1,7 +1,7 @@
 """A Jupyter server extension with the course's addresses, which also keeps unedited chapters unchanged on disk.
 
 ``/workshop`` leads to the first chapter in the language that the browser asks for, unless ``workshop start
---language`` chose one. ``/workshop/paths/NAME`` prepares the lab for a learning path (``prepare_path``).
+--language`` chose one. ``/workshop/paths/NAME`` prepares the lab for a learning path (``prepare_learning_path``).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from labhelpers.common.i18n import Language, language, tr
 from labhelpers.course.authoring.find_chapters import chapter_files
 from labhelpers.course.authoring.generate_notebooks import LANGUAGE_INFO
 from labhelpers.jupyter.jupyterlab_settings import first_page
-from labhelpers.jupyter.prepare_path import PreparePathHandler
+from labhelpers.jupyter.prepare_learning_path import PreparePathHandler
 
 PATH = "/workshop"
 CHOSEN = "WORKSHOP_START_LANGUAGE"

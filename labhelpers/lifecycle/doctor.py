@@ -20,7 +20,7 @@ from labhelpers.common.command_hints import MAIN, command_hint, program
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import log_file
 from labhelpers.common.paths import STATE
-from labhelpers.lab.nodes.host import RootNeedsPasswordError, as_root, require_root_without_terminal
+from labhelpers.lab.nodes.host_machine import RootNeedsPasswordError, as_root, require_root_without_terminal
 from labhelpers.lab.playbook.files import kernel_features, preflight
 
 MEMORY_MB_NEEDED = 2000

@@ -14,7 +14,7 @@ from typing import Any
 from labhelpers.common.i18n import LANGUAGES, LazyText
 from labhelpers.incidents.catalogue import BY_HAND, CATALOGUE
 from labhelpers.incidents.journal import Incident
-from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.incidents.prediction import SimQuery, healthy, predict
 from labhelpers.recording.manual_freezes import manual_mark
 from labhelpers.recording.outage import last_holder

@@ -19,9 +19,9 @@ from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.prediction import cached_predictor
-from labhelpers.incidents.prediction.simulation_input import parts_of
+from labhelpers.incidents.prediction.query_definition import parts_of
 from labhelpers.recording import charts
-from labhelpers.recording.batch_parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
+from labhelpers.recording.apply_batch_parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
 from labhelpers.recording.client_impact import Cost, await_commit, cost_of
 from labhelpers.recording.comparison import compare, writers
 from labhelpers.recording.outage import Outage, measure_outage

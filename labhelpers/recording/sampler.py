@@ -25,11 +25,11 @@ import httpx
 
 from labhelpers.lab.clients.endpoint_discovery import Service, etcd_service, patroni_service
 from labhelpers.lab.nodes.container_states import StatesReader
-from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.host_machine import bridge_is_up
 from labhelpers.recording import record_types
 from labhelpers.recording.leader_key_watch import KeyWatch
-from labhelpers.recording.patroni_sample import read_answer
-from labhelpers.recording.postgres_probe import PostgresProbe
+from labhelpers.recording.parse_patroni_sample import read_answer
+from labhelpers.recording.postgres_fallback_probe import PostgresProbe
 from labhelpers.recording.record_types import EtcdSample, KeyEvent, MemberSample, NodeChange, NodeState, Record
 from labhelpers.recording.recorder_stalls import BEAT_SECONDS, SAMPLER, Heartbeat
 

@@ -28,6 +28,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.simulation.engine.patroni_loader import make_importable
+from labhelpers.simulation.group_runs_by_outcome import SimulationSummary
 from labhelpers.simulation.model import (
     CLIENT,
     DcsSettings,
@@ -39,7 +40,6 @@ from labhelpers.simulation.model import (
     NotSimulatedError,
     SimulatedCluster,
 )
-from labhelpers.simulation.summary import SimulationSummary
 from labhelpers.simulation.trace import Outcome, Trace
 
 if TYPE_CHECKING:

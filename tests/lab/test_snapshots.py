@@ -29,7 +29,7 @@ from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.disks import shift_uids
 from labhelpers.lifecycle.snapshots.errors import BadArchiveError, UnknownSnapshotError
-from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
+from labhelpers.lifecycle.snapshots.interrupted_warning import is_interrupted
 from labhelpers.lifecycle.snapshots.records import (
     AUTOMATIC_KEPT,
     FRESH,

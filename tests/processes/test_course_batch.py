@@ -119,7 +119,7 @@ def test_what_a_trainee_left_in_the_notebook_is_neither_run_nor_removed(tmp_path
 
 
 def test_a_notebook_is_not_written_for_each_cell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("labhelpers.course.execution.papermill_engine.SAVE_EVERY_SECONDS", 3600)
+    monkeypatch.setattr("labhelpers.course.execution.papermill_save_throttling.SAVE_EVERY_SECONDS", 3600)
     output = tmp_path / "out" / "00_first.ipynb"
     add_chapter(tmp_path, "00_first", "print(6 * 7 * 10**9)", f"assert str(42 * 10**9) not in open('{output}').read()")
     assert run(tmp_path, output.parent).passed

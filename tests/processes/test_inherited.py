@@ -18,7 +18,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.course.execution import kernel_setup
 from labhelpers.course.execution.execute_notebook import execute_notebook
 from labhelpers.jupyter.jupyterlab_settings import terminal_files
-from labhelpers.jupyter.magics.run_host_script import host_environment, run_on_host
+from labhelpers.jupyter.magics.run_local_script import host_environment, run_on_host
 from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, load_topology
 from labhelpers.lifecycle import file_ownership
 from labhelpers.recording.outage_summary import without_commit
@@ -81,7 +81,7 @@ def test_the_nodes_are_asked_past_the_sites_proxy(monkeypatch: pytest.MonkeyPatc
 
 def test_a_command_of_root_depends_neither_on_the_umask_nor_on_a_directory_that_is_gone(tmp_path: Path) -> None:
     script = (
-        "import os, sys\nfrom labhelpers.lab.nodes.host import as_root\n"
+        "import os, sys\nfrom labhelpers.lab.nodes.host_machine import as_root\n"
         "os.umask(0o077)\nos.mkdir(sys.argv[1])\nos.chdir(sys.argv[1])\nos.rmdir(sys.argv[1])\n"
         "print(as_root(['sh', '-c', 'pwd; umask']).stdout)\n"
     )

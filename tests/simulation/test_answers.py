@@ -19,7 +19,7 @@ from labhelpers.incidents.prediction import (
     predict,
 )
 from labhelpers.incidents.prediction.cached_predictor import TABLE, simulated
-from labhelpers.incidents.prediction.from_lab import DEBIANS
+from labhelpers.incidents.prediction.query_from_lab_state import DEBIANS
 from labhelpers.incidents.prediction.worker import answer
 from labhelpers.simulation import Fault
 from labhelpers.simulation.model import RUNS

@@ -14,9 +14,9 @@ from labhelpers.incidents.journal import Journal
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.network_faults import Direction
 from labhelpers.incidents.prediction import Settings
-from labhelpers.incidents.prediction.from_lab import DEBIANS
+from labhelpers.incidents.prediction.query_from_lab_state import DEBIANS
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
-from labhelpers.incidents.safe_reinit import CopyImpossibleError
+from labhelpers.incidents.prepare_reinit import CopyImpossibleError
 from labhelpers.lab.cluster_state import Cluster, Member, health
 from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.nodes.topology import load_topology

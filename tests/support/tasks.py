@@ -9,8 +9,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labhelpers.course.authoring.chapter_source import read_chapter
-from labhelpers.course.authoring.chapter_tasks import tasks_of
 from labhelpers.course.authoring.find_chapters import chapter_files, choose
+from labhelpers.course.authoring.find_tasks import tasks_of
 from labhelpers.course.checks import find_check
 from labhelpers.course.toolkit.check_spec import TASK, Check
 from labhelpers.course.toolkit.transient_task_checks import QuestionCheck

@@ -33,7 +33,7 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.nodes.topology import scratch_lab_name
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
+from labhelpers.lifecycle.snapshots.interrupted_warning import is_interrupted
 from labhelpers.lifecycle.snapshots.records import Snapshot, read_position, read_snapshots
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.dice import dice

@@ -10,7 +10,7 @@ import pytest
 
 from labhelpers.common import state_files
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.challenges.case_study_failure import explain
+from labhelpers.course.challenges.case_study_failure_report import explain
 from labhelpers.course.challenges.case_study_reset import Baseline, config_changes, read_baseline
 from labhelpers.course.challenges.case_study_verdict import Verdict
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest

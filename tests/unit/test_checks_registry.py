@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.cli.check import check as check_command
+from labhelpers.cli.chapter_checks import check as check_command
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course import chapters as chapter_package

@@ -16,16 +16,16 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.cli import class_run
+from labhelpers.cli import class_batch_run
 from labhelpers.cli.classroom import class_
 from labhelpers.common.errors import UsageError, WaitTimeoutError
 from labhelpers.common.state_files import StateFileDamagedError
 from labhelpers.course.authoring.find_chapters import clone_root
 from labhelpers.trainer.batch.resume import RunRequest, begin
-from labhelpers.trainer.classroom import batches, current_inventory, lab_transfer
-from labhelpers.trainer.classroom.ansible import HostResult, play
+from labhelpers.trainer.classroom import batches, current_inventory, fetch_and_return_lab
 from labhelpers.trainer.classroom.batches import BATCH, STATE, BatchState, class_summary, last_batch, new_batch, take_in
 from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
+from labhelpers.trainer.classroom.run_playbook import HostResult, play
 from tests.support.scripted_lab import lab
 from tests.unit.test_snapshots_records import SNAPSHOT
 
@@ -119,9 +119,9 @@ def test_a_missed_answer_does_not_end_the_batch(
 ) -> None:
     looks = iter(seen)
     monkeypatch.setattr(batches, "states", lambda *_: dict(zip(("ada", "bob"), next(looks), strict=True)))
-    monkeypatch.setattr(class_run, "POLL_SECONDS", 0)
-    monkeypatch.setattr(class_run, "UNREACHABLE_TIMEOUT_SECONDS", patience)
-    assert class_run._follow(classroom, new_batch(classroom, [], ["07"], 1, "en"), ["ada", "bob"]) == problems
+    monkeypatch.setattr(class_batch_run, "POLL_SECONDS", 0)
+    monkeypatch.setattr(class_batch_run, "UNREACHABLE_TIMEOUT_SECONDS", patience)
+    assert class_batch_run._follow(classroom, new_batch(classroom, [], ["07"], 1, "en"), ["ada", "bob"]) == problems
     assert next(looks, None) is None
 
 
@@ -246,33 +246,35 @@ def test_only_the_trainee_whose_lab_stands_here_gets_it_back(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     layers = ["bobs", "image"]
-    monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: tuple(layers))
+    monkeypatch.setattr(fetch_and_return_lab, "present_layers", lambda lab: tuple(layers))
     with pytest.raises(UsageError, match="class fetch ada"):
-        lab_transfer.require_guest(classroom, lab(), "ada")
-    lab_transfer.note_guest(classroom, lab_transfer.Guest("bob", "bobs", "mine"))
+        fetch_and_return_lab.require_guest(classroom, lab(), "ada")
+    fetch_and_return_lab.note_guest(classroom, fetch_and_return_lab.Guest("bob", "bobs", "mine"))
     with pytest.raises(UsageError, match="is that of bob"):
-        lab_transfer.require_guest(classroom, lab(), "ada")
+        fetch_and_return_lab.require_guest(classroom, lab(), "ada")
     note = classroom.directory / "saves" / "guest.json"
     note_text = note.read_text(encoding="utf-8")
     note.write_text("{", encoding="utf-8")
-    assert lab_transfer.guest(classroom, lab()) is None
+    assert fetch_and_return_lab.guest(classroom, lab()) is None
     note.write_text(note_text, encoding="utf-8")
     layers.remove("bobs")  # as after a `goto`: the trainer's own lab belongs to no trainee
     with pytest.raises(UsageError, match="class fetch bob"):
-        lab_transfer.require_guest(classroom, lab(), "bob")
+        fetch_and_return_lab.require_guest(classroom, lab(), "bob")
 
 
 def test_a_returned_lab_is_still_its_trainees_after_a_snapshot_that_merged_its_layers(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     layers = ["bobs", "image"]
-    monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: tuple(layers))
-    monkeypatch.setattr(lab_transfer.operations, "save", lambda *_, **__: layers.__setitem__(slice(None), ["merged"]))
-    monkeypatch.setattr(lab_transfer.operations, "find", lambda *_: replace(SNAPSHOT, layers=tuple(layers)))
-    monkeypatch.setattr(lab_transfer.export_import, "export", lambda snapshot, paths, file, **_: file)
-    lab_transfer.note_guest(classroom, lab_transfer.Guest("bob", "bobs", "mine"))
-    lab_transfer.pack(classroom, lab(), "bob", HostResult(ok=True, reachable=True))
-    assert lab_transfer.guest(classroom, lab()) == lab_transfer.Guest("bob", "merged", "mine")
+    monkeypatch.setattr(fetch_and_return_lab, "present_layers", lambda lab: tuple(layers))
+    monkeypatch.setattr(
+        fetch_and_return_lab.operations, "save", lambda *_, **__: layers.__setitem__(slice(None), ["merged"])
+    )
+    monkeypatch.setattr(fetch_and_return_lab.operations, "find", lambda *_: replace(SNAPSHOT, layers=tuple(layers)))
+    monkeypatch.setattr(fetch_and_return_lab.export_import, "export", lambda snapshot, paths, file, **_: file)
+    fetch_and_return_lab.note_guest(classroom, fetch_and_return_lab.Guest("bob", "bobs", "mine"))
+    fetch_and_return_lab.pack(classroom, lab(), "bob", HostResult(ok=True, reachable=True))
+    assert fetch_and_return_lab.guest(classroom, lab()) == fetch_and_return_lab.Guest("bob", "merged", "mine")
 
 
 @pytest.mark.parametrize("arrived", [False, True])
@@ -282,15 +284,15 @@ def test_fetch_does_not_blame_the_trainee_for_a_lab_of_the_trainers(
 ) -> None:
     def open_here(classroom: Classroom, *_: object) -> None:
         if arrived:
-            lab_transfer.note_guest(classroom, lab_transfer.Guest("ada", "adas", "mine"))
+            fetch_and_return_lab.note_guest(classroom, fetch_and_return_lab.Guest("ada", "adas", "mine"))
         raise WaitTimeoutError("2 replicas", 60, "1")
 
     monkeypatch.setattr("labhelpers.lab.lab.open_lab", lambda name: lab())
-    monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: ("adas",))
+    monkeypatch.setattr(fetch_and_return_lab, "present_layers", lambda lab: ("adas",))
     monkeypatch.setattr(
-        lab_transfer, "fetch", lambda *_: (HostResult(ok=True, reachable=True), tmp_path / "ada.tar.gz")
+        fetch_and_return_lab, "fetch", lambda *_: (HostResult(ok=True, reachable=True), tmp_path / "ada.tar.gz")
     )
-    monkeypatch.setattr(lab_transfer, "open_here", open_here)
+    monkeypatch.setattr(fetch_and_return_lab, "open_here", open_here)
     (tmp_path / "class.yml").write_text("all: {hosts: {ada: }}", encoding="utf-8")
     result = CliRunner().invoke(class_, ["fetch", "ada", "--inventory", str(tmp_path / "class.yml")])
     assert isinstance(result.exception, WaitTimeoutError) != arrived

@@ -13,7 +13,7 @@ from jinja2 import Template
 from labhelpers.common.errors import HostError
 from labhelpers.lab.nodes.topology import PLAYBOOK
 from labhelpers.trainer.classroom import course_bundle
-from labhelpers.trainer.classroom.ansible import PLAYBOOKS
+from labhelpers.trainer.classroom.run_playbook import PLAYBOOKS
 
 
 def git(clone: Path, *arguments: str) -> str:

@@ -9,8 +9,8 @@ import pytest
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_source import Chapter, read_chapter
-from labhelpers.course.authoring.chapter_tasks import notebook_cells, tasks_of
 from labhelpers.course.authoring.find_chapters import read_course
+from labhelpers.course.authoring.find_tasks import notebook_cells, tasks_of
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import checks_of, find_check, run_check
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, QuestionCheck

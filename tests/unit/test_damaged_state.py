@@ -39,7 +39,7 @@ from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, S
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch
 from labhelpers.trainer.batch.resume import RunRequest, last_unfinished, read_record, read_request
 from labhelpers.trainer.classroom.batches import Batch
-from labhelpers.trainer.classroom.lab_transfer import Guest
+from labhelpers.trainer.classroom.fetch_and_return_lab import Guest
 from tests.support.disk_lab import go, make_lab
 
 PACKAGE = Path(labhelpers.__file__).parent

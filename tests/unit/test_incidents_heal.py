@@ -29,7 +29,7 @@ from labhelpers.incidents.errors import AutoUndoNotRunningError, JournalUnwritab
 from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.heal import HealReport, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
-from labhelpers.incidents.safe_reinit import CopyImpossibleError
+from labhelpers.incidents.prepare_reinit import CopyImpossibleError
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.lab.diagnosis import Problem
 from tests.support.clock import Clock

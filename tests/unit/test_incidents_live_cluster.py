@@ -8,7 +8,7 @@ from typing import Any
 import httpx
 
 from labhelpers.common.errors import PatroniUnreachableError
-from labhelpers.incidents.live_cluster import LiveCluster
+from labhelpers.incidents.cluster_reads_and_repairs import LiveCluster
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.nodes.containers import Containers

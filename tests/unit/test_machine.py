@@ -20,8 +20,8 @@ from labhelpers.common.i18n import state_text
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.jupyter.server_extension import ssh_destination
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.nodes import host
-from labhelpers.lab.nodes.host import SUDO_REFUSED, RootNeedsPasswordError, as_root
+from labhelpers.lab.nodes import host_machine
+from labhelpers.lab.nodes.host_machine import SUDO_REFUSED, RootNeedsPasswordError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lab.playbook.files import kernel_features, preflight
 from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, room
@@ -103,13 +103,13 @@ def test_a_bridge_alone_is_no_network(state: Path, monkeypatch: pytest.MonkeyPat
     """lxc-net makes the default lab's bridge at each boot, without the lab's rules."""
     main, routes = load_topology("main"), state / "route"
     (state / main.bridge / "bridge").mkdir(parents=True)
-    monkeypatch.setattr(host, "NETWORK_DEVICES", state)
-    monkeypatch.setattr(host, "ROUTES", routes)
+    monkeypatch.setattr(host_machine, "NETWORK_DEVICES", state)
+    monkeypatch.setattr(host_machine, "ROUTES", routes)
     of_the_bridge = "Iface\tDestination\tGateway\nlxcbr0\t0003000A\t00000000\n"
     routes.write_text(of_the_bridge)
-    assert not host.network_is_up(main)
+    assert not host_machine.network_is_up(main)
     routes.write_text(f"{of_the_bridge}*\t0003000A\t00000000\n")
-    assert host.network_is_up(main)
+    assert host_machine.network_is_up(main)
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ import pytest
 
 from labhelpers.common.errors import UsageError
 from labhelpers.incidents.prediction import Timing
-from labhelpers.recording.batch_parameters import LEAST_RATE, Lease, ordinary_client, set_lease
+from labhelpers.recording.apply_batch_parameters import LEAST_RATE, Lease, ordinary_client, set_lease
 from labhelpers.recording.outage import PACES_IN_A_GAP
 
 

@@ -10,7 +10,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.nodes import container_states
 from labhelpers.lab.nodes.container_states import StatesReader, find_cgroup
 from labhelpers.lab.nodes.topology import load_topology
-from labhelpers.recording.patroni_sample import read_answer
+from labhelpers.recording.parse_patroni_sample import read_answer
 from labhelpers.recording.record_types import MemberSample
 from labhelpers.recording.sampler import QuorumJudge, Sampler, lag_behind, read_etcd_status
 

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from labhelpers.common.paths import LabPaths
-from labhelpers.lab.nodes.host import as_root
+from labhelpers.lab.nodes.host_machine import as_root
 from labhelpers.lifecycle.snapshots import export_import
 from labhelpers.lifecycle.snapshots.disks import DiskError, archive_check
 from labhelpers.lifecycle.snapshots.disks.shift_uids import CAPABILITY, CAPABILITY_ROOT

@@ -14,7 +14,7 @@ import pytest
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.chapter_source import parse_chapter
 from labhelpers.course.toolkit.transient_task_checks import Goal, on, state, task
-from labhelpers.jupyter.magics import exercise, task_card
+from labhelpers.jupyter.magics import exercise, task_card_widget
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.exercise import ExerciseMagics, TaskNotDoneError
 from tests.support import scripted_lab
@@ -76,7 +76,7 @@ def notebook(monkeypatch: pytest.MonkeyPatch) -> Iterator[Notebook]:
     monkeypatch.setattr(exercise, "read_chapter", lambda _: parse_chapter(Path("07_test.md"), SOURCE))
     monkeypatch.setattr(exercise, "PROPAGATION_TIMEOUT_SECONDS", 0.0)
     monkeypatch.setattr(exercise, "TRAINEE_TIMEOUT_SECONDS", 0.0)
-    monkeypatch.setattr(task_card.TaskCard, "_watch", lambda _: None)
+    monkeypatch.setattr(task_card_widget.TaskCard, "_watch", lambda _: None)
     notebook = Notebook()
     lab = scripted_lab.lab(containers=SimpleNamespace(state=lambda node: notebook.states.get(node, "running")))
     notebook.magics = ExerciseMagics(None, NotebookSession(chapter="07", lab=lambda: lab))

@@ -10,7 +10,7 @@ import pytest
 
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.waiting import wait_until
-from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing
 from labhelpers.jupyter.widgets.partition import (
     Explorer,

@@ -17,9 +17,9 @@ from labhelpers.common.french_typography import french
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.chapter_source import Cell, Chapter
-from labhelpers.course.authoring.chapter_tasks import notebook_cells
-from labhelpers.course.authoring.exercise_prompt import with_prompt
+from labhelpers.course.authoring.exercise_cell_placeholder import with_prompt
 from labhelpers.course.authoring.find_chapters import PATH_TITLES, PATHS
+from labhelpers.course.authoring.find_tasks import notebook_cells
 from labhelpers.course.authoring.kernelspecs import KERNELS
 
 NAVIGATION_ID = "navigation"

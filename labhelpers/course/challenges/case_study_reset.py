@@ -25,7 +25,7 @@ from labhelpers.course.toolkit.check_helpers import leader_or_first, query_rows,
 from labhelpers.course.toolkit.check_spec import TASK
 from labhelpers.lab import trainee_progress
 from labhelpers.lab.lab import Lab
-from labhelpers.recording.batch_parameters import DEFAULT_TTL_SECONDS, Lease, set_lease
+from labhelpers.recording.apply_batch_parameters import DEFAULT_TTL_SECONDS, Lease, set_lease
 
 FILES = {
     PATRONI: f"systemctl reload {UNIT}",

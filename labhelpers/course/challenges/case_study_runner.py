@@ -16,7 +16,7 @@ from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.challenges import case_study_failure
+from labhelpers.course.challenges import case_study_failure_report
 from labhelpers.course.challenges.case_study_catalogue import CASE_STUDIES, find
 from labhelpers.course.challenges.case_study_reset import remember_settings, reset_settings
 from labhelpers.course.challenges.case_study_verdict import Verdict, is_trial_over, longest_pause
@@ -222,9 +222,11 @@ def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
     verdict = Verdict(trial, outage_seconds, lost_commits, commit_seconds, case_study.may_lose)
     if verdict.passed:
         return verdict
-    verdict = replace(verdict, explanation=case_study_failure.explain(verdict, outage, session.settings))
+    verdict = replace(verdict, explanation=case_study_failure_report.explain(verdict, outage, session.settings))
     page = lab.paths.log / time.strftime("case-study-%Y%m%d-%H%M%S.html")
-    state_files.write_text(page, case_study_failure.html_page(verdict, session.recording, outage, session.accounts))
+    state_files.write_text(
+        page, case_study_failure_report.html_page(verdict, session.recording, outage, session.accounts)
+    )
     return replace(verdict, page=page)
 
 

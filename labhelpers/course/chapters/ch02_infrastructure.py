@@ -9,7 +9,7 @@ from labhelpers.course.toolkit.check_helpers import on_cell, probe
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers
-from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.host_machine import bridge_is_up
 from labhelpers.lab.nodes.topology import load_topology, scratch_lab_name
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings, divergence_remedy
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings, divergence_remedy
 from labhelpers.course.chapters.shared_faults import (
     FROZEN_ETCD_MEMBER,
     PAUSED,

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import read_yaml
 from labhelpers.course.chapters.ch09_backups import names_stanza, read_stanza, stores_archiving
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
@@ -21,7 +21,7 @@ from labhelpers.course.toolkit.check_helpers import (
     run_probes,
 )
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.task_observations import dynamic_setting
+from labhelpers.course.toolkit.task_state_descriptions import dynamic_setting
 from labhelpers.course.toolkit.transient_task_checks import on, script_output, task
 from labhelpers.lab.clients.pgbackrest import STANZA
 from labhelpers.lab.diagnosis.node_reports import log_path

@@ -6,7 +6,7 @@ from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
@@ -21,7 +21,7 @@ from labhelpers.course.toolkit.challenge_spec import (
 )
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.task_observations import dynamic_setting
+from labhelpers.course.toolkit.task_state_descriptions import dynamic_setting
 from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings

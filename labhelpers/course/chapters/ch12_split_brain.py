@@ -7,7 +7,7 @@ settings again. The check ``12.restart`` therefore passes only during the chapte
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch06_dcs_loss import writers
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch11_synchronous_replication import settings

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch11_synchronous_replication import settings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS

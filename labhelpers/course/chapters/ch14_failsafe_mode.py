@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check

@@ -7,7 +7,7 @@ asynchronous again.
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
@@ -15,7 +15,7 @@ from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy,
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import api, primary_among
-from labhelpers.course.toolkit.task_observations import current_leader, dynamic_setting
+from labhelpers.course.toolkit.task_state_descriptions import current_leader, dynamic_setting
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings

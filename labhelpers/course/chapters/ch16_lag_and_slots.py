@@ -6,7 +6,7 @@ At its end a node accepts writes, every replication slot on the leader is active
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
 from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
-from labhelpers.course.toolkit.task_observations import listing
+from labhelpers.course.toolkit.task_state_descriptions import listing
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 

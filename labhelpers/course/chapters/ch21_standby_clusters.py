@@ -8,13 +8,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.shared_faults import UNREAD_SLOT, UNREAD_SLOT_GUIDANCE
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
 from labhelpers.course.toolkit.rest_conditions import STREAMS, api, primary_among
-from labhelpers.course.toolkit.task_observations import MEMBER_ROLES, dynamic_setting, listing
+from labhelpers.course.toolkit.task_state_descriptions import MEMBER_ROLES, dynamic_setting, listing
 from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 

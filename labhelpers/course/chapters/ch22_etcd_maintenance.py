@@ -9,13 +9,13 @@ from typing import Any
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch03_etcd import RESTARTS
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
-from labhelpers.course.toolkit.task_observations import MEMBER_ROLES, listing
+from labhelpers.course.toolkit.task_state_descriptions import MEMBER_ROLES, listing
 from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit.rest_conditions import LEADS, THREE_MEMBERS, api, members_with
-from labhelpers.course.toolkit.task_observations import current_leader
+from labhelpers.course.toolkit.task_state_descriptions import current_leader
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch03_etcd import cluster as etcd_cluster
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import rewind_findings
 from labhelpers.course.chapters.ch08_configuration import PARAMETER, parameters_of
 from labhelpers.course.chapters.ch09_backups import backup as full_backup

@@ -139,7 +139,7 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
     import papermill
     from nbclient.exceptions import DeadKernelError
 
-    from labhelpers.course.execution import papermill_engine
+    from labhelpers.course.execution import papermill_save_throttling
 
     for attempt in range(1, KERNEL_START_TRIES + 1):
         try:
@@ -147,7 +147,7 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
                 source,
                 output,
                 parameters=parameters,
-                engine_name=papermill_engine.NAME,
+                engine_name=papermill_save_throttling.NAME,
                 progress_bar=False,
                 cwd=cwd,
                 start_timeout=KERNEL_START_TIMEOUT_SECONDS,

@@ -14,8 +14,8 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import duration, language, tr
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.oncall.host_commands import HOST
-from labhelpers.course.oncall.points import describe_harm, explain
+from labhelpers.course.oncall.explain_score import describe_harm, explain
+from labhelpers.course.oncall.infer_lxc_commands import HOST
 from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT
 from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, ShellCommand, ShiftState
 from labhelpers.recording.record_types import Mark

@@ -19,9 +19,9 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import run_check
-from labhelpers.course.oncall import host_commands, report, shell_history, state
-from labhelpers.course.oncall.feedback import Feedback, describe
+from labhelpers.course.oncall import infer_lxc_commands, report, shell_history, state
 from labhelpers.course.oncall.outage_attribution import Count, divide
+from labhelpers.course.oncall.page_hints import Feedback, describe
 from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT, OnCallScenario
 from labhelpers.course.oncall.schedule import draw
 from labhelpers.course.oncall.state import POINTS, Call, changing
@@ -184,7 +184,7 @@ class ShiftRunner:
         earlier_shift = self._shift  # a request to go on counts only for a poll that began after it
         findings, config, records = self._findings(scenario), self._config(scenario), self._session.recording
         commands = shell_history.so_far(self._lab, earlier_shift.began)
-        commands |= host_commands.infer(records.node_changes, records.begin, earlier_shift.calls[-1].paged_at)
+        commands |= infer_lxc_commands.infer(records.node_changes, records.begin, earlier_shift.calls[-1].paged_at)
         with changing(self._lab.paths) as shift:
             call = shift.calls[-1]
             shift.commands = sorted({*shift.commands, *commands}, key=lambda command: command.at)

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from labhelpers.common.child_environment import as_child, for_python, python_argv
 from labhelpers.common.state_files import decode, read
-from labhelpers.incidents.prediction.simulation_input import SimQuery
+from labhelpers.incidents.prediction.query_definition import SimQuery
 from labhelpers.incidents.prediction.unmodelled import describe
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.prediction import Prediction

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from labhelpers import simulation
-from labhelpers.incidents.prediction.simulation_input import SimQuery
+from labhelpers.incidents.prediction.query_definition import SimQuery
 from labhelpers.incidents.prediction.unmodelled import MemberDetails, Unmodelled, find_unmodelled
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.simulation import CLIENT, Fault

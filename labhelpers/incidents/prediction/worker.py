@@ -10,10 +10,10 @@ import json
 import sys
 from dataclasses import asdict
 
-from labhelpers.incidents.prediction.simulation_input import parts_of
+from labhelpers.incidents.prediction.query_definition import parts_of
 from labhelpers.simulation import ImpossibleStateError, NotSimulatedError, simulate
+from labhelpers.simulation.group_runs_by_outcome import prediction_from
 from labhelpers.simulation.prediction import Prediction
-from labhelpers.simulation.summary import prediction_from
 
 
 def answer(text: str, runs: int) -> Prediction:

@@ -9,7 +9,7 @@ from typing import Any
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
-from labhelpers.jupyter.magics.command_advice import first_line_advice
+from labhelpers.jupyter.magics.wrong_cell_advice import first_line_advice
 
 
 class CellInterruptedError(LabError):

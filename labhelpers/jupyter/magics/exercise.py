@@ -13,18 +13,18 @@ from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import language, tr
 from labhelpers.course.authoring.chapter_source import read_chapter
-from labhelpers.course.authoring.chapter_tasks import ChapterTask, tasks_of
 from labhelpers.course.authoring.find_chapters import chapter_files, choose
+from labhelpers.course.authoring.find_tasks import ChapterTask, tasks_of
 from labhelpers.course.checks import PROPAGATION_TIMEOUT_SECONDS, Check, CheckFailedError, find_check, run_check
 from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
 from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_comment
 from labhelpers.jupyter.magics.base import NotebookSession, WorkshopMagics, is_typed
-from labhelpers.jupyter.magics.task_view import TaskView
+from labhelpers.jupyter.magics.task_card_html import TaskView
 from labhelpers.jupyter.widgets.output_style_and_updates import MUTED, STATUS, NotebookCanvas, card, draw_widget, escape
 from labhelpers.lab import trainee_progress
 
 if TYPE_CHECKING:
-    from labhelpers.jupyter.magics.task_card import TaskCard
+    from labhelpers.jupyter.magics.task_card_widget import TaskCard
 
 TRAINEE_TIMEOUT_SECONDS = 20.0
 """Seconds to wait for a trainee's own solution to take effect, such as a new copy of a replica. Running the
@@ -69,7 +69,7 @@ class ExerciseMagics(WorkshopMagics):
         if in_batch():
             NotebookCanvas().draw(view.as_html(), view.as_text())
             return
-        from labhelpers.jupyter.magics.task_card import TaskCard
+        from labhelpers.jupyter.magics.task_card_widget import TaskCard
         from labhelpers.lab.lab import Lab
 
         for shown in self._cards.values():

@@ -13,7 +13,7 @@ from IPython.core.magic_arguments import argument
 
 from labhelpers.common.errors import CommandFailedError, LabError, UsageError
 from labhelpers.common.i18n import plural, tr
-from labhelpers.course.authoring.exercise_prompt import is_untouched, without_prompt
+from labhelpers.course.authoring.exercise_cell_placeholder import is_untouched, without_prompt
 from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError

@@ -12,14 +12,14 @@ from IPython.core.magic_arguments import argument
 from labhelpers.common.errors import CommandFailedError, CommandSucceededError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult
-from labhelpers.course.authoring.exercise_prompt import is_untouched
+from labhelpers.course.authoring.exercise_cell_placeholder import is_untouched
 from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.command_advice import output_advice
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.node_output import Block, BlocksView
 from labhelpers.jupyter.magics.prompt_answers import typed
-from labhelpers.jupyter.magics.run_host_script import run_on_host
+from labhelpers.jupyter.magics.run_local_script import run_on_host
+from labhelpers.jupyter.magics.wrong_cell_advice import output_advice
 from labhelpers.jupyter.widgets.output_style_and_updates import WARN, Canvas, NotebookCanvas, card, colour_of, escape
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from IPython.display import display
 from labhelpers.common.errors import LONGEST_QUOTE, CommandSucceededError, LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import shortened
-from labhelpers.course.authoring.exercise_prompt import is_untouched
+from labhelpers.course.authoring.exercise_cell_placeholder import is_untouched
 from labhelpers.jupyter.magics.arguments import duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 

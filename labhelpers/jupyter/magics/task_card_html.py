@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import tr
-from labhelpers.course.authoring.chapter_tasks import ChapterTask
+from labhelpers.course.authoring.find_tasks import ChapterTask
 from labhelpers.course.toolkit.check_spec import CheckResult
 from labhelpers.course.toolkit.transient_task_checks import WRONG_ANSWER, QuestionCheck
 from labhelpers.jupyter.magics.check_results import merged

@@ -25,7 +25,7 @@ from labhelpers.jupyter.magics.arguments import (
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.node_output import Block, note
-from labhelpers.jupyter.magics.run_host_script import run_on_host
+from labhelpers.jupyter.magics.run_local_script import run_on_host
 from labhelpers.jupyter.magics.shell_cells import host_name
 from labhelpers.jupyter.magics.watch_conditions import find_obstacle, observe, parse_conditions
 from labhelpers.jupyter.widgets.output_style_and_updates import GOOD, WARN, Canvas, NotebookCanvas, colour_of

@@ -32,7 +32,7 @@ from labhelpers.jupyter.widgets.output_style_and_updates import NotebookCanvas, 
 from labhelpers.jupyter.widgets.panel_chart import PanelChart
 from labhelpers.jupyter.widgets.panel_html import summary_html, summary_text
 from labhelpers.jupyter.widgets.panel_model import PanelState, panel_state
-from labhelpers.jupyter.widgets.panel_view import PanelView
+from labhelpers.jupyter.widgets.panel_widgets import PanelView
 from labhelpers.lifecycle.up import ensure_up_after_reboot
 from labhelpers.recording import charts_in_panel
 

@@ -11,12 +11,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import tr
+from labhelpers.recording.between_recordings_monitor import Monitor
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.headline import Headline, final_headline
 from labhelpers.recording.charts.live import LiveFigure
 from labhelpers.recording.charts.markers import markers_of
 from labhelpers.recording.charts.time_axis import TimeAxis, final_axis
-from labhelpers.recording.monitor import Monitor
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.recording_file import Follower
 from labhelpers.recording.session import Session, latest_session

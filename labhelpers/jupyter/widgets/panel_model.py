@@ -12,7 +12,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE, IncidentSpec, title_of
 from labhelpers.incidents.errors import IncidentNotPossibleError
 from labhelpers.incidents.journal import Incident, named
-from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.incidents.target_selection import choose
 
 Shape = Literal["running", "etcd-leader", "leader", "replica", "frozen", "stopped", "unknown"]

@@ -26,7 +26,7 @@ from labhelpers.common.i18n import plural, tr
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents.journal import Group
-from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing, predict
 from labhelpers.jupyter.widgets import output_style_and_updates
 from labhelpers.jupyter.widgets.nodemap import group_titles

@@ -6,8 +6,8 @@ import re
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, in_seconds, tr
-from labhelpers.lab.diagnosis.commit_failure_details import ServerState
 from labhelpers.lab.diagnosis.problem import Problem
+from labhelpers.lab.diagnosis.read_commit_blockers import ServerState
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.patroni_settings import Settings
 

@@ -14,7 +14,7 @@ from labhelpers.common.errors import HostError, LabNotFoundError
 from labhelpers.common.i18n import LazyText
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.container_states import State, find_cgroup, freezer_file, is_frozen
-from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
+from labhelpers.lab.nodes.host_machine import RootCommandFailedError, as_root
 from labhelpers.lab.nodes.topology import Topology
 
 _CANNOT_START = LazyText(

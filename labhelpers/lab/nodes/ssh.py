@@ -30,7 +30,7 @@ from labhelpers.common.output_buffer import CommandResult, OutputStream, decoded
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import bounded
 from labhelpers.lab.nodes.containers import Containers
-from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.host_machine import bridge_is_up
 from labhelpers.lab.nodes.ssh_command_line import RemoteCommand, remote_command
 from labhelpers.lab.nodes.topology import NodeSpec, Topology
 

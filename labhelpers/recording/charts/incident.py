@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import bytes_text, plural, tr
 from labhelpers.recording.charts import figure_frame
-from labhelpers.recording.charts.axes import byte_ticks
+from labhelpers.recording.charts.axis_ticks import byte_ticks
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.figure_frame import NARROWEST_PIXELS, PADDING, RIGHT_MARGIN, Frame
 from labhelpers.recording.charts.headline import Headline, final_headline

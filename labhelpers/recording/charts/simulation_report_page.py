@@ -17,12 +17,12 @@ from labhelpers.common.i18n import language, tr
 from labhelpers.recording.record_types import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
 from labhelpers.simulation import Trace
 from labhelpers.simulation.report import formatting, preamble
-from labhelpers.simulation.report.advice import Paragraph
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.remedies import Remedy
 from labhelpers.simulation.report.scenario_results import ScenarioResult, Surprise
 from labhelpers.simulation.report.scenarios import Scenario
+from labhelpers.simulation.report.verdict_text import Paragraph
 from labhelpers.simulation.trace import MemberState
 
 BEGIN = "<!doctype html>"

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from labhelpers.recording.charts.axes import second_ticks
+from labhelpers.recording.charts.axis_ticks import second_ticks
 from labhelpers.recording.charts.chart_data import ChartData
 from labhelpers.recording.charts.text_layout import text_width
 from labhelpers.recording.outage import MAX_ACTION_SECONDS

@@ -17,7 +17,11 @@ from urllib.parse import parse_qsl, urlparse
 
 import urllib3
 
-from labhelpers.simulation.engine.consul_cluster import LEADER_LEASE_SECONDS, RAFT_TIMEOUT_SECONDS, ConsulCluster
+from labhelpers.simulation.engine.consul_gossip_and_raft import (
+    LEADER_LEASE_SECONDS,
+    RAFT_TIMEOUT_SECONDS,
+    ConsulCluster,
+)
 from labhelpers.simulation.engine.dcs_interface import KEY_PREFIX
 from labhelpers.simulation.engine.etcd import Reply
 from labhelpers.simulation.engine.network import Network, host

@@ -23,7 +23,7 @@ from labhelpers.simulation.engine.etcd import Reply
 from labhelpers.simulation.engine.fake_stdlib import MODULES, current_process, local_server, nothing
 from labhelpers.simulation.engine.patroni_loader import NAME
 from labhelpers.simulation.engine.postgres import VERSION, Server
-from labhelpers.simulation.engine.replication_settings import ReplicationSettings
+from labhelpers.simulation.engine.postgres_replication_rules import ReplicationSettings
 
 
 class StubBrokenError(Exception):

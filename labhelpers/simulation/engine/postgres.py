@@ -16,7 +16,11 @@ from types import SimpleNamespace
 from typing import Any
 
 from labhelpers.simulation.engine.network import Network
-from labhelpers.simulation.engine.replication_settings import ReplicationSettings, parse_standby_names, sync_states
+from labhelpers.simulation.engine.postgres_replication_rules import (
+    ReplicationSettings,
+    parse_standby_names,
+    sync_states,
+)
 from labhelpers.simulation.engine.scheduler import Process, Scheduler
 from labhelpers.simulation.model import Durations
 

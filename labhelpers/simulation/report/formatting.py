@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from labhelpers.common.i18n import decimal, tr
+from labhelpers.simulation.group_runs_by_outcome import OutcomeSummary
 from labhelpers.simulation.longest_survivable_fault import SurvivalLimit
 from labhelpers.simulation.model import Span
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
@@ -15,7 +16,6 @@ from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.remedies import Remedy
 from labhelpers.simulation.report.scenario_results import ScenarioResult
-from labhelpers.simulation.summary import OutcomeSummary
 
 SHOWN_NAMES = 2
 

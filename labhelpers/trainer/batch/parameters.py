@@ -10,7 +10,7 @@ from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.errors import NotebooksMissingError
 from labhelpers.lab.nodes.topology import load_topology
-from labhelpers.recording.batch_parameters import Lease, ordinary_client
+from labhelpers.recording.apply_batch_parameters import Lease, ordinary_client
 
 MOST_TTL_SECONDS = 60
 """The chapters wait at most 90 s, and after the lease's end ``loop_wait`` and a promotion may follow."""

@@ -24,7 +24,7 @@ from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.state_files import StateFileDamagedError, read, write
 from labhelpers.course.authoring.find_chapters import notebooks_directory, read_course
 from labhelpers.trainer.batch.extract_notebook_charts import plotly_js
-from labhelpers.trainer.book import pyodide, simulator
+from labhelpers.trainer.book import pyodide, simulator_page_data
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.choose_notebooks import Edition, editions, read_notebook
 from labhelpers.trainer.book.pages import chapter_page, first_page, front_page, search_index
@@ -135,7 +135,7 @@ def _write(
     shutil.copytree(ASSETS, assets)
     (assets / "plotly.min.js").write_text(plotly_js(), encoding="utf-8")
     if has_simulator:
-        simulator.write_tables(assets)
+        simulator_page_data.write_tables(assets)
     has_pyodide = has_simulator and pyodide.put_into(directory / PYODIDE)
     position = 0
     for language in LANGUAGES:

@@ -7,7 +7,7 @@ from importlib.metadata import files
 from pathlib import Path
 
 from labhelpers.common.child_environment import PACKAGE_PARENT
-from labhelpers.trainer.npm import NpmPackage
+from labhelpers.trainer.fetch_npm_packages import NpmPackage
 
 PACKAGE = NpmPackage(
     "pyodide", "314.0.8", "74Wq1kXOC+CCEzAfxuRAO701nAcCMLjf8NrwvWpu8S41dVMXwXmLQ05dYB+F4e46AdnGo0oq7YHSVUpHsoarLQ=="

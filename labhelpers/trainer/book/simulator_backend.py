@@ -11,13 +11,13 @@ from dataclasses import astuple, replace
 from typing import Any
 
 from labhelpers.common.i18n import plural
-from labhelpers.incidents.prediction.from_lab import DEBIANS, healthy
-from labhelpers.incidents.prediction.simulation_input import SimQuery, parts_of
+from labhelpers.incidents.prediction.query_definition import SimQuery, parts_of
+from labhelpers.incidents.prediction.query_from_lab_state import DEBIANS, healthy
 from labhelpers.simulation import Fault, Trace, simulate
+from labhelpers.simulation.group_runs_by_outcome import prediction_from
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.patroni_settings import TIMES, Settings
 from labhelpers.simulation.prediction import Prediction
-from labhelpers.simulation.summary import prediction_from
 
 GAP_SECONDS = 0.5
 """A longer time between two commits is drawn as a gap."""

@@ -18,7 +18,7 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.journal import named
 from labhelpers.incidents.precompute_predictions import SETTINGS, TIMINGS, in_health
 from labhelpers.incidents.prediction import predict
-from labhelpers.incidents.prediction.simulation_input import parts_of
+from labhelpers.incidents.prediction.query_definition import parts_of
 from labhelpers.incidents.target_selection import choose
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.recording.charts.palette import MEMBER_COLOURS

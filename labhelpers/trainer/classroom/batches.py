@@ -25,9 +25,9 @@ from labhelpers.course.execution.results import RunRecord
 from labhelpers.trainer.batch.report import report_html, summary_html
 from labhelpers.trainer.batch.resume import RunRequest, read_record
 from labhelpers.trainer.batch.statistics import MachineOutages, Summary, outage_statistics, summarise
-from labhelpers.trainer.classroom.ansible import HostProgressCallback, HostResult, no_progress, play
 from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost
+from labhelpers.trainer.classroom.run_playbook import HostProgressCallback, HostResult, no_progress, play
 from labhelpers.trainer.classroom.status import HostConnections, without_answer
 
 UNREADABLE = (NothingToResumeError, tarfile.TarError, zlib.error, EOFError, OSError, ValueError, KeyError)

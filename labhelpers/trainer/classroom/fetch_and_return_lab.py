@@ -22,10 +22,10 @@ from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.records import read_snapshots
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
-from labhelpers.trainer.classroom import ansible
-from labhelpers.trainer.classroom.ansible import HostResult
+from labhelpers.trainer.classroom import run_playbook
 from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import Classroom
+from labhelpers.trainer.classroom.run_playbook import HostResult
 
 OWN = "before-helping"
 """The name of the snapshot with the trainer's own state, unless another snapshot already has that state."""
@@ -58,7 +58,7 @@ class Guest(msgspec.Struct, frozen=True, rename={"host": "seat"}):
 
 
 def fetch(
-    classroom: Classroom, host: str, report: ansible.HostProgressCallback = ansible.no_progress
+    classroom: Classroom, host: str, report: run_playbook.HostProgressCallback = run_playbook.no_progress
 ) -> tuple[HostResult, Path]:
     """Fetch a trainee's lab as an exported snapshot.
 
@@ -72,7 +72,7 @@ def fetch(
     """
     directory = _directory(classroom)
     variables = {"snapshot": FETCHED, "into": str(directory)}
-    results = ansible.play(classroom, "give_lab.yml", variables, only=[host], report=report)
+    results = run_playbook.play(classroom, "give_lab.yml", variables, only=[host], report=report)
     return results[host], directory / f"{host}.tar.gz"
 
 
@@ -168,7 +168,7 @@ def snapshots_there(classroom: Classroom, host: str) -> HostResult:
     Returns:
         The result, for ``pack``.
     """
-    return ansible.play(classroom, "command.yml", {"words": ["snapshots", "--json"]}, only=[host])[host]
+    return run_playbook.play(classroom, "command.yml", {"words": ["snapshots", "--json"]}, only=[host])[host]
 
 
 def pack(
@@ -202,7 +202,7 @@ def pack(
 
 
 def give_back(
-    classroom: Classroom, host: str, file: Path, report: ansible.HostProgressCallback = ansible.no_progress
+    classroom: Classroom, host: str, file: Path, report: run_playbook.HostProgressCallback = run_playbook.no_progress
 ) -> HostResult:
     """Put a trainee's lab into the state of a file. Its current state is kept there as an automatic snapshot.
 
@@ -216,7 +216,7 @@ def give_back(
         The playbook's result.
     """
     variables = {"snapshot": RETURNED, "archive": str(file)}
-    result = ansible.play(classroom, "take_lab.yml", variables, only=[host], report=report)[host]
+    result = run_playbook.play(classroom, "take_lab.yml", variables, only=[host], report=report)[host]
     if result.ok:
         file.unlink()
     return result

@@ -12,7 +12,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.find_chapters import chapter_files, choose, notebooks_directory, read_course
 from labhelpers.trainer.book.choose_notebooks import Edition, editions, read_notebook
-from labhelpers.trainer.slides.deck import slides_of
+from labhelpers.trainer.slides.deck_contents import slides_of
 from labhelpers.trainer.slides.fetch_revealjs import reveal_files
 
 ASSETS = Path(__file__).parent / "assets"

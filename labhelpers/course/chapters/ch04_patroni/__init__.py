@@ -1,6 +1,6 @@
 """Declares chapter 04, on PostgreSQL and Patroni: Patroni is installed and manages three PostgreSQL instances.
 
-The checks of the running cluster and its clients are in the module ``cluster``.
+The checks of the running cluster and its clients are in the module ``cluster_checks``.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import shlex
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni import validate_patroni_config
-from labhelpers.course.chapters.ch04_patroni.cluster import client, cluster_findings, profile
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import client, cluster_findings, profile
 from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import PatroniFault, read_yaml, replication_login
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
@@ -23,7 +23,7 @@ from labhelpers.course.toolkit.check_helpers import (
     start_commands,
 )
 from labhelpers.course.toolkit.rest_conditions import api, has_hba_rule
-from labhelpers.course.toolkit.task_observations import listing
+from labhelpers.course.toolkit.task_state_descriptions import listing
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 

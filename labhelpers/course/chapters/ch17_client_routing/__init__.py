@@ -11,7 +11,7 @@ import re
 
 from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch09_backups import read_ini
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PATRONI as PATRONI
 from labhelpers.course.chapters.shared_faults import UNIT as UNIT
@@ -16,7 +16,7 @@ from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guida
 from labhelpers.course.toolkit.challenge_spec import Script as Script
 from labhelpers.course.toolkit.challenge_spec import change_file as change_file
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, query_rows
-from labhelpers.course.toolkit.task_observations import listing
+from labhelpers.course.toolkit.task_state_descriptions import listing
 from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.check_helpers import on_cell as on_cell
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
-from labhelpers.course.toolkit.task_observations import dynamic_setting, listing
+from labhelpers.course.toolkit.task_state_descriptions import dynamic_setting, listing
 from labhelpers.course.toolkit.transient_task_checks import on, task
 from labhelpers.lab.lab import Lab
 

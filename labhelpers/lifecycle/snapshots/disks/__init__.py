@@ -39,7 +39,7 @@ from labhelpers.common.child_environment import PYTHON, python_argv
 from labhelpers.common.command_hints import shell_lab
 from labhelpers.common.i18n import language
 from labhelpers.common.paths import LabPaths
-from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
+from labhelpers.lab.nodes.host_machine import RootCommandFailedError, as_root
 from labhelpers.lifecycle.snapshots.errors import DiskError
 
 LONGEST_WORK_SECONDS = 240.0
