@@ -23,7 +23,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from labhelpers.lifecycle.run_ansible import ansible_playbook
-from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
+from labhelpers.trainer.classroom.read_ansible_inventory import Classroom, TraineeHost, read_class
 from labhelpers.trainer.classroom.run_playbook import FORKS, SETTINGS
 from labhelpers.trainer.classroom.status import HostConnections
 

@@ -11,8 +11,8 @@ import click
 from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import sources_option
 from labhelpers.cli.printing import steps, warn
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LANGUAGES, Language, tr
+from labhelpers.common.suggested_commands import command_hint
 
 if TYPE_CHECKING:
     from labhelpers.trainer.book import Book

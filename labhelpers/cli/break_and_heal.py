@@ -9,8 +9,8 @@ from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import complete_nodes, json_option, lab_option, warn_if_unfinished
 from labhelpers.cli.printing import print_table, warn
 from labhelpers.common import json_output_schemas
-from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import command_hint, program
 
 
 def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:

@@ -10,8 +10,8 @@ import click
 from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import lab_option, seed_option, warn_if_unfinished
 from labhelpers.cli.printing import steps
-from labhelpers.common.command_hints import program
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import program
 
 
 def complete_challenges(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
@@ -77,7 +77,7 @@ def challenge(
 @click.option("--reset", is_flag=True, help=tr("Undo your changes since the case study began."))
 @click.argument("chapter", required=False, help=tr("A chapter's number; without it, the case studies are listed."))
 def case_study(lab: str, test: bool, seed: int | None, reset: bool, chapter: str | None) -> int:
-    from labhelpers.course.challenges.case_study_runner import answer
+    from labhelpers.course.challenges.run_acceptance_tests import answer
     from labhelpers.lab.lab import open_lab
 
     return 0 if answer(lambda: open_lab(lab), click.echo, chapter, test=test, reset=reset, seed=seed) else 1

@@ -11,8 +11,8 @@ import click
 from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import json_option, lab_option, warn_if_unfinished
 from labhelpers.common import json_output_schemas
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import command_hint
 
 if TYPE_CHECKING:
     from labhelpers.course.checks import CheckResult

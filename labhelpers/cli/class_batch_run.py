@@ -21,7 +21,7 @@ from labhelpers.trainer.classroom.current_inventory import class_command
 if TYPE_CHECKING:
     from labhelpers.trainer.batch.statistics import OutageStatistics, Summary
     from labhelpers.trainer.classroom.batches import Batch, BatchState
-    from labhelpers.trainer.classroom.inventory import Classroom
+    from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
 
 POLL_SECONDS = 10
 

@@ -10,13 +10,13 @@ from labhelpers.cli.class_options import class_option, complete_hosts, host_step
 from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import steps
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.trainer.classroom.current_inventory import inventory_option
 
 if TYPE_CHECKING:
-    from labhelpers.trainer.classroom.inventory import Classroom
+    from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
 
 host_argument = click.argument(
     "host", metavar="HOST", shell_complete=complete_hosts, help=tr("A machine of the class, such as ada.")

@@ -17,7 +17,7 @@ from labhelpers.common.i18n import LazyText, duration, tr
 from labhelpers.trainer.classroom.current_inventory import CLASS_FILE, VARIABLE, select
 
 if TYPE_CHECKING:
-    from labhelpers.trainer.classroom.inventory import Classroom
+    from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
     from labhelpers.trainer.classroom.run_playbook import HostProgressCallback, HostResult
 
 ALL = "all"
@@ -36,7 +36,7 @@ STEPS = {
 
 
 def _read_inventory(ctx: click.Context, param: click.Parameter, value: Path) -> Classroom:
-    from labhelpers.trainer.classroom.inventory import read_class
+    from labhelpers.trainer.classroom.read_ansible_inventory import read_class
 
     select(value)
     return read_class(value)

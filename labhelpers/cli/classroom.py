@@ -19,12 +19,12 @@ from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import ALIASES, EXISTING_FILE, force_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps
 from labhelpers.cli.shift import shift_options
-from labhelpers.common.command_hints import program
 from labhelpers.common.i18n import duration, megabytes, tr
 from labhelpers.common.state_files import write_text
+from labhelpers.common.suggested_commands import program
 
 if TYPE_CHECKING:
-    from labhelpers.trainer.classroom.inventory import Classroom
+    from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
     from labhelpers.trainer.classroom.status import HostStatus
 
 WATCH_SECONDS = 10

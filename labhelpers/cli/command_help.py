@@ -7,8 +7,8 @@ from typing import Any
 
 import click
 
-from labhelpers.common.command_hints import program
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import program
 
 NO_REWRAP = "\b\n"
 """Begins a paragraph that click does not rewrap."""

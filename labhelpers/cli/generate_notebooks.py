@@ -5,16 +5,16 @@ from __future__ import annotations
 import click
 
 from labhelpers.cli.command_help import workshop_command
-from labhelpers.common.command_hints import program
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import program
 
 
 @workshop_command(tr("Generate the notebooks from notebooks/src."), examples={"notebooks": ""})
 @click.option("--check", is_flag=True, help=tr("Write nothing; fail with the names of the notebooks that differ."))
 def notebooks(check: bool) -> None:
     from labhelpers.course.authoring.find_chapters import clone_root, notebooks_directory, read_course
-    from labhelpers.course.authoring.generate_notebooks import differences, generate
+    from labhelpers.course.authoring.generate_en_fr_notebooks import differences, generate
 
     directory = notebooks_directory()
     course = read_course(directory)

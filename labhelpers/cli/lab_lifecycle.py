@@ -12,10 +12,10 @@ from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import json_option, lab_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps, warn
 from labhelpers.common import json_output_schemas
-from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.errors import HostError, LabNotFoundError, did_you_mean
 from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, tr
 from labhelpers.common.paths import STATE, LabPaths
+from labhelpers.common.suggested_commands import command_hint, program
 
 if TYPE_CHECKING:
     from labhelpers.incidents.journal import Incident

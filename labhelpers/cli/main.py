@@ -24,12 +24,12 @@ import click
 from labhelpers.cli.command_help import NO_REWRAP
 from labhelpers.cli.options import ALIASES
 from labhelpers.common import json_output_schemas
-from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.errors import LabError, did_you_mean, printable
 from labhelpers.common.french_typography import NO_BREAK_SPACE, french
 from labhelpers.common.i18n import LOCALE, language, tr
 from labhelpers.common.logs import configure_logging
 from labhelpers.common.paths import STATE
+from labhelpers.common.suggested_commands import command_hint, program
 
 INTERRUPTED = 130
 PASSTHROUGH_COMMANDS = ("ssh", "test")
@@ -60,7 +60,7 @@ GROUPS = {
     tr("Your own cluster"): {"simulate": "simulate:simulate"},
     tr("Trainers"): {
         "warmup": "lab_lifecycle:warmup",
-        "run": "batch_run:run",
+        "run": "run_notebooks:run",
         "class": "classroom:class_",
         "book": "book:book",
         "slides": "slides:slides",

@@ -9,9 +9,9 @@ from typing import Any
 
 import click
 
-from labhelpers.common.command_hints import default_lab, selecting
 from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.paths import validate_lab_name
+from labhelpers.common.suggested_commands import default_lab, selecting
 
 ALIASES = {"save": "snapshot", "saves": "snapshots", "commission": "case-study", "rehearse": "simulate"}
 """Former names of commands. They still work, but neither the help nor the completion offers them."""

@@ -15,9 +15,9 @@ from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.lab_lifecycle import ensure_up
 from labhelpers.cli.options import DIRECTORY, chapters_argument, lab_option, language_option
 from labhelpers.common import i18n
-from labhelpers.common.command_hints import program, selecting
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, duration, tr
+from labhelpers.common.suggested_commands import program, selecting
 from labhelpers.course.authoring.find_chapters import PATHS, chapter_files, choose, foundations, own_folder, read_course
 
 if TYPE_CHECKING:
@@ -87,7 +87,7 @@ def run(
     resume: str | None,
 ) -> None:
     from labhelpers.trainer.batch import resume as resuming
-    from labhelpers.trainer.batch.parameters import require_known, typed
+    from labhelpers.trainer.batch.validate_notebook_parameters import require_known, typed
 
     if resume is not None:
         _reject_options_with_resume(click.get_current_context())
@@ -126,7 +126,7 @@ def _reject_options_with_resume(context: click.Context) -> None:
 
 def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> list[RunRecord]:
     """Execute a request's runs one after the other. A resumed request does not repeat the runs that passed."""
-    from labhelpers.lab.nodes.host_machine import require_root_without_terminal
+    from labhelpers.lab.nodes.host_sudo_and_bridge import require_root_without_terminal
     from labhelpers.trainer.batch import runner
     from labhelpers.trainer.batch.chapter_checkpoints import LabCheckpoints
     from labhelpers.trainer.batch.progress import watcher

@@ -131,9 +131,9 @@ def simulate(
     runs = runs or (RUNS if has_objectives or against else TABLE_RUNS)
     with Simulator(range(seed, seed + runs)) as simulator:
         from labhelpers.cli.simulate_and_print import Report
-        from labhelpers.simulation.report.cluster_cli_options import ClusterOptions
         from labhelpers.simulation.report.cluster_spec import describe, describe_other
         from labhelpers.simulation.report.objectives import objectives_for, select_scenarios
+        from labhelpers.simulation.report.option_and_assumption_records import ClusterOptions
         from labhelpers.simulation.report.scenarios import scenario_named
 
         options = ClusterOptions(**option_values)

@@ -13,7 +13,6 @@ from labhelpers.cli import simulate_json, simulate_output
 from labhelpers.common import json_output_schemas
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report import formatting
-from labhelpers.simulation.report.apply_setting_changes import Change, assignments
 from labhelpers.simulation.report.clamped_settings import effective_settings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.objectives import Objectives
@@ -21,9 +20,10 @@ from labhelpers.simulation.report.paired_runs import differences
 from labhelpers.simulation.report.process_pool import Simulator, require_all
 from labhelpers.simulation.report.recommendation import recommend
 from labhelpers.simulation.report.remedies import Remedy, find_remedy
-from labhelpers.simulation.report.scenario_results import ScenarioResult, Surprise, surprises
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.report.verdict_text import Paragraph, recommendation_paragraphs, verdict_paragraphs
+from labhelpers.simulation.report.what_if_setting_change import Change, assignments
+from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult, Surprise, surprises
 
 OBJECTIVES_MISSED = 3
 """The exit status. It differs from 1, so that a script can tell a verdict from a failure."""

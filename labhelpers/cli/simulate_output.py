@@ -14,8 +14,8 @@ from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.report import formatting, preamble
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.verdict_text import Paragraph
+from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult
 
 NAME_WIDTH, OUTAGE_WIDTH = 25, 8
 """Column widths of the fault and the outage, in characters."""

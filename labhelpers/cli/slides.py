@@ -9,8 +9,8 @@ import click
 from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import DIRECTORY, chapters_argument, sources_option
 from labhelpers.cli.printing import warn
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LANGUAGES, tr
+from labhelpers.common.suggested_commands import command_hint
 
 
 @workshop_command(

@@ -12,10 +12,10 @@ from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import EXISTING_FILE, force_option, json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.common import json_output_schemas
-from labhelpers.common.command_hints import command_hint, default_lab
 from labhelpers.common.errors import LabNotFoundError
 from labhelpers.common.i18n import duration, megabytes, tr
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint, default_lab
 
 if TYPE_CHECKING:
     from labhelpers.lifecycle.snapshots.records import Snapshot

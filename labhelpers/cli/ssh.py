@@ -9,7 +9,7 @@ import click
 
 from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.options import complete_nodes, lab_option, warn_if_unfinished
-from labhelpers.common import command_hints
+from labhelpers.common import suggested_commands
 from labhelpers.common.errors import HostError, LabError, LabNotFoundError
 from labhelpers.common.i18n import state_text, tr
 from labhelpers.common.paths import LabPaths
@@ -28,7 +28,7 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
 
     from labhelpers.lab import exam_mode
     from labhelpers.lab.nodes.containers import Containers
-    from labhelpers.lab.nodes.host_machine import bridge_is_up
+    from labhelpers.lab.nodes.host_sudo_and_bridge import bridge_is_up
     from labhelpers.lab.nodes.topology import load_topology
 
     topology = load_topology(lab)
@@ -38,7 +38,7 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
     if not paths.exists or state == "absent" or not bridge_is_up(topology):
         raise LabNotFoundError(lab)
     if state != "running":
-        remedy = command_hints.command_hint("heal", lab)
+        remedy = suggested_commands.command_hint("heal", lab)
         if exam_mode.holder(paths):  # a shift is practice for production, which has no `heal`
             remedy = f"sudo lxc-{'unfreeze' if state == 'frozen' else 'start'} -P {topology.lxc_path} {name}"
         raise LabError(tr("{node} is {state}. Bring it back: {heal}", node=name, state=state_text(state), heal=remedy))

@@ -13,10 +13,10 @@ from labhelpers.cli.command_help import workshop_command
 from labhelpers.cli.lab_lifecycle import ensure_up
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import warn
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LANGUAGES, Language, tr
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.authoring.find_chapters import OWN, chapter_files, notebooks_directory, own_folder
 
 SERVER = "server.pid"
@@ -46,7 +46,7 @@ def start(lab: str, language: Language | None, port: int, no_browser: bool) -> N
 
     from labhelpers.course.execution.kernel_setup import ensure_kernels, environment
     from labhelpers.jupyter import jupyterlab_settings, server_extension
-    from labhelpers.lab.nodes.host_machine import require_root_without_terminal
+    from labhelpers.lab.nodes.host_sudo_and_bridge import require_root_without_terminal
 
     first_chapter = chapter_files()[0]
     require_root_without_terminal()

@@ -10,9 +10,9 @@ import difflib
 from collections.abc import Iterable, Sequence
 from unicodedata import category
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult, shortened
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.tls_errors import tls_remedy
 
 STDERR_LINES = 5

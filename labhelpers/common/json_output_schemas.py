@@ -307,7 +307,7 @@ class SimulateJson(SimulatedResultsJson):
         etcd: The names of the DCS's servers.
         leader: The leader before the fault.
         settings: The settings as Patroni uses them. ``synchronous_mode`` is ``off``, ``on`` or ``quorum``.
-        assumptions: Objects of the class ``labhelpers.simulation.report.cluster_cli_options.Assumption``.
+        assumptions: Objects of the class ``labhelpers.simulation.report.option_and_assumption_records.Assumption``.
         caveats: Objects of the class ``labhelpers.simulation.sources.deployment_model.Caveat``.
         corrections: Objects of the class ``labhelpers.simulation.report.clamped_settings.Correction``.
         not_simulated: The parts of the configuration that the simulation ignores.
@@ -375,7 +375,7 @@ class SurpriseJson(TypedDict):
     """A finding of the simulation.
 
     Attributes:
-        kind: See ``labhelpers.simulation.report.scenario_results.Surprise``.
+        kind: See ``labhelpers.simulation.report.worst_case_per_scenario.Surprise``.
         text: The translated explanation.
         faults: The scenarios that show it.
         remedy: The change with which they no longer do. Its ``faults`` are the scenarios in which it helps.

@@ -11,7 +11,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.loader import NUMBERS, all_chapters, load_chapter
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.course.toolkit.check_spec import START, TASK, Check, CheckResult
-from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
+from labhelpers.course.toolkit.task_and_question_builders import QuestionCheck
 from labhelpers.lab.lab import Lab
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import argparse
 
-from labhelpers.common.command_hints import selecting
 from labhelpers.common.logs import configure_logging
+from labhelpers.common.suggested_commands import selecting
 from labhelpers.incidents import auto_undo
 
 parser = argparse.ArgumentParser(prog="labhelpers.incidents", description="Watch over a lab's incidents.")

@@ -43,7 +43,7 @@ from labhelpers.incidents.lab_driver import driver_of
 from labhelpers.lab.clients.endpoint_discovery import ANYBODY
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
-from labhelpers.lab.nodes.host_machine import as_root
+from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
 
 LOOK_EVERY_SECONDS = 1.0
 RETRY_SECONDS = 5.0

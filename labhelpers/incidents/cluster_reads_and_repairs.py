@@ -16,7 +16,7 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.incidents import prepare_reinit
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.incidents.read_prediction_inputs import read_member_details
-from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.cluster_and_health_types import Cluster
 from labhelpers.lab.diagnosis import Problem, health_problems, rejoin, why_etcd_fails
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes

@@ -10,10 +10,10 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.process_identity import Owner
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents import errors
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.catalogue import BY_HAND, IncidentSpec, kind_of, label_of, title_of

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import BusyError, LabError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.suggested_commands import command_hint
 
 
 class IncidentNotPossibleError(LabError):

@@ -15,10 +15,10 @@ from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import LazyText, in_seconds, tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents import actions
 from labhelpers.incidents.catalogue import label_of

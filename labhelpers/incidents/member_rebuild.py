@@ -17,7 +17,7 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.prepare_reinit import CopyImpossibleError
-from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.cluster_and_health_types import Cluster
 from labhelpers.lab.diagnosis import Problem
 
 DIVERGED_AFTER_SECONDS = 12.0

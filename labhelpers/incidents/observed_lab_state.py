@@ -11,7 +11,7 @@ from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.prediction import PredictionInput, Settings
 from labhelpers.incidents.prediction.query_from_lab_state import LONG_AGO_SECONDS
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
-from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.cluster_and_health_types import Cluster
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation import Fault
 

@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import bytes_text, tr
 from labhelpers.common.output_buffer import CommandResult
-from labhelpers.lab.diagnosis.connection_remedies import connection_remedy
+from labhelpers.lab.diagnosis.replication_connection_remedies import connection_remedy
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 

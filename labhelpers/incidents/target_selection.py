@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LazyText, state_text, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents.catalogue import title_of
 from labhelpers.incidents.errors import IncidentNotPossibleError
 from labhelpers.incidents.journal import Group

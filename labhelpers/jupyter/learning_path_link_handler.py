@@ -17,11 +17,11 @@ from tornado import web
 from tornado.iostream import StreamClosedError
 
 from labhelpers.common.child_environment import for_python, python_argv
-from labhelpers.common.command_hints import command_hint, default_lab
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import language, speaking, tr
+from labhelpers.common.suggested_commands import command_hint, default_lab
+from labhelpers.course.authoring.find_cells_that_build_start_states import FIRST_THAT_CHANGES
 from labhelpers.course.authoring.find_chapters import PATHS
-from labhelpers.course.authoring.find_start_state_cells import FIRST_THAT_CHANGES
 from labhelpers.course.execution.start_states import is_at_start
 from labhelpers.lab.lab import open_lab
 from labhelpers.lab.lock import locked, say_waiting

@@ -1,7 +1,7 @@
 """A Jupyter server extension with the course's addresses, which also keeps unedited chapters unchanged on disk.
 
 ``/workshop`` leads to the first chapter in the language that the browser asks for, unless ``workshop start
---language`` chose one. ``/workshop/paths/NAME`` prepares the lab for a learning path (``prepare_learning_path``).
+--language`` chose one. ``/workshop/paths/NAME`` prepares the lab for a learning path (``learning_path_link_handler``).
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from jupyter_server.base.handlers import JupyterHandler
 from jupyter_server.utils import url_path_join
 from tornado import web
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import Language, language, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.authoring.find_chapters import chapter_files
-from labhelpers.course.authoring.generate_notebooks import LANGUAGE_INFO
+from labhelpers.course.authoring.generate_en_fr_notebooks import LANGUAGE_INFO
 from labhelpers.jupyter.jupyterlab_settings import first_page
-from labhelpers.jupyter.prepare_learning_path import PreparePathHandler
+from labhelpers.jupyter.learning_path_link_handler import PreparePathHandler
 
 PATH = "/workshop"
 CHOSEN = "WORKSHOP_START_LANGUAGE"

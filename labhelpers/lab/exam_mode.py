@@ -8,11 +8,11 @@ from __future__ import annotations
 import os
 from contextlib import AbstractContextManager
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import Holder, held, holder_of
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
 
 LOCK, EXAM = "shift.lock", "exam"
 

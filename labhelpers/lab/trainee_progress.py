@@ -27,10 +27,10 @@ from typing import Any, cast
 import msgspec
 
 from labhelpers.common import locks, state_files
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, plural, tr
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
 
 LARGEST_BYTES = 1 << 20
 """The size, some 7,000 lines, above which the log is rotated. Only one older file is kept."""

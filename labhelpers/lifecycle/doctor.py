@@ -16,12 +16,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labhelpers.common import json_output_schemas
-from labhelpers.common.command_hints import MAIN, command_hint, program
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import log_file
 from labhelpers.common.paths import STATE
-from labhelpers.lab.nodes.host_machine import RootNeedsPasswordError, as_root, require_root_without_terminal
-from labhelpers.lab.playbook.files import kernel_features, preflight
+from labhelpers.common.suggested_commands import MAIN, command_hint, program
+from labhelpers.lab.nodes.host_sudo_and_bridge import RootNeedsPasswordError, as_root, require_root_without_terminal
+from labhelpers.lab.playbook.files import preflight, required_kernel_features
 
 MEMORY_MB_NEEDED = 2000
 """Enough for seven nodes at the end of the course, JupyterLab and a browser."""
@@ -116,7 +116,7 @@ def kernel_facts(output: str) -> Iterator[MachineFact]:
     Yields:
         One result for each missing feature.
     """
-    for feature, reason in kernel_features.missing(output):
+    for feature, reason in required_kernel_features.missing(output):
         feature_text, incidents = f"{feature.title} ({reason})", ", ".join(feature.incidents)
         if incidents:
             finding = tr("lacks {what}; these incidents fail: {incidents}", what=feature_text, incidents=incidents)
@@ -144,7 +144,9 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     root = _root()
     yield root
     if root.remedy is None:
-        kernel_problems = list(kernel_facts(as_root(["env", f"STATE={STATE}", str(kernel_features.TRY)]).stdout))
+        kernel_problems = list(
+            kernel_facts(as_root(["env", f"STATE={STATE}", str(required_kernel_features.TRY)]).stdout)
+        )
         yield from kernel_problems
         if not kernel_problems and not missing:  # without a package, some features are not tried
             yield MachineFact(tr("kernel"), tr("has all that the lab uses"))

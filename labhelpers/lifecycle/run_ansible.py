@@ -18,13 +18,13 @@ from pathlib import Path
 from typing import TypeVar
 
 from labhelpers.common.child_environment import C_LOCALE, as_child
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.output_buffer import OutputStream
 from labhelpers.common.paths import STATE
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.nodes.containers import Containers
-from labhelpers.lab.nodes.host_machine import network_is_up, require_sudo_did_not_refuse, root_argv
+from labhelpers.lab.nodes.host_sudo_and_bridge import network_is_up, require_sudo_did_not_refuse, root_argv
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, Topology
 

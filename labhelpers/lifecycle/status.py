@@ -13,10 +13,10 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
-from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.cluster_and_health_types import Cluster, Member
 from labhelpers.lab.diagnosis import Problem, health_problems, pending_restarts
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.nodes.container_states import State
+from labhelpers.lab.nodes.container_states_from_cgroups import State
 from labhelpers.lab.nodes.topology import Topology
 
 

@@ -13,9 +13,9 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import number, plural, seconds, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.recording.record_types import TABLE, Attempt, Reading, client_label
 from labhelpers.recording.recording_file import Recording
 

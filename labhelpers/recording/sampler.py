@@ -5,9 +5,9 @@ process is started: LXC's state is read from the kernel's own files, Patroni and
 PostgreSQL through Patroni or, if Patroni does not answer on a running node, directly.
 
 The samples are for *drawing*, not for measuring. Times that must be exact to a tenth of a second come from the watch on
-the leader key (``leader_key_watch.py``), from the nodes' own logs (``node_logs.py``) and from the clients. Two things
-are sampled faster, because that is cheap: LXC's states, which are the only record of a plain ``lxc-freeze`` in a
-terminal, and the Patroni of a member that has taken the key, until it reports itself as leader.
+the leader key (``leader_key_watch.py``), from the nodes' own logs (``role_changes_from_node_logs.py``) and from the
+clients. Two things are sampled faster, because that is cheap: LXC's states, which are the only record of a plain ``lxc-
+freeze`` in a terminal, and the Patroni of a member that has taken the key, until it reports itself as leader.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from typing import TYPE_CHECKING, Any, cast
 import httpx
 
 from labhelpers.lab.clients.endpoint_discovery import Service, etcd_service, patroni_service
-from labhelpers.lab.nodes.container_states import StatesReader
-from labhelpers.lab.nodes.host_machine import bridge_is_up
+from labhelpers.lab.nodes.container_states_from_cgroups import StatesReader
+from labhelpers.lab.nodes.host_sudo_and_bridge import bridge_is_up
 from labhelpers.recording import record_types
 from labhelpers.recording.leader_key_watch import KeyWatch
 from labhelpers.recording.parse_patroni_sample import read_answer

@@ -28,12 +28,12 @@ from labhelpers.recording.commit_audit import Account, account_on
 from labhelpers.recording.incident_journal_poller import IncidentFollower
 from labhelpers.recording.invariants import Report, report
 from labhelpers.recording.leader_key_watch import KeyLog
-from labhelpers.recording.node_logs import read_events
 from labhelpers.recording.outage import Outage, find_fault, measure_outage
 from labhelpers.recording.outage_summary import note_outage, outage_finding, without_commit
 from labhelpers.recording.record_types import ClientEnd, Header, KeyEvent, Mark, Record
 from labhelpers.recording.recording_file import Follower, Recording, RecordingWriter, safe_name
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch, take_lock
+from labhelpers.recording.role_changes_from_node_logs import read_events
 from labhelpers.recording.sampler import Sampler
 from labhelpers.recording.workload_launcher import Client, ClientSpec, leave_client_network, make_client
 

@@ -11,13 +11,13 @@ from playwright.sync_api import Browser, expect
 
 from labhelpers.common.i18n import Language, speaking
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.challenges import case_study_failure_report
+from labhelpers.course.challenges import explain_failed_acceptance_test
 from labhelpers.course.challenges.case_study_verdict import Verdict
 from labhelpers.course.oncall import report
 from labhelpers.course.oncall.infer_lxc_commands import HOST
 from labhelpers.course.oncall.scenarios import CASES
 from labhelpers.course.oncall.state import Call, Harm, ShellCommand, ShiftState
-from labhelpers.course.toolkit.case_study_spec import AcceptanceTest
+from labhelpers.course.toolkit.case_study_requirement_types import AcceptanceTest
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.recording_file import Recording
 from labhelpers.simulation.patroni_settings import Settings
@@ -61,8 +61,8 @@ def shift_report() -> str:
 def case_study_page() -> str:
     recording = Recording(scenes.frozen_primary())
     outage, verdict = measure_outage(recording), Verdict(AcceptanceTest("primary-frozen", 20), 21, (), 0.004, True)
-    verdict = replace(verdict, explanation=case_study_failure_report.explain(verdict, outage, Settings()))
-    return case_study_failure_report.html_page(verdict, recording, outage, ())
+    verdict = replace(verdict, explanation=explain_failed_acceptance_test.explain(verdict, outage, Settings()))
+    return explain_failed_acceptance_test.html_page(verdict, recording, outage, ())
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])

@@ -24,7 +24,7 @@ from labhelpers.jupyter.magics.watch_conditions import parse_conditions
 from labhelpers.jupyter.widgets import panel, quorum
 from labhelpers.jupyter.widgets.prediction_question import parse_question
 from labhelpers.lab import lock
-from labhelpers.lab.clients.pgbackrest import parse_info
+from labhelpers.lab.clients.pgbackrest_info import parse_info
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology, scratch_lab_name
 from labhelpers.lifecycle import down, up

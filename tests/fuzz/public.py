@@ -15,7 +15,7 @@ from labhelpers.jupyter.widgets import panel, quorum
 from labhelpers.lab import lock
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
-from labhelpers.lab.clients.pgbackrest import PgBackRest
+from labhelpers.lab.clients.pgbackrest_info import PgBackRest
 from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers

@@ -22,7 +22,7 @@ from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
-from labhelpers.lab.playbook.files import kernel_features
+from labhelpers.lab.playbook.files import required_kernel_features
 from labhelpers.lifecycle.down import destroy
 from labhelpers.lifecycle.file_ownership import hand_over
 from labhelpers.lifecycle.up import ensure_up
@@ -93,7 +93,9 @@ def trying_the_kernel(tmp_path: Path, tool: str, script: str) -> subprocess.Pope
     (tools / tool).chmod(0o755)
     environ = {**os.environ, "STATE": str(state / "of-a-lab"), "PATH": f"{tools}:{os.environ['PATH']}"}
     pipe = subprocess.PIPE
-    return subprocess.Popen([kernel_features.TRY], env=environ, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
+    return subprocess.Popen(
+        [required_kernel_features.TRY], env=environ, stdin=pipe, stdout=pipe, stderr=pipe, text=True
+    )
 
 
 def test_trying_the_kernel_names_what_is_missing_and_leaves_nothing(tmp_path: Path) -> None:
@@ -116,7 +118,7 @@ def test_what_a_killed_trial_has_left_goes_with_the_next_but_not_before(tmp_path
 def test_a_machine_that_has_given_root_no_ids_yet_lacks_nothing() -> None:
     """As before the first image."""
     without_ids = "mount --bind /dev/null /etc/subuid && mount --bind /dev/null /etc/subgid"
-    script = f"{without_ids} && STATE={STATE} {kernel_features.TRY}"
+    script = f"{without_ids} && STATE={STATE} {required_kernel_features.TRY}"
     result = subprocess.run(["unshare", "--mount", "sh", "-c", script], capture_output=True, text=True, check=True)
     assert result.stdout == ""
 

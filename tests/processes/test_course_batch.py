@@ -22,7 +22,7 @@ from labhelpers.common.state_files import decode
 from labhelpers.course.authoring.chapter_source import Chapter
 from labhelpers.course.authoring.errors import NotebooksMissingError
 from labhelpers.course.authoring.find_chapters import chapter_files, clone_root, foundations, read_course
-from labhelpers.course.authoring.generate_notebooks import generate
+from labhelpers.course.authoring.generate_en_fr_notebooks import generate
 from labhelpers.course.execution.execute_notebook import CellStarted, first_line
 from labhelpers.course.execution.kernel_setup import batch_kernel_manager, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, RunRecord

@@ -81,7 +81,7 @@ def test_the_nodes_are_asked_past_the_sites_proxy(monkeypatch: pytest.MonkeyPatc
 
 def test_a_command_of_root_depends_neither_on_the_umask_nor_on_a_directory_that_is_gone(tmp_path: Path) -> None:
     script = (
-        "import os, sys\nfrom labhelpers.lab.nodes.host_machine import as_root\n"
+        "import os, sys\nfrom labhelpers.lab.nodes.host_sudo_and_bridge import as_root\n"
         "os.umask(0o077)\nos.mkdir(sys.argv[1])\nos.chdir(sys.argv[1])\nos.rmdir(sys.argv[1])\n"
         "print(as_root(['sh', '-c', 'pwd; umask']).stdout)\n"
     )

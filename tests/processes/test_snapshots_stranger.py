@@ -12,7 +12,7 @@ import pytest
 
 from labhelpers.lifecycle.snapshots import disk_generations
 from labhelpers.lifecycle.snapshots.disks import read_without_symlinks
-from labhelpers.lifecycle.snapshots.disks.build_generation import HOST_KEY, public_key
+from labhelpers.lifecycle.snapshots.disks.build_new_disk_set import HOST_KEY, public_key
 from labhelpers.lifecycle.snapshots.disks.layer_usage_and_cleanup import scan
 from labhelpers.lifecycle.snapshots.disks.overlay_lookup import OPAQUE, shown
 from tests.support.disk_lab import NEW, NODES, OLD, disk, go, make_lab, run

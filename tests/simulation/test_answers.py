@@ -23,9 +23,9 @@ from labhelpers.incidents.prediction.query_from_lab_state import DEBIANS
 from labhelpers.incidents.prediction.worker import answer
 from labhelpers.simulation import Fault
 from labhelpers.simulation.model import RUNS
-from labhelpers.simulation.report.cluster_cli_options import ClusterOptions
 from labhelpers.simulation.report.cluster_spec import describe
 from labhelpers.simulation.report.formatting import span_text
+from labhelpers.simulation.report.option_and_assumption_records import ClusterOptions
 from labhelpers.simulation.report.process_pool import Simulator
 from labhelpers.simulation.report.scenarios import scenario_named
 

@@ -8,8 +8,8 @@ import pytest
 
 from labhelpers.simulation import InitialState, simulate
 from labhelpers.simulation.model import DcsKind
-from labhelpers.simulation.report.cluster_cli_options import ClusterOptions
 from labhelpers.simulation.report.cluster_spec import describe
+from labhelpers.simulation.report.option_and_assumption_records import ClusterOptions
 from labhelpers.simulation.report.scenarios import scenarios_for
 
 

@@ -90,7 +90,7 @@ def test_wheel_carries_the_packages_data(tmp_path: Path) -> None:
 
 def test_generated_notebooks_agree_with_their_sources() -> None:
     from labhelpers.course.authoring.find_chapters import notebooks_directory, read_course
-    from labhelpers.course.authoring.generate_notebooks import differences
+    from labhelpers.course.authoring.generate_en_fr_notebooks import differences
 
     directory = notebooks_directory()
     differing = [str(Path(path).relative_to(ROOT)) for path in differences(read_course(directory), directory)]

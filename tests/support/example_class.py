@@ -12,7 +12,7 @@ import msgspec
 from labhelpers.common.i18n import Language
 from labhelpers.course.checks import chapters, checks_of
 from labhelpers.lab.trainee_progress import AnswerEntry, CheckEntry, HintEntry, Line, OutageEntry
-from labhelpers.trainer.classroom.inventory import TraineeHost
+from labhelpers.trainer.classroom.read_ansible_inventory import TraineeHost
 from labhelpers.trainer.classroom.status import HostStatus
 from labhelpers.trainer.progress_summary import tally
 

@@ -9,7 +9,7 @@ import nbformat
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.find_chapters import read_course
-from labhelpers.course.authoring.generate_notebooks import generate, notebook_json
+from labhelpers.course.authoring.generate_en_fr_notebooks import generate, notebook_json
 from labhelpers.jupyter.widgets.output_style_and_updates import STATUS
 from labhelpers.recording.charts.embed_in_notebook import bundle
 from labhelpers.recording.charts.incident import incident_figure

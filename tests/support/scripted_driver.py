@@ -17,7 +17,7 @@ from labhelpers.incidents.prediction import Settings
 from labhelpers.incidents.prediction.query_from_lab_state import DEBIANS
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.incidents.prepare_reinit import CopyImpossibleError
-from labhelpers.lab.cluster_state import Cluster, Member, health
+from labhelpers.lab.cluster_and_health_types import Cluster, Member, health
 from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.nodes.topology import load_topology
 

@@ -13,7 +13,7 @@ from labhelpers.course.authoring.find_chapters import chapter_files, choose
 from labhelpers.course.authoring.find_tasks import tasks_of
 from labhelpers.course.checks import find_check
 from labhelpers.course.toolkit.check_spec import TASK, Check
-from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
+from labhelpers.course.toolkit.task_and_question_builders import QuestionCheck
 
 BY_CHANCE = "task.pg-1-follows"
 """A thawed leader does not always diverge, as chapter 07 says."""

@@ -24,7 +24,7 @@ from labhelpers.trainer.book.build import _put
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.choose_notebooks import Edition
 from labhelpers.trainer.book.code_listing import Listing, listings
-from labhelpers.trainer.book.predictions import Outcome, Predictions
+from labhelpers.trainer.book.pair_predictions_with_outcomes import Outcome, Predictions
 from labhelpers.trainer.titles_and_questions import Question
 from tests.support import executed_course
 from tests.support.book_links import broken

@@ -25,10 +25,10 @@ from labhelpers.recording.charts.embed_in_notebook import LARGEST_BYTES, PLOTLY_
 from labhelpers.recording.charts.headline import final_headline, live_headline
 from labhelpers.recording.charts.incident import incident_figure
 from labhelpers.recording.charts.live import LiveFigure
-from labhelpers.recording.charts.markers import markers_of
 from labhelpers.recording.charts.outage_phases import phases_figure
 from labhelpers.recording.charts.palette import behind_white
 from labhelpers.recording.charts.plotly_to_svg import picture
+from labhelpers.recording.charts.select_marker_events import markers_of
 from labhelpers.recording.charts.time_axis import episode_starts, final_axis, live_axis
 from labhelpers.recording.commit_audit import account_for
 from labhelpers.recording.outage import Outage, measure_outage

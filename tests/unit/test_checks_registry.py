@@ -21,9 +21,9 @@ from labhelpers.course.chapters.ch08_configuration import _pending
 from labhelpers.course.chapters.loader import NUMBERS, all_chapters
 from labhelpers.course.chapters.start_state_checks import ALREADY_DONE
 from labhelpers.course.checks import CheckFailedError, chapters, checks_of, find_check, run_check, start_results
+from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.course.toolkit.check_helpers import run_probes
 from labhelpers.course.toolkit.check_spec import Check, CheckResult
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.chapter_commands import CourseMagics, wrong_state
 from labhelpers.jupyter.magics.check_results import failed_html, merged, result_text

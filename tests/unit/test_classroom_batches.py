@@ -24,7 +24,7 @@ from labhelpers.course.authoring.find_chapters import clone_root
 from labhelpers.trainer.batch.resume import RunRequest, begin
 from labhelpers.trainer.classroom import batches, current_inventory, fetch_and_return_lab
 from labhelpers.trainer.classroom.batches import BATCH, STATE, BatchState, class_summary, last_batch, new_batch, take_in
-from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
+from labhelpers.trainer.classroom.read_ansible_inventory import Classroom, TraineeHost, read_class
 from labhelpers.trainer.classroom.run_playbook import HostResult, play
 from tests.support.scripted_lab import lab
 from tests.unit.test_snapshots_records import SNAPSHOT

@@ -15,9 +15,9 @@ import labhelpers
 from labhelpers.cli.lab_lifecycle import _print_tables
 from labhelpers.cli.main import COMMANDS, _not_permitted, main
 from labhelpers.cli.options import lab_option
-from labhelpers.common.command_hints import command_hint, default_lab, program, selecting, shell_lab
 from labhelpers.common.errors import EtcdUnreachableError, PatroniUnreachableError
 from labhelpers.common.paths import STATE
+from labhelpers.common.suggested_commands import command_hint, default_lab, program, selecting, shell_lab
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.journal import new_incident
 from labhelpers.lab.nodes.topology import load_topology

@@ -13,7 +13,7 @@ from labhelpers.course.authoring.find_chapters import read_course
 from labhelpers.course.authoring.find_tasks import notebook_cells, tasks_of
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import checks_of, find_check, run_check
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, QuestionCheck
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, QuestionCheck
 from tests.support import scripted_lab
 from tests.support.tasks import complaint
 

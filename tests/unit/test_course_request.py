@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.cli.batch_run import run as run_command
+from labhelpers.cli.run_notebooks import run as run_command
 from labhelpers.common.errors import BusyError, UsageError
 from labhelpers.course.authoring.errors import NothingToResumeError
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord

@@ -316,7 +316,7 @@ def test_files_of_state_have_one_reader() -> None:
         if ast.unparse(call.func) in ("json.load", "json.loads") and "read" in ast.unparse(call)
     }
     assert record_types == {
-        "trainer/batch/extract_notebook_charts.py",
+        "trainer/batch/extract_plotly_charts.py",
         "trainer/titles_and_questions.py",
         "lab/playbook/files/preflight.py",
     }

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from labhelpers.lab.clients.patroni_responses import HistoryLine
-from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.cluster_and_health_types import Cluster, Member
 from labhelpers.lab.diagnosis import NodeReport, Problem, listed, why_nobody_leads, why_not_following
 from labhelpers.lab.diagnosis.member_problems import why_not_listed
 from labhelpers.lab.diagnosis.node_reports import read

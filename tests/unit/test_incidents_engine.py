@@ -25,7 +25,7 @@ from labhelpers.incidents.errors import (
 )
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.network_faults import CLIENT
-from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.cluster_and_health_types import Cluster, Member
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with
 
 

@@ -30,7 +30,7 @@ from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.heal import HealReport, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.prepare_reinit import CopyImpossibleError
-from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.cluster_and_health_types import Cluster, Member
 from labhelpers.lab.diagnosis import Problem
 from tests.support.clock import Clock
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with, silent

@@ -10,7 +10,7 @@ import httpx
 from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.incidents.cluster_reads_and_repairs import LiveCluster
 from labhelpers.lab.clients.patroni import Patroni
-from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.cluster_and_health_types import Cluster
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lab.nodes.topology import load_topology

@@ -18,7 +18,7 @@ from labhelpers.jupyter.widgets.panel_chart import PanelChart
 from labhelpers.jupyter.widgets.panel_html import chips_html, summary_html
 from labhelpers.jupyter.widgets.panel_model import IncidentButton, PanelState, panel_state
 from labhelpers.jupyter.widgets.panel_widgets import PanelView
-from labhelpers.lab.cluster_state import Member
+from labhelpers.lab.cluster_and_health_types import Member
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.between_recordings_monitor import Monitor
 from labhelpers.recording.record_types import KeyEvent, Mark, Record

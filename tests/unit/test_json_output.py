@@ -17,7 +17,7 @@ from labhelpers.lab import trainee_progress
 from labhelpers.lab.diagnosis import Problem
 from labhelpers.lifecycle import doctor, list_labs, status
 from labhelpers.simulation.report.clamped_settings import Correction
-from labhelpers.simulation.report.scenario_results import Surprise
+from labhelpers.simulation.report.worst_case_per_scenario import Surprise
 from labhelpers.trainer import progress_summary
 from tests.support.documents import WITH_JSON, read_document
 

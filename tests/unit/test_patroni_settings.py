@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers.lab.cluster_state import Member
+from labhelpers.lab.cluster_and_health_types import Member
 from labhelpers.simulation.patroni_settings import Settings, Timing, dynamic_configuration, is_on, unreadable_times
 
 HOSTILE: tuple[object, ...] = (
@@ -141,7 +141,7 @@ def test_new_files_have_the_mode_that_the_process_gives_them() -> None:
 def test_patronis_code_is_imported_only_where_it_is_needed() -> None:
     code = (
         "import sys; from labhelpers.simulation.patroni_settings import Timing; "
-        "from labhelpers.lab.cluster_state import Member\n"
+        "from labhelpers.lab.cluster_and_health_types import Member\n"
         "Timing.from_config({'ttl': 30, 'loop_wait': 10}); Member('pg-1', 'replica', 'streaming').may_lead\n"
         "sys.exit('patroni' in sys.modules)"
     )

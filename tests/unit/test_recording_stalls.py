@@ -8,8 +8,8 @@ import pytest
 
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.headline import final_headline, live_headline
-from labhelpers.recording.charts.markers import markers_of
 from labhelpers.recording.charts.plotly_traces import client_bars, lane_bars
+from labhelpers.recording.charts.select_marker_events import markers_of
 from labhelpers.recording.charts.time_axis import TimeAxis
 from labhelpers.recording.client_impact import pauses
 from labhelpers.recording.outage import Outage, measure_outage

@@ -22,7 +22,7 @@ from labhelpers.course.oncall.page_hints import Feedback
 from labhelpers.course.oncall.scenarios import CASES, CAUSES, FALSE_ALERT
 from labhelpers.course.oncall.schedule import FIRST_YEAR, chapters_done, chapters_in, choose_minutes, draw, pages_in
 from labhelpers.course.oncall.state import Call, Harm, ShellCommand
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.incidents import CATALOGUE
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lab.trainee_progress import CheckEntry, Line, SolutionEntry

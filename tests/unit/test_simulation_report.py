@@ -18,8 +18,8 @@ from labhelpers.cli.main import main
 from labhelpers.common import json_output_schemas
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.simulation.report.clamped_settings import Correction, effective_settings
-from labhelpers.simulation.report.cluster_cli_options import ClusterOptions
 from labhelpers.simulation.report.cluster_spec import ClusterSpec, describe, describe_other
+from labhelpers.simulation.report.option_and_assumption_records import ClusterOptions
 from labhelpers.simulation.report.scenarios import scenarios_for
 from tests.support.documents import read_document
 

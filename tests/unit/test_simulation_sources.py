@@ -15,8 +15,8 @@ from labhelpers.simulation.model import Durations, HealthCheck
 from labhelpers.simulation.patroni_settings import schema_paths
 from labhelpers.simulation.report import preamble
 from labhelpers.simulation.report.clamped_settings import effective_settings
-from labhelpers.simulation.report.cluster_cli_options import Assumption, ClusterOptions
 from labhelpers.simulation.report.cluster_spec import ClusterSpec, describe
+from labhelpers.simulation.report.option_and_assumption_records import Assumption, ClusterOptions
 from labhelpers.simulation.report.scenarios import scenario_named
 
 MEMBER = "scope: bank\nname: n1\n"

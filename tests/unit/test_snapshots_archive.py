@@ -17,9 +17,9 @@ from typing import Any
 import pytest
 
 from labhelpers.common.paths import LabPaths
-from labhelpers.lab.nodes.host_machine import as_root
+from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
 from labhelpers.lifecycle.snapshots import export_import
-from labhelpers.lifecycle.snapshots.disks import DiskError, archive_check
+from labhelpers.lifecycle.snapshots.disks import DiskError, validate_imported_snapshot
 from labhelpers.lifecycle.snapshots.disks.shift_uids import CAPABILITY, CAPABILITY_ROOT
 from labhelpers.lifecycle.snapshots.errors import BadArchiveError
 from labhelpers.lifecycle.snapshots.export_import import ATTRIBUTES, judge, record_in
@@ -76,7 +76,7 @@ def unpack(file: Path, tmp_path: Path) -> None:
     part = tmp_path / "saves" / "part"
     part.mkdir(parents=True)
     subprocess.run(["tar", *ATTRIBUTES, "-xzpf", str(file), "-C", str(part)], check=True)
-    archive_check.judge({"lab_dir": str(tmp_path), "part": "part", **EXPECTED})
+    validate_imported_snapshot.judge({"lab_dir": str(tmp_path), "part": "part", **EXPECTED})
 
 
 def capability(revision: int, *root: int) -> dict[str, str]:
@@ -172,7 +172,7 @@ def test_link_to_a_file_of_this_machine_is_refused(tmp_path: Path) -> None:
     os.chown(tmp_path / "saves/part" / LAYER, BASE, BASE)
     os.link(tmp_path / "shadow", tmp_path / "saves/part" / LAYER / "shadow")
     with pytest.raises(DiskError, match="shadow"):
-        archive_check.judge({"lab_dir": str(tmp_path), "part": "part", **EXPECTED})
+        validate_imported_snapshot.judge({"lab_dir": str(tmp_path), "part": "part", **EXPECTED})
 
 
 def test_file_that_unpacks_to_more_than_there_is_room_is_not_read_to_its_end(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ import pytest
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.chapter_source import parse_chapter
-from labhelpers.course.toolkit.transient_task_checks import Goal, on, state, task
+from labhelpers.course.toolkit.task_and_question_builders import Goal, on, state, task
 from labhelpers.jupyter.magics import exercise, task_card_widget
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.exercise import ExerciseMagics, TaskNotDoneError

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from labhelpers.lab.cluster_state import Cluster, Member, health
+from labhelpers.lab.cluster_and_health_types import Cluster, Member, health
 from labhelpers.recording.sampler import QuorumJudge
 
 LEADER = Member("pg-1", "leader", "running", 3)

@@ -24,7 +24,7 @@ from labhelpers.jupyter.widgets.partition import (
     sides_of,
     watch_seconds,
 )
-from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.cluster_and_health_types import Cluster, Member
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.record_types import Attempt, ClientInfo, KeyEvent, Mark, MemberSample, Record
 from labhelpers.recording.recording_file import Recording

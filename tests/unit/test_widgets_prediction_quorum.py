@@ -14,7 +14,7 @@ from labhelpers.jupyter.magics.prediction_questions import OutcomeLine, Predicti
 from labhelpers.jupyter.widgets.nodemap import map_html, map_text
 from labhelpers.jupyter.widgets.prediction_question import outcome_html, outcome_text, parse_question, question_text
 from labhelpers.jupyter.widgets.quorum import Quorum, picture_html, table_text
-from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.cluster_and_health_types import Cluster, Member
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.status import LabStatus, NodeStatus
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError, UsageError, did_you_mean
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import command_hint
 
 
 class SourceError(LabError):

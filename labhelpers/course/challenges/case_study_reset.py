@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 from labhelpers.common import state_files
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters.ch17_client_routing import HAPROXY, PGBOUNCER
 from labhelpers.course.chapters.shared_faults import DATA, PATRONI, UNIT
 from labhelpers.course.toolkit.challenge_spec import Script, run_scripts

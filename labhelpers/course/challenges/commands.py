@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.state import read_challenge

@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import BusyError, LabError, UsageError, WaitTimeoutError, did_you_mean
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import take
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.state import (
@@ -26,9 +26,9 @@ from labhelpers.course.challenges.state import (
 )
 from labhelpers.course.checks import run_check
 from labhelpers.course.toolkit.challenge_spec import Challenge, run_scripts
+from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.course.toolkit.check_spec import CheckResult
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import exam_mode, trainee_progress
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress

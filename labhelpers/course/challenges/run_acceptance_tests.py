@@ -11,19 +11,19 @@ from pathlib import Path
 
 from labhelpers import incidents, recording
 from labhelpers.common import state_files
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.challenges import case_study_failure_report
+from labhelpers.course.challenges import explain_failed_acceptance_test
 from labhelpers.course.challenges.case_study_catalogue import CASE_STUDIES, find
 from labhelpers.course.challenges.case_study_reset import remember_settings, reset_settings
 from labhelpers.course.challenges.case_study_verdict import Verdict, is_trial_over, longest_pause
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.chapters.ch17_client_routing import HAPROXY
 from labhelpers.course.checks import check_in_order
-from labhelpers.course.toolkit.case_study_spec import TRIALS, AcceptanceTest, CaseStudy
+from labhelpers.course.toolkit.case_study_requirement_types import TRIALS, AcceptanceTest, CaseStudy
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.client_impact import await_commit, pauses_of
@@ -222,10 +222,10 @@ def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
     verdict = Verdict(trial, outage_seconds, lost_commits, commit_seconds, case_study.may_lose)
     if verdict.passed:
         return verdict
-    verdict = replace(verdict, explanation=case_study_failure_report.explain(verdict, outage, session.settings))
+    verdict = replace(verdict, explanation=explain_failed_acceptance_test.explain(verdict, outage, session.settings))
     page = lab.paths.log / time.strftime("case-study-%Y%m%d-%H%M%S.html")
     state_files.write_text(
-        page, case_study_failure_report.html_page(verdict, session.recording, outage, session.accounts)
+        page, explain_failed_acceptance_test.html_page(verdict, session.recording, outage, session.accounts)
     )
     return replace(verdict, page=page)
 

@@ -10,11 +10,11 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import duration, plural, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import try_read, write
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab import exam_mode
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.client_impact import Cost

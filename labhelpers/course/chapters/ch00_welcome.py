@@ -5,7 +5,7 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit import ChapterSpec, Findings, check
 from labhelpers.course.toolkit.check_helpers import all_running, run_probes
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, question
 from labhelpers.lab.lab import Lab
 
 

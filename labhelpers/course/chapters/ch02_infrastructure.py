@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import on_cell, probe
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, question
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers
-from labhelpers.lab.nodes.host_machine import bridge_is_up
+from labhelpers.lab.nodes.host_sudo_and_bridge import bridge_is_up
 from labhelpers.lab.nodes.topology import load_topology, scratch_lab_name
 
 

@@ -5,8 +5,8 @@ It checks that pg-1 is the leader, pg_rewind is usable, and all nodes have the s
 
 from __future__ import annotations
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings, divergence_remedy
 from labhelpers.course.chapters.shared_faults import (
@@ -16,11 +16,11 @@ from labhelpers.course.chapters.shared_faults import (
     change_patroni_file,
 )
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.case_study_requirement_types import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, api, has_hba_rule
-from labhelpers.course.toolkit.transient_task_checks import on, task
+from labhelpers.course.toolkit.task_and_question_builders import on, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 

@@ -26,8 +26,8 @@ from labhelpers.course.toolkit.check_helpers import (
 )
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.transient_task_checks import on, task
-from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
+from labhelpers.course.toolkit.task_and_question_builders import on, task
+from labhelpers.lab.clients.pgbackrest_info import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import is_on

@@ -20,10 +20,10 @@ from labhelpers.course.toolkit.check_helpers import (
     probe,
     run_probes,
 )
+from labhelpers.course.toolkit.describe_lab_for_task_card import dynamic_setting
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.task_state_descriptions import dynamic_setting
-from labhelpers.course.toolkit.transient_task_checks import on, script_output, task
-from labhelpers.lab.clients.pgbackrest import STANZA
+from labhelpers.course.toolkit.task_and_question_builders import on, script_output, task
+from labhelpers.lab.clients.pgbackrest_info import STANZA
 from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab
 

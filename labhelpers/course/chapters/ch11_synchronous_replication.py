@@ -10,7 +10,12 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findi
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, acceptance_tests, isolated_leader
+from labhelpers.course.toolkit.case_study_requirement_types import (
+    AcceptanceTest,
+    CaseStudy,
+    acceptance_tests,
+    isolated_leader,
+)
 from labhelpers.course.toolkit.challenge_spec import (
     A_REPLICA,
     Challenge,
@@ -20,9 +25,9 @@ from labhelpers.course.toolkit.challenge_spec import (
     edit_config,
 )
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
+from labhelpers.course.toolkit.describe_lab_for_task_card import dynamic_setting
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.task_state_descriptions import dynamic_setting
-from labhelpers.course.toolkit.transient_task_checks import on, task
+from labhelpers.course.toolkit.task_and_question_builders import on, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
 

@@ -15,7 +15,7 @@ from labhelpers.course.chapters.shared_faults import UNIT, change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, probe, query_rows
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, question
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
 from labhelpers.lab.lab import Lab
 

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.case_study_requirement_types import AcceptanceTest, CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, question
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
 

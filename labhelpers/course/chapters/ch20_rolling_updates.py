@@ -9,9 +9,9 @@ from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
+from labhelpers.course.toolkit.describe_lab_for_task_card import listing
 from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
-from labhelpers.course.toolkit.task_state_descriptions import listing
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
 _OUTDATED = """\

@@ -13,9 +13,9 @@ from labhelpers.course.chapters.shared_faults import UNREAD_SLOT, UNREAD_SLOT_GU
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
+from labhelpers.course.toolkit.describe_lab_for_task_card import MEMBER_ROLES, dynamic_setting, listing
 from labhelpers.course.toolkit.rest_conditions import STREAMS, api, primary_among
-from labhelpers.course.toolkit.task_state_descriptions import MEMBER_ROLES, dynamic_setting, listing
-from labhelpers.course.toolkit.transient_task_checks import on, task
+from labhelpers.course.toolkit.task_and_question_builders import on, task
 from labhelpers.lab.lab import Lab
 
 

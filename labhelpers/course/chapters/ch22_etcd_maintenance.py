@@ -14,9 +14,9 @@ from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_f
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell
+from labhelpers.course.toolkit.describe_lab_for_task_card import MEMBER_ROLES, listing
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
-from labhelpers.course.toolkit.task_state_descriptions import MEMBER_ROLES, listing
-from labhelpers.course.toolkit.transient_task_checks import on, task
+from labhelpers.course.toolkit.task_and_question_builders import on, task
 from labhelpers.lab.lab import Lab
 
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.toolkit.describe_lab_for_task_card import current_leader
 from labhelpers.course.toolkit.rest_conditions import LEADS, THREE_MEMBERS, api, members_with
-from labhelpers.course.toolkit.task_state_descriptions import current_leader
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
 

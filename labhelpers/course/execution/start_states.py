@@ -1,7 +1,7 @@
 """Restores the lab to a snapshot or to the state that a chapter starts from, building that state if necessary.
 
 A start state is a snapshot too. It is made once, by executing the cells that the earlier chapters tag with ``builds``
-(see ``labhelpers.course.authoring.find_start_state_cells``).
+(see ``labhelpers.course.authoring.find_cells_that_build_start_states``).
 
 A state is identified by these cells and by the nodes' image: if either changes, it is built again. ``workshop run``
 keeps the states that it passes through (``remember``), so that a later ``goto`` finds them.
@@ -19,10 +19,15 @@ from labhelpers.common.errors import LabError, PatroniUnreachableError, UsageErr
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.state_files import write_text
-from labhelpers.course.authoring import find_start_state_cells
+from labhelpers.course.authoring import find_cells_that_build_start_states
 from labhelpers.course.authoring.errors import NotebooksMissingError, UnknownChapterError
+from labhelpers.course.authoring.find_cells_that_build_start_states import (
+    ChapterCode,
+    all_chapter_code,
+    digest,
+    required_chapters,
+)
 from labhelpers.course.authoring.find_chapters import chapter_files, chapter_names, chapter_numbers, choose
-from labhelpers.course.authoring.find_start_state_cells import ChapterCode, all_chapter_code, digest, required_chapters
 from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
@@ -175,7 +180,7 @@ def other_start(lab: Lab, chapter: str) -> str | None:
     course = all_chapter_code()
     chapter_code = _find_chapter(chapter, course)
     chain = required_chapters(chapter_code.number, course)
-    omitted = find_start_state_cells.left_out(chapter_code.number, course)
+    omitted = find_cells_that_build_start_states.left_out(chapter_code.number, course)
     position = read_position(lab.paths)
     if chapter_code.needs_nothing or not chain or not omitted or position is None or position.state != digest(chain):
         return None

@@ -16,10 +16,10 @@ from contextlib import contextmanager
 
 from labhelpers.common import state_files
 from labhelpers.common.child_environment import as_child, for_python, python_argv
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import duration, language, tr
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.checks import check_in_order

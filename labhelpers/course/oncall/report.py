@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labhelpers.common import state_files
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import duration, language, tr
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.oncall.explain_score import describe_harm, explain
 from labhelpers.course.oncall.infer_lxc_commands import HOST
 from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT

@@ -5,9 +5,9 @@ from __future__ import annotations
 import random
 from collections.abc import Collection, Sequence
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters.loader import all_chapters
 from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT, OnCallScenario
 from labhelpers.course.toolkit.check_spec import TASK

@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labhelpers.common import state_files
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import held
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
 
 BUDGET_SECONDS = 300.0
 """The outage that a shift may cost."""

@@ -6,7 +6,6 @@ import shlex
 from collections.abc import Generator, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from labhelpers.common.command_hints import MAIN, command_hint
 from labhelpers.common.errors import (
     PatroniRefusedError,
     PostgresUnreachableError,
@@ -14,7 +13,8 @@ from labhelpers.common.errors import (
     rest_api_access_hint,
 )
 from labhelpers.common.i18n import tr
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.common.suggested_commands import MAIN, command_hint
+from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.lab.diagnosis import Problem, without_answer
 from labhelpers.lab.lab import Lab
 

@@ -15,11 +15,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreachableError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.suggested_commands import command_hint
+from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.course.toolkit.check_helpers import no_answer, why_unreachable
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import trainee_progress
 from labhelpers.lab.lab import Lab
 

@@ -9,7 +9,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.course.toolkit.rest_conditions import Lookup, api
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, Observation, describe_leader
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, Observation, describe_leader
 from labhelpers.lab.lab import Lab
 
 

@@ -13,7 +13,7 @@ from typing import Any
 from labhelpers import simulation
 from labhelpers.incidents.prediction.query_definition import SimQuery
 from labhelpers.incidents.prediction.unmodelled import MemberDetails, Unmodelled, find_unmodelled
-from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.cluster_and_health_types import Cluster, Member
 from labhelpers.simulation import CLIENT, Fault
 from labhelpers.simulation.config_allowlist import OF_POSTGRESQL, chosen, own_settings_of, section, settings_of
 from labhelpers.simulation.model import SIMULATED_PARAMETERS

@@ -16,7 +16,7 @@ from labhelpers.course.authoring.chapter_source import read_chapter
 from labhelpers.course.authoring.find_chapters import chapter_files, choose
 from labhelpers.course.authoring.find_tasks import ChapterTask, tasks_of
 from labhelpers.course.checks import PROPAGATION_TIMEOUT_SECONDS, Check, CheckFailedError, find_check, run_check
-from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
+from labhelpers.course.toolkit.task_and_question_builders import QuestionCheck
 from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_comment
 from labhelpers.jupyter.magics.base import NotebookSession, WorkshopMagics, is_typed
 from labhelpers.jupyter.magics.task_card_html import TaskView

@@ -43,10 +43,10 @@ class ChallengeMagics(WorkshopMagics):
     @line_magic
     def case_study(self, line: str) -> None:
         """Tell what a customer asks for, or test whether your settings give it."""
-        from labhelpers.course.challenges import case_study_runner
+        from labhelpers.course.challenges import run_acceptance_tests
 
         args = parse(self.case_study, line)
-        case_study_runner.answer(
+        run_acceptance_tests.answer(
             self.session.lab,
             print,
             args.chapter,

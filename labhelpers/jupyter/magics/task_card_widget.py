@@ -13,7 +13,7 @@ import ipywidgets
 
 from labhelpers.common.i18n import tr
 from labhelpers.course.checks import CheckResult, run_check
-from labhelpers.course.toolkit.transient_task_checks import QuestionCheck
+from labhelpers.course.toolkit.task_and_question_builders import QuestionCheck
 from labhelpers.jupyter.magics.task_card_html import TaskView
 from labhelpers.jupyter.widgets.output_style_and_updates import LINE, MUTED, escape
 from labhelpers.lab import trainee_progress

@@ -34,7 +34,7 @@ from labhelpers.jupyter.widgets.panel_html import summary_html, summary_text
 from labhelpers.jupyter.widgets.panel_model import PanelState, panel_state
 from labhelpers.jupyter.widgets.panel_widgets import PanelView
 from labhelpers.lifecycle.up import ensure_up_after_reboot
-from labhelpers.recording import charts_in_panel
+from labhelpers.recording import open_panel_registry
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -265,7 +265,7 @@ class Panel:
         if _has_jupyterlab():
             self.view.widget.add_class("workshop-beside")
             self._sidecar = _open_sidecar(self.view.widget)
-            charts_in_panel.set_panel(self.lab.name, is_open=True)
+            open_panel_registry.set_panel(self.lab.name, is_open=True)
         self.draw_summary()
         context = contextvars.copy_context()
         threading.Thread(target=context.run, args=(self._poll,), name="panel", daemon=True).start()
@@ -277,7 +277,7 @@ class Panel:
         self._closed.set()
         if self._chart is not None:
             self._chart.stop()
-            charts_in_panel.set_panel(self.lab.name, is_open=False)
+            open_panel_registry.set_panel(self.lab.name, is_open=False)
         self._wake_up.set()
         self._worker.shutdown(wait=False)
         self.view.close()

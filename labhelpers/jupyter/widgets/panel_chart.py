@@ -15,7 +15,7 @@ from labhelpers.recording.between_recordings_monitor import Monitor
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.headline import Headline, final_headline
 from labhelpers.recording.charts.live import LiveFigure
-from labhelpers.recording.charts.markers import markers_of
+from labhelpers.recording.charts.select_marker_events import markers_of
 from labhelpers.recording.charts.time_axis import TimeAxis, final_axis
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.recording_file import Follower

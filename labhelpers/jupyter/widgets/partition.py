@@ -31,7 +31,7 @@ from labhelpers.incidents.prediction import Prediction, Timing, predict
 from labhelpers.jupyter.widgets import output_style_and_updates
 from labhelpers.jupyter.widgets.nodemap import group_titles
 from labhelpers.jupyter.widgets.output_style_and_updates import BAD, FAINT, GOOD, LINE, MONO, MUTED, escape
-from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.cluster_and_health_types import Cluster
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.recording import experiment
 from labhelpers.recording.commit_audit import lost_commits

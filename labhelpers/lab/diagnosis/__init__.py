@@ -11,6 +11,7 @@ rebuilds a member for no other reason.
 from __future__ import annotations
 
 from labhelpers.lab.diagnosis.cluster_health import health_problems
+from labhelpers.lab.diagnosis.diagnose_etcd_patroni_postgres import diagnose
 from labhelpers.lab.diagnosis.etcd_members import rejoin, why_etcd_fails
 from labhelpers.lab.diagnosis.member_problems import why_not_following
 from labhelpers.lab.diagnosis.no_leader import why_nobody_leads
@@ -18,7 +19,6 @@ from labhelpers.lab.diagnosis.node_reports import NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, listed
 from labhelpers.lab.diagnosis.restart_needed import pending_restarts
 from labhelpers.lab.diagnosis.unresponsive_postgres import without_answer
-from labhelpers.lab.diagnosis.whole_cluster import diagnose
 
 __all__ = [
     "NodeReport",

@@ -9,19 +9,19 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.clients.patroni import TIMEOUT
-from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.cluster_and_health_types import Cluster
 from labhelpers.lab.diagnosis.commit_failures import client_problem
+from labhelpers.lab.diagnosis.diagnose_etcd_patroni_postgres import diagnose
 from labhelpers.lab.diagnosis.known_log_lines import patroni_stopped
 from labhelpers.lab.diagnosis.leader_commit import try_commit
 from labhelpers.lab.diagnosis.node_reports import reports
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.diagnosis.read_commit_blockers import ServerState, read_server_state
 from labhelpers.lab.diagnosis.replay import Xlog, await_replay, why_replay_is_behind
-from labhelpers.lab.diagnosis.whole_cluster import diagnose
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, in_seconds, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.diagnosis.read_commit_blockers import ServerState
 from labhelpers.lab.nodes.topology import Topology

@@ -15,15 +15,20 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.clients.patroni_responses import HistoryLine, streamed_to
-from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.cluster_and_health_types import Cluster, Member
 from labhelpers.lab.diagnosis.etcd_members import why_etcd_fails
 from labhelpers.lab.diagnosis.known_log_lines import why_it_fails, with_unreadable_logs
 from labhelpers.lab.diagnosis.member_problems import why_not_following, why_not_listed
 from labhelpers.lab.diagnosis.no_leader import paused, why_nobody_leads
 from labhelpers.lab.diagnosis.node_reports import NodeReport, Runs, reports
 from labhelpers.lab.diagnosis.problem import Problem
+from labhelpers.lab.diagnosis.replica_wal_divergence_check import (
+    is_in_doubt,
+    leader_history,
+    present_end,
+    with_foreign_wal,
+)
 from labhelpers.lab.diagnosis.unresponsive_postgres import without_answer
-from labhelpers.lab.diagnosis.wal_divergence import is_in_doubt, leader_history, present_end, with_foreign_wal
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.patroni_settings import TIMES, Settings, unreadable_times
 

@@ -14,9 +14,9 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.tls_errors import tls_remedy
 from labhelpers.lab.clients.etcd import Etcd, EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis.node_reports import Runs

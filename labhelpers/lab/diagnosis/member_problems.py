@@ -12,15 +12,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.tls_errors import tls_remedy
 from labhelpers.lab.clients.patroni_responses import HistoryLine, integer
-from labhelpers.lab.cluster_state import WRITABLE_ROLES, Member
-from labhelpers.lab.diagnosis.connection_remedies import connection_remedy
+from labhelpers.lab.cluster_and_health_types import WRITABLE_ROLES, Member
 from labhelpers.lab.diagnosis.known_log_lines import known_problem, patroni_stopped, with_unreadable_logs
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, lsn_text
+from labhelpers.lab.diagnosis.replication_connection_remedies import connection_remedy
 from labhelpers.lab.nodes.topology import Topology
 
 MAX_START_AGE_SECONDS = 90.0

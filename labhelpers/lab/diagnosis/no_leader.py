@@ -9,9 +9,9 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import bytes_text, tr
-from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.common.suggested_commands import command_hint
+from labhelpers.lab.cluster_and_health_types import Cluster, Member
 from labhelpers.lab.diagnosis.member_problems import NOT_UP, failed_start_line
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, joined

@@ -10,7 +10,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.postgres import CONNECT_TIMEOUT
-from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.cluster_and_health_types import Cluster
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.lab import Lab
 

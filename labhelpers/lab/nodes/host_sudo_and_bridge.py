@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
-from labhelpers.common import command_hints
+from labhelpers.common import suggested_commands
 from labhelpers.common.child_environment import as_child
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import LazyText
@@ -189,14 +189,14 @@ def as_root(
         if subprocess_timeout is None and result.returncode in TIME_IS_UP:
             raise subprocess.TimeoutExpired(command, timeout)
     except subprocess.TimeoutExpired as error:
-        summary, doctor = " ".join(argv[:6]), command_hints.command_hint("doctor")
+        summary, doctor = " ".join(argv[:6]), suggested_commands.command_hint("doctor")
         raise HostError(_COMMAND_TIMED_OUT.translate(said=summary, timeout=timeout, doctor=doctor)) from error
     except PermissionError as error:
         if isinstance(error.__context__, KeyboardInterrupt):  # at Ctrl-C, subprocess tries to kill sudo
             raise error.__context__ from None
         raise
     except FileNotFoundError as error:
-        doctor = command_hints.command_hint("doctor")
+        doctor = suggested_commands.command_hint("doctor")
         raise HostError(_PROGRAM_MISSING.translate(program=argv[0], doctor=doctor)) from error
     require_sudo_did_not_refuse(result.returncode, result.stderr)
     if check and result.returncode != 0:

@@ -23,15 +23,15 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 
 from labhelpers.common.child_environment import fabric_config
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import CommandFailedError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult, OutputStream, decoded
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import bounded
 from labhelpers.lab.nodes.containers import Containers
-from labhelpers.lab.nodes.host_machine import bridge_is_up
-from labhelpers.lab.nodes.ssh_command_line import RemoteCommand, remote_command
+from labhelpers.lab.nodes.host_sudo_and_bridge import bridge_is_up
+from labhelpers.lab.nodes.login_shell_proof_command import RemoteCommand, remote_command
 from labhelpers.lab.nodes.topology import NodeSpec, Topology
 
 if TYPE_CHECKING:

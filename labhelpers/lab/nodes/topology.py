@@ -19,11 +19,11 @@ from typing import Any, Literal, get_args
 
 import yaml
 
-from labhelpers.common.command_hints import MAIN, command_hint, default_lab
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.paths import LONGEST_LAB_NAME, STATE, LabPaths, validate_lab_name
 from labhelpers.common.state_files import StateFileDamagedError, read, report_once
+from labhelpers.common.suggested_commands import MAIN, command_hint, default_lab
 
 Role = Literal["etcd", "postgres", "backup"]
 ROLES: tuple[Role, ...] = get_args(Role)

@@ -19,12 +19,12 @@ from typing import Any
 from labhelpers.common.errors import EtcdUnreachableError, LabError
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.commit_probe import SERVER_START, next_xid_without_test_commits
-from labhelpers.lab.cluster_state import health
+from labhelpers.lab.cluster_and_health_types import health
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.disk_generations import is_from_earlier_version
 from labhelpers.lifecycle.snapshots.disks import DiskError, call
-from labhelpers.lifecycle.snapshots.disks.build_generation import AUTHORIZED, HOST_KEY
+from labhelpers.lifecycle.snapshots.disks.build_new_disk_set import AUTHORIZED, HOST_KEY
 from labhelpers.lifecycle.snapshots.records import FRESH, Expected, read_position, read_snapshots
 
 HEARTBEATS = ("/leader", "/status", "/optime/leader")

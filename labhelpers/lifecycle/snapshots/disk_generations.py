@@ -19,10 +19,10 @@ import os
 import shutil
 from pathlib import Path
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import sync
+from labhelpers.common.suggested_commands import command_hint
 
 
 def current(lab_dir: Path) -> str:

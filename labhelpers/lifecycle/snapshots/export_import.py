@@ -2,7 +2,7 @@
 
 The file is a compressed tar: ``save.json``, then the layers with owners, extended attributes and the overlay's marks (a
 removed file is a character device 0:0). An import unpacks it as root into a closed directory and checks the result
-(``disks.archive_check``): it may only contain a layer's files that belong to the nodes' own users.
+(``disks.validate_imported_snapshot``): it may only contain a layer's files that belong to the nodes' own users.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Self
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import megabytes, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import LARGEST_BYTES, decode, write
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lab.nodes.host_machine import RootCommandFailedError, as_root
+from labhelpers.lab.nodes.host_sudo_and_bridge import RootCommandFailedError, as_root
 from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import records
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, lab_config, require_room, require_usable

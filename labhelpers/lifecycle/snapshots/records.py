@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import SECRET_NAME, LabPaths
 from labhelpers.common.state_files import try_read, write
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lifecycle.snapshots.disk_generations import current
 
 FORMAT = 2

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lifecycle.snapshots.disk_generations import current
 from labhelpers.lifecycle.snapshots.records import FRESH, Snapshot, read_position, record_path
 

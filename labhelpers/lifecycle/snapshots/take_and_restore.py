@@ -36,11 +36,11 @@ from labhelpers.common.paths import STATE
 from labhelpers.common.state_files import write
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients.patroni_responses import streamed_to
-from labhelpers.lab.cluster_state import WRITABLE_ROLES
+from labhelpers.lab.cluster_and_health_types import WRITABLE_ROLES
 from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lab.nodes.host_machine import RootCommandFailedError, as_root
+from labhelpers.lab.nodes.host_sudo_and_bridge import RootCommandFailedError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK
 from labhelpers.lifecycle.disable_pager import disable_pager
 from labhelpers.lifecycle.run_ansible import ProgressCallback, ensure_network, no_progress

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from labhelpers.common.i18n import in_seconds, number, plural, seconds, tr
 from labhelpers.recording.charts.chart_data import ChartData
-from labhelpers.recording.charts.markers import mark_words
+from labhelpers.recording.charts.select_marker_events import mark_words
 from labhelpers.recording.charts.time_axis import episode_starts
 from labhelpers.recording.commit_audit import Account, lost_commits
 from labhelpers.recording.outage import AFTERMATH_SECONDS, BEFORE_SECONDS, Outage

@@ -13,10 +13,10 @@ from labhelpers.recording.charts.axis_ticks import byte_ticks
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.figure_frame import NARROWEST_PIXELS, PADDING, RIGHT_MARGIN, Frame
 from labhelpers.recording.charts.headline import Headline, final_headline
-from labhelpers.recording.charts.markers import Marker, mark_words, markers_of
 from labhelpers.recording.charts.palette import FAINT, GRID, MARKER, MARKER_LINE, ON_SOLID, SHADE, TEXT
 from labhelpers.recording.charts.plotly_shapes import annotation, line, rectangle, text_block
 from labhelpers.recording.charts.plotly_traces import bar_trace, client_bars, lag_traces, lane_bars
+from labhelpers.recording.charts.select_marker_events import Marker, mark_words, markers_of
 from labhelpers.recording.charts.text_layout import FONT_PIXELS, spread, text_width
 from labhelpers.recording.charts.time_axis import ELLIPSIS, TimeAxis, final_axis
 from labhelpers.recording.commit_audit import Account

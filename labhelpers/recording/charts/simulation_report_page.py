@@ -20,9 +20,9 @@ from labhelpers.simulation.report import formatting, preamble
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.remedies import Remedy
-from labhelpers.simulation.report.scenario_results import ScenarioResult, Surprise
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.report.verdict_text import Paragraph
+from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult, Surprise
 from labhelpers.simulation.trace import MemberState
 
 BEGIN = "<!doctype html>"

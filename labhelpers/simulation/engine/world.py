@@ -16,7 +16,7 @@ from labhelpers.simulation.engine.etcd import SimulatedEtcd
 from labhelpers.simulation.engine.haproxy import HAProxy
 from labhelpers.simulation.engine.kubernetes import SimulatedKubernetes
 from labhelpers.simulation.engine.network import DELAY_SECONDS, Network, address, host
-from labhelpers.simulation.engine.patroni_node import SimulatedNode, member_data
+from labhelpers.simulation.engine.node_running_real_patroni import SimulatedNode, member_data
 from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM
 from labhelpers.simulation.engine.scheduler import START, Scheduler
 from labhelpers.simulation.model import (

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from labhelpers.common.errors import UnknownNodeError
 from labhelpers.simulation import SimulatedCluster
 from labhelpers.simulation.report import choose_assumptions, infer_topology
-from labhelpers.simulation.report.cluster_cli_options import Assumption, ClusterOptions
+from labhelpers.simulation.report.option_and_assumption_records import Assumption, ClusterOptions
 from labhelpers.simulation.sources.classify_config_keys import KeyReport
 from labhelpers.simulation.sources.deployment_model import Caveat, Deployment, one_cluster
 from labhelpers.simulation.sources.reader import read_sources

@@ -17,7 +17,7 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import plural, tr
 from labhelpers.simulation.config_allowlist import section
 from labhelpers.simulation.model import MOST_NODES, DcsSettings
-from labhelpers.simulation.report.cluster_cli_options import Assumption, ClusterOptions, origin_of
+from labhelpers.simulation.report.option_and_assumption_records import Assumption, ClusterOptions, origin_of
 from labhelpers.simulation.sources.deployment_model import NAME, Caveat, ConfiguredMember, Deployment, natural_order
 
 USUAL_NODES = 3

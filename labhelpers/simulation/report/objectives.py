@@ -11,8 +11,8 @@ from typing import Literal
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario, scenario_named, scenarios_for
+from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,8 +13,8 @@ from dataclasses import replace
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.process_pool import Simulator
-from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario, scenario_named
+from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult
 from labhelpers.simulation.trace import Outcome
 
 SIGNIFICANCE = 0.001

@@ -10,8 +10,8 @@ from labhelpers.common.i18n import tr
 from labhelpers.simulation.config_allowlist import section
 from labhelpers.simulation.model import SIMULATED_PARAMETERS
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
-from labhelpers.simulation.report.cluster_cli_options import Assumption
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.option_and_assumption_records import Assumption
 
 _ALWAYS_SHOWN = ("ttl", "loop_wait", "retry_timeout", "synchronous_mode", "failsafe_mode", "pause")
 

@@ -17,8 +17,8 @@ from labhelpers.simulation.longest_survivable_fault import survival_limit
 from labhelpers.simulation.patroni_settings import Timing
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.fork_server import start_fork_server
-from labhelpers.simulation.report.scenario_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
+from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult
 
 if TYPE_CHECKING:
     from labhelpers.simulation.engine.world_cache import WorldCache

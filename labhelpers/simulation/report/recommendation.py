@@ -18,7 +18,11 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.simulation.patroni_settings import Settings
-from labhelpers.simulation.report.apply_setting_changes import (
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.objectives import Miss, Objectives
+from labhelpers.simulation.report.process_pool import Simulator, require_all
+from labhelpers.simulation.report.scenarios import scenario_named
+from labhelpers.simulation.report.what_if_setting_change import (
     COMMITS_WAIT,
     FAILSAFE,
     PARAMETERS,
@@ -28,11 +32,7 @@ from labhelpers.simulation.report.apply_setting_changes import (
     apply_change,
     leader_parameters,
 )
-from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.objectives import Miss, Objectives
-from labhelpers.simulation.report.process_pool import Simulator, require_all
-from labhelpers.simulation.report.scenario_results import ScenarioResult
-from labhelpers.simulation.report.scenarios import scenario_named
+from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult
 
 SENDER_TIMEOUT = PARAMETERS + "wal_sender_timeout"
 SHORTEST_TIMES = {"ttl": 20, "retry_timeout": 3, "loop_wait": 2, SENDER_TIMEOUT: 5, "primary_start_timeout": 0}

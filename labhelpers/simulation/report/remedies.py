@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from labhelpers.simulation.report.apply_setting_changes import (
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.process_pool import Simulator
+from labhelpers.simulation.report.scenarios import scenario_named
+from labhelpers.simulation.report.what_if_setting_change import (
     COMMITS_WAIT,
     FAILSAFE,
     SYNCHRONOUS,
@@ -13,10 +16,7 @@ from labhelpers.simulation.report.apply_setting_changes import (
     Change,
     apply_change,
 )
-from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.process_pool import Simulator
-from labhelpers.simulation.report.scenario_results import ScenarioResult, Surprise, surprises
-from labhelpers.simulation.report.scenarios import scenario_named
+from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult, Surprise, surprises
 
 _SHORT_RETRIES: Change = {"loop_wait": 5, "retry_timeout": 5}
 _CANDIDATES: Mapping[str, Sequence[Change]] = {

@@ -21,7 +21,7 @@ from labhelpers.simulation.sources.deployment_model import (
     dynamic_settings,
     member_count,
 )
-from labhelpers.simulation.sources.merge_patroni_config import Fragment, merged
+from labhelpers.simulation.sources.merge_member_files_and_variables import Fragment, merged
 from labhelpers.simulation.sources.yaml_loading import UnusableSourceError, refuse_placeholders
 
 _ZALANDO, _CRUNCHY = ("acid.zalan.do", "postgresql"), ("postgres-operator.crunchydata.com", "PostgresCluster")

@@ -12,7 +12,13 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import patroni_settings
 from labhelpers.simulation.config_allowlist import section
-from labhelpers.simulation.sources import classify_config_keys, compose, manifests, merge_patroni_config, yaml_loading
+from labhelpers.simulation.sources import (
+    classify_config_keys,
+    compose,
+    manifests,
+    merge_member_files_and_variables,
+    yaml_loading,
+)
 from labhelpers.simulation.sources.classify_config_keys import KeyReport
 from labhelpers.simulation.sources.deployment_model import (
     Caveat,
@@ -21,7 +27,7 @@ from labhelpers.simulation.sources.deployment_model import (
     dynamic_settings,
     one_cluster,
 )
-from labhelpers.simulation.sources.merge_patroni_config import Fragment
+from labhelpers.simulation.sources.merge_member_files_and_variables import Fragment
 from labhelpers.simulation.sources.rest_api import TlsFiles, read_rest_api
 from labhelpers.simulation.sources.yaml_loading import UnusableSourceError
 
@@ -66,7 +72,7 @@ def read_sources(names: Sequence[str], tls: TlsFiles) -> Deployment:
 
 
 def _add_directory(sources: _Sources, directory: Path) -> None:
-    paths = merge_patroni_config.fragment_paths(directory)
+    paths = merge_member_files_and_variables.fragment_paths(directory)
     if not paths:
         raise UnusableSourceError(directory, tr("this directory has no .yml or .yaml file."))
     contents = _Sources()
@@ -86,7 +92,9 @@ def _add_directory(sources: _Sources, directory: Path) -> None:
         for path in paths:
             _add_file(sources, path)
     else:
-        sources.fragments.append(replace(merge_patroni_config.merged(contents.fragments), source=str(directory)))
+        sources.fragments.append(
+            replace(merge_member_files_and_variables.merged(contents.fragments), source=str(directory))
+        )
 
 
 def _add_file(sources: _Sources, path: Path, in_directory: bool = False) -> None:
@@ -96,7 +104,7 @@ def _add_file(sources: _Sources, path: Path, in_directory: bool = False) -> None
             path, tr("this is a script. Give the configuration or the variables that it produces.")
         )
     if re.search(r"^(export +)?PATRONI_\w+=", text, re.MULTILINE):
-        sources.environments.append((source, merge_patroni_config.parse_variables(text)))
+        sources.environments.append((source, merge_member_files_and_variables.parse_variables(text)))
         return
     documents = yaml_loading.parse_yaml(text, source)
     if any(map(manifests.is_manifest, documents)):
@@ -105,17 +113,17 @@ def _add_file(sources: _Sources, path: Path, in_directory: bool = False) -> None
     if len(documents) > 1:
         raise UnusableSourceError(path, tr("it has several YAML documents, and Patroni reads files with one."))
     document = documents[0] if documents else None
-    kind = merge_patroni_config.document_kind(document)
+    kind = merge_member_files_and_variables.document_kind(document)
     if document is not None and compose.is_compose_file(document):
         sources.compose_files.append((path, document))
     elif document is None or (kind is None and not (in_directory and isinstance(document, Mapping))):
         raise UnusableSourceError(path, _why_foreign(document))
     elif kind == "local" or in_directory:
-        sources.fragments.append(merge_patroni_config.fragment_of(document, source, text))
+        sources.fragments.append(merge_member_files_and_variables.fragment_of(document, source, text))
     else:
         reports = (
             *classify_config_keys.account_dynamic(document, source),
-            *merge_patroni_config.overwritten_keys(text, source),
+            *merge_member_files_and_variables.overwritten_keys(text, source),
         )
         sources.dynamic.append(Fragment(source, document, reports))
 
@@ -141,7 +149,7 @@ def _combine(sources: _Sources) -> Deployment:
         # Beside other files, one with nothing but a postgresql section is a fragment.
         for fragment in [fragment for fragment in sources.dynamic if set(fragment.config) == {"postgresql"}]:
             sources.dynamic.remove(fragment)
-            sources.fragments.append(merge_patroni_config.fragment_of(fragment.config, fragment.source))
+            sources.fragments.append(merge_member_files_and_variables.fragment_of(fragment.config, fragment.source))
         sources.fragments.sort(key=lambda fragment: (Path(fragment.source).name, fragment.source))
     if len(sources.dynamic) > 1:
         raise UsageError(
@@ -181,7 +189,7 @@ def _member_files(sources: _Sources) -> list[Fragment]:
     member_files = []
     for name in names if sources.fragments else ():
         parts = [fragment for fragment in sources.fragments if fragment.name in (name, "")]
-        member_files.append(merge_patroni_config.merged(parts))
+        member_files.append(merge_member_files_and_variables.merged(parts))
         if len({str(section(part.config, "restapi").get("connect_address") or "") for part in parts} - {""}) > 1:
             reason = tr("these files have different addresses, but not different names. Give each member its own name.")
             raise UnusableSourceError(member_files[-1].source, reason)
@@ -205,7 +213,7 @@ def _with_environments(
     unused_files = [base for base in member_files if not any(base is pair[0] for pair in pairs)]
     pairs += [(base, {}, environments[0][0]) for base in unused_files]
     return [
-        merge_patroni_config.with_variables(base, {**common, **own}, source)
+        merge_member_files_and_variables.with_variables(base, {**common, **own}, source)
         for base, own, source in pairs or [(None, {}, environments[0][0])]
     ]
 

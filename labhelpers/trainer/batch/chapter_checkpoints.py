@@ -10,7 +10,7 @@ from contextlib import closing
 
 from labhelpers.common.errors import LabError
 from labhelpers.course.authoring.chapter_source import Chapter
-from labhelpers.course.authoring.find_start_state_cells import all_chapter_code, required_chapters
+from labhelpers.course.authoring.find_cells_that_build_start_states import all_chapter_code, required_chapters
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult

@@ -17,7 +17,7 @@ from labhelpers.common import html_templates
 from labhelpers.common.i18n import Language
 from labhelpers.common.state_files import write, write_text
 from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
-from labhelpers.trainer.batch.extract_notebook_charts import charts_of, plotly_js
+from labhelpers.trainer.batch.extract_plotly_charts import charts_of, plotly_js
 from labhelpers.trainer.batch.resume import REPORT, RunRequest
 
 if TYPE_CHECKING:

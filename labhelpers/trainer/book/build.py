@@ -18,12 +18,12 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.state_files import StateFileDamagedError, read, write
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.authoring.find_chapters import notebooks_directory, read_course
-from labhelpers.trainer.batch.extract_notebook_charts import plotly_js
+from labhelpers.trainer.batch.extract_plotly_charts import plotly_js
 from labhelpers.trainer.book import pyodide, simulator_page_data
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.choose_notebooks import Edition, editions, read_notebook

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common import html_templates
 from labhelpers.common.i18n import Language
-from labhelpers.course.authoring.generate_notebooks import other
+from labhelpers.course.authoring.generate_en_fr_notebooks import other
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.recording.charts.palette import ON_BACKGROUND
 from labhelpers.simulation.patroni_settings import TIMES

@@ -18,11 +18,11 @@ PACKAGE_PATTERNS = (
     "__init__.py",
     "common/*.py",
     "incidents/prediction/*.py",
-    "lab/cluster_state.py",
+    "lab/cluster_and_health_types.py",
     "locale/*/*/*.mo",
     "simulation/*.py",
     "simulation/engine/*.py",
-    "trainer/book/simulator_backend.py",
+    "trainer/book/compute_interactive_simulation.py",
 )
 """Omits ``incidents/__init__.py``, which imports a real lab's libraries; in the browser it is a namespace package."""
 IN_BROWSER = Path(__file__).with_name("in_browser")

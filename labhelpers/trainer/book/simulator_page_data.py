@@ -88,7 +88,7 @@ def write_tables(assets: Path) -> None:
         assets: The book's ``assets`` directory.
     """
     from labhelpers.simulation import simulate
-    from labhelpers.trainer.book.simulator_backend import sketch
+    from labhelpers.trainer.book.compute_interactive_simulation import sketch
 
     rows = []
     for settings in SETTINGS:

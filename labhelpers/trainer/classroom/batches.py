@@ -26,7 +26,7 @@ from labhelpers.trainer.batch.report import report_html, summary_html
 from labhelpers.trainer.batch.resume import RunRequest, read_record
 from labhelpers.trainer.batch.statistics import MachineOutages, Summary, outage_statistics, summarise
 from labhelpers.trainer.classroom.current_inventory import class_command
-from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost
+from labhelpers.trainer.classroom.read_ansible_inventory import Classroom, TraineeHost
 from labhelpers.trainer.classroom.run_playbook import HostProgressCallback, HostResult, no_progress, play
 from labhelpers.trainer.classroom.status import HostConnections, without_answer
 

@@ -13,7 +13,7 @@ import os
 import shlex
 from pathlib import Path
 
-from labhelpers.common.command_hints import program
+from labhelpers.common.suggested_commands import program
 
 CLASS_FILE = "class.yml"
 VARIABLE = "WORKSHOP_CLASS"

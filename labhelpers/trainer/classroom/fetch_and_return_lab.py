@@ -24,7 +24,7 @@ from labhelpers.lifecycle.snapshots.records import read_snapshots
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.trainer.classroom import run_playbook
 from labhelpers.trainer.classroom.current_inventory import class_command
-from labhelpers.trainer.classroom.inventory import Classroom
+from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
 from labhelpers.trainer.classroom.run_playbook import HostResult
 
 OWN = "before-helping"

@@ -22,8 +22,8 @@ from labhelpers.recording.charts.axis_ticks import second_ticks
 from labhelpers.trainer.batch.statistics import nearest_rank
 from labhelpers.trainer.classroom import statistics
 from labhelpers.trainer.classroom.current_inventory import class_command
-from labhelpers.trainer.classroom.inventory import Classroom
 from labhelpers.trainer.classroom.progress_from_status import STUCK_AFTER, progress_of
+from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
 from labhelpers.trainer.classroom.ssh_command import CLONE, ssh_line
 from labhelpers.trainer.classroom.status import HostStatus
 from labhelpers.trainer.progress_summary import calibration

@@ -15,7 +15,7 @@ import msgspec
 
 from labhelpers.common.i18n import state_text, tr
 from labhelpers.recording.outage_summary import known_title
-from labhelpers.trainer.classroom.inventory import TraineeHost
+from labhelpers.trainer.classroom.read_ansible_inventory import TraineeHost
 from labhelpers.trainer.classroom.status import HostStatus
 from labhelpers.trainer.progress_summary import ChapterTally, Stuck, Tally
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.trainer.fetch_npm_packages import NpmPackage
 
 PACKAGE = NpmPackage(

@@ -22,9 +22,9 @@ from labhelpers.course.toolkit.check_helpers import (
     run_probes,
     start_commands,
 )
+from labhelpers.course.toolkit.describe_lab_for_task_card import listing
 from labhelpers.course.toolkit.rest_conditions import api, has_hba_rule
-from labhelpers.course.toolkit.task_state_descriptions import listing
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
 DCS = "/etc/patroni/dcs.yml"

@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import PatroniUnreachableError, PostgresUnreachableError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.toolkit import Finding, Findings, check, check_helpers
 from labhelpers.course.toolkit.check_helpers import Facts, all_running, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
 from labhelpers.lab.clients.postgres import SqlError
-from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.cluster_and_health_types import Cluster
 from labhelpers.lab.diagnosis import Problem, health_problems
 from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab

@@ -15,7 +15,7 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findi
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch09_backups import read_ini
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.case_study_requirement_types import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import (
     A_REPLICA,
     Challenge,
@@ -26,7 +26,7 @@ from labhelpers.course.toolkit.challenge_spec import (
 )
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, question
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, question
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 

@@ -16,8 +16,8 @@ from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guida
 from labhelpers.course.toolkit.challenge_spec import Script as Script
 from labhelpers.course.toolkit.challenge_spec import change_file as change_file
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, query_rows
-from labhelpers.course.toolkit.task_state_descriptions import listing
-from labhelpers.course.toolkit.transient_task_checks import LookupTask, on, question, task
+from labhelpers.course.toolkit.describe_lab_for_task_card import listing
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
 _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"

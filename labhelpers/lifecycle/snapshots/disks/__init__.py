@@ -18,7 +18,7 @@
 - *Another user of this machine* could run a node's set-user-id files, and become root of all nodes. So the directories
   ``nodes`` and ``saves`` and the images are closed to them (``labhelpers.lifecycle.file_ownership``).
 - *A trainee of the same class* may hand out a snapshot as a file. They control everything in it: record, names, owners,
-  attributes. It is checked on the disk before any of it is used (``archive_check``).
+  attributes. It is checked on the disk before any of it is used (``validate_imported_snapshot``).
 
 The lab's own user can become root of this machine anyway. Only the form of their files is checked, in order that a
 damaged one does not block every command.
@@ -36,10 +36,10 @@ import json
 from typing import Any
 
 from labhelpers.common.child_environment import PYTHON, python_argv
-from labhelpers.common.command_hints import shell_lab
 from labhelpers.common.i18n import language
 from labhelpers.common.paths import LabPaths
-from labhelpers.lab.nodes.host_machine import RootCommandFailedError, as_root
+from labhelpers.common.suggested_commands import shell_lab
+from labhelpers.lab.nodes.host_sudo_and_bridge import RootCommandFailedError, as_root
 from labhelpers.lifecycle.snapshots.errors import DiskError
 
 LONGEST_WORK_SECONDS = 240.0
