@@ -6,8 +6,8 @@ PostgreSQL through Patroni or, if Patroni does not answer on a running node, dir
 
 The samples are for *drawing*, not for measuring. Times that must be exact to a tenth of a second come from the watch on
 the leader key (``leader_key_watch.py``), from the nodes' own logs (``role_changes_from_node_logs.py``) and from the
-clients. Two things are sampled faster, because that is cheap: LXC's states, which are the only record of a plain ``lxc-
-freeze`` in a terminal, and the Patroni of a member that has taken the key, until it reports itself as leader.
+clients. Two things are sampled faster, because that is cheap: LXC's states, which are the only record of a plain
+``lxc-freeze`` in a terminal, and the Patroni of a member that has taken the key, until it reports itself as leader.
 """
 
 from __future__ import annotations
