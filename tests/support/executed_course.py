@@ -64,8 +64,10 @@ Look before you act. The words are in the [glossary](99_glossary.ipynb#lease).
 
 <details><summary>In a terminal</summary>
 
+On `pg-1`, as `postgres`:
+
 ```bash
-ssh pg-1 sudo -iu postgres patronictl list
+patronictl list
 ```
 </details>
 
@@ -77,8 +79,10 @@ Regardez avant d'agir. Les mots sont dans le [glossaire](99_glossary.ipynb#lease
 
 <details><summary>Dans un terminal</summary>
 
+Sur `pg-1`, en tant que `postgres` :
+
 ```bash
-ssh pg-1 sudo -iu postgres patronictl list
+patronictl list
 ```
 </details>
 

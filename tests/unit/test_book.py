@@ -316,6 +316,14 @@ def test_task_is_its_goal_and_its_worked_solution(book: Book, language: Language
     assert first(task, ".outputs").get_text() == "f"
 
 
+def test_solution_of_only_captions_and_commands_stays_folded(runs: Path) -> None:
+    notebook = nbformat.read(runs / "one" / "05_switchover.ipynb", as_version=4)
+    cell = next(cell for cell in notebook.cells if "Ask PostgreSQL itself." in cell.source)
+    cell.source = cell.source.replace("Ask PostgreSQL itself.", "On the host:\n\n```bash\nworkshop status\n```")
+    page = BeautifulSoup(render_chapter(notebook, "en", "05.html", {}, "99.html").html, "html.parser")
+    assert first(page, ".task details").get_text().split()[:6] == ["In", "a", "terminal", "On", "the", "host:"]
+
+
 def test_goal_below_a_heading_is_part_of_its_task(runs: Path) -> None:
     notebook = nbformat.read(runs / "one" / "05_switchover.ipynb", as_version=4)
     cell = next(cell for cell in notebook.cells if "**Your turn.**" in cell.source)

@@ -205,7 +205,7 @@ def _group_tasks(soup: BeautifulSoup, language: Language) -> None:
         fold = explanation.select_one(":scope > details:only-child") if explanation else None
         if explanation and fold and fold.summary and fold.summary.get_text() == "Solution":
             box.insert(0, explanation)
-            if fold.find("p"):
+            if fold.select_one("p:not(:has(+ .highlight))"):  # a paragraph directly above commands is their caption
                 fold.summary.decompose()
                 fold.unwrap()
             else:  # only the same commands again

@@ -1,0 +1,102 @@
+"""Each terminal block can be pasted whole into one shell, which its caption names.
+
+Bash reads a paste whole. In a block that begins with ``ssh pg-1``, the other lines therefore run on the host, after
+the logout.
+"""
+
+from __future__ import annotations
+
+import re
+import textwrap
+
+import pytest
+
+from labhelpers.course.authoring.find_chapters import read_course
+
+BLOCK = re.compile(r"^ *```(?:bash|sh|shell|console)\n(.*?)^ *```$", re.M | re.S)
+NODE = r"(?:e[123]|pg-[123]|backup)"
+USER = r"`(?:root|postgres)`"
+CAPTION = {
+    "en": re.compile(
+        rf"On (the host|your laptop|(the leader|etcd's leader|`{NODE}`((,| and) `{NODE}`)*), as {USER})"
+        r"(, in a second terminal)?:"
+    ),
+    "fr": re.compile(
+        rf"Sur (l'hôte|votre poste|(le leader|le leader d'etcd|`{NODE}`((,| et) `{NODE}`)*), en tant que {USER})"
+        r"(, dans un second terminal)? :"
+    ),
+}
+HERE_DOCUMENT = re.compile(r"<<'?(\w+)'?([^\n]*)\n.*?^\1$", re.M | re.S)
+COMMENT = re.compile(r"\s+# .*")
+CHANGES_SHELL = re.compile(
+    rf"^\s*((\S*workshop )?ssh (-\w )*(root@)?({NODE}|[A-Z]+|\$\w+)|sudo( -\w+)+( postgres)?|(sudo )?su( -l?)?( \w+)?)$"
+    r"|(^|; *)(exit|logout)( \d+)?(;|$)|^set -e"
+)
+"""Opens or closes a shell. So does ``set -e`` at the first error, unless it is indented in a subshell."""
+PLACEHOLDER = re.compile(r"…|^\w+=[#>] ")
+INTERACTIVE = re.compile(
+    r"(^|\s)(editor|nano|vim?|less|watch|read|systemctl edit|tail -f|journalctl -\w*f\w*)\s"
+    r"|^ssh( -\w( \S+)?)* \S+$"
+    r"|\\password"
+    r"|patronictl list.* -e?w"
+    r"|patronictl (edit-config|switchover|failover|restart|reinit|remove|flush)\b(?!.*--force)"
+    r"|^(sudo -iu postgres )?psql\b(?!.*( -\w*c |<<|\|))"
+)
+"""Reads the keyboard or runs until Ctrl-C, and so must end its block."""
+
+
+def problems_of(text: str, language: str) -> list[str]:
+    """Return what is wrong with the terminal blocks of a prose cell."""
+    problems = []
+    for block in BLOCK.finditer(text):
+        script = HERE_DOCUMENT.sub(r"<<\2", textwrap.dedent(block[1]))
+        lines = re.sub(r"(?:\\|(\|))\n", r"\1", COMMENT.sub("", script)).strip().splitlines()
+        paragraph = text[: block.start()].rstrip().rpartition("\n\n")[2].strip()
+        if not CAPTION[language].fullmatch(paragraph):
+            problems.append(f"no caption: {lines[0]}")
+        problems += [f"changes the shell: {line}" for line in lines if CHANGES_SHELL.search(line)]
+        problems += [f"cannot be pasted: {line}" for line in lines if PLACEHOLDER.search(line)]
+        problems += [f"must end its block: {line}" for line in lines[:-1] if INTERACTIVE.search(line)]
+    return problems
+
+
+def test_each_block_has_a_caption_and_can_be_pasted_whole() -> None:
+    problems = [
+        f"{chapter.path.name}:{cell.line}: {problem}"
+        for chapter in read_course()
+        for cell in chapter.cells
+        if cell.kind == "markdown" and cell.lang
+        for problem in problems_of(cell.text, cell.lang)
+    ]
+    assert problems == []
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "ssh e3\nrm -rf member",
+        "ssh pg-1  # and: pg-2\npg_dropcluster 17 shop",
+        "workshop ssh e1\nhostname",
+        "sudo -iu postgres\npatronictl list",
+        "su - postgres\npatronictl list",
+        "sleep 12; exit\nworkshop heal",
+        "set -e\nfalse",
+        "psql -d app\nselect 1;",
+        "vim patroni.yml\nsystemctl reload patroni",
+        "patronictl edit-config\npatronictl list",
+        "patronictl list -ew 1\nworkshop heal",
+        "cd …/playbook",
+    ],
+)
+def test_unsafe_block_is_rejected(script: str) -> None:
+    assert problems_of(f"On the host:\n\n```bash\n{script}\n```", "en")
+
+
+def test_commands_for_one_shell_are_accepted() -> None:
+    script = "ssh pg-1 bash <<'END'\nexit 1\nEND\npsql -c 'select 1'\npatronictl list -ew 1"
+    assert problems_of(f"On `pg-2` and `pg-3`, as `postgres`:\n\n```bash\n{script}\n```", "en") == []
+
+
+@pytest.mark.parametrize("above", ["", "In a terminal:", "On `pg-1`:", "Sur l'hôte :"])
+def test_block_without_a_caption_is_rejected(above: str) -> None:
+    assert problems_of(f"{above}\n\n```bash\nhostname\n```", "en") == ["no caption: hostname"]
