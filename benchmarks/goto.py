@@ -25,9 +25,9 @@ from benchmarks.progress import say
 from labhelpers.course.authoring.find_chapters import chapter_files, choose
 from labhelpers.course.execution import start_states
 from labhelpers.course.execution.execute_notebook import execute_notebook
-from labhelpers.course.execution.kernel_setup import ensure_kernels
+from labhelpers.course.execution.install_and_start_kernels import ensure_kernels
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.destroy_lab import destroy
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.up import ensure_up
 from labhelpers.trainer.batch.statistics import nearest_rank

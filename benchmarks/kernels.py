@@ -20,7 +20,7 @@ from pathlib import Path
 from benchmarks.progress import say
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.course.execution.execute_notebook import execute_notebook
-from labhelpers.course.execution.kernel_setup import ensure_kernels
+from labhelpers.course.execution.install_and_start_kernels import ensure_kernels
 from labhelpers.trainer.batch.statistics import nearest_rank
 
 REPORT_EVERY = 10

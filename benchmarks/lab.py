@@ -23,9 +23,9 @@ from pathlib import Path
 from benchmarks.progress import say
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.lab import open_lab
-from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
+from labhelpers.lab.nodes.host_root_commands import as_root
 from labhelpers.lab.nodes.topology import INVENTORY, load_topology
-from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.destroy_lab import destroy
 from labhelpers.lifecycle.run_ansible import ansible_playbook, warm_up
 from labhelpers.lifecycle.up import ensure_up
 

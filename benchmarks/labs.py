@@ -22,8 +22,8 @@ from benchmarks.progress import say
 from labhelpers.common.errors import HostError
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.container_states_from_cgroups import CGROUPS
-from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
-from labhelpers.lifecycle.down import destroy
+from labhelpers.lab.nodes.host_root_commands import as_root
+from labhelpers.lifecycle.destroy_lab import destroy
 from labhelpers.lifecycle.run_ansible import warm_up
 from labhelpers.lifecycle.up import ensure_up
 

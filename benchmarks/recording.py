@@ -21,7 +21,7 @@ from benchmarks.progress import say
 from labhelpers import recording
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.lab import Lab
-from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.destroy_lab import destroy
 from tests.support.cluster_lab import cluster_lab, ensure_app
 from tests.support.options import lab_name
 

@@ -7,13 +7,16 @@ from types import ModuleType
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from labhelpers.jupyter.widgets import nodemap, panel, partition, quorum
+    from labhelpers.jupyter.widgets import incident_panel as panel
+    from labhelpers.jupyter.widgets import network_partition_experiment as partition
+    from labhelpers.jupyter.widgets import nodemap, quorum
 
 __all__ = ["nodemap", "panel", "partition", "quorum"]
+_MODULES = {"panel": "incident_panel", "partition": "network_partition_experiment"}
 
 
 def __getattr__(name: str) -> ModuleType:
     """Import a widget at its first use, so that a chapter does not wait for the libraries of the others."""
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return import_module(f"labhelpers.jupyter.widgets.{name}")
+    return import_module(f"labhelpers.jupyter.widgets.{_MODULES.get(name, name)}")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import sources_option
 from labhelpers.cli.printing import steps, warn
 from labhelpers.common.i18n import LANGUAGES, Language, tr

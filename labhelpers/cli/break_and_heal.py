@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 from click.shell_completion import CompletionItem
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import complete_nodes, json_option, lab_option, warn_if_unfinished
 from labhelpers.cli.printing import print_table, warn
 from labhelpers.common import json_output_schemas

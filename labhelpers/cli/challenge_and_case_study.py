@@ -7,7 +7,7 @@ from functools import partial
 
 import click
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import lab_option, seed_option, warn_if_unfinished
 from labhelpers.cli.printing import steps
 from labhelpers.common.i18n import tr

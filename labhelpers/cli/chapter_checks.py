@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import json_option, lab_option, warn_if_unfinished
 from labhelpers.common import json_output_schemas
 from labhelpers.common.i18n import tr

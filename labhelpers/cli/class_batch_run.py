@@ -9,8 +9,15 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.class_options import class_option, host_steps, hosts_option, log_line, print_problems, problems_of
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.class_options_and_output import (
+    class_option,
+    host_steps,
+    hosts_option,
+    log_line,
+    print_problems,
+    problems_of,
+)
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import chapters_argument, language_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common import i18n
@@ -20,8 +27,8 @@ from labhelpers.trainer.classroom.current_inventory import class_command
 
 if TYPE_CHECKING:
     from labhelpers.trainer.batch.statistics import OutageStatistics, Summary
-    from labhelpers.trainer.classroom.batches import Batch, BatchState
     from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
+    from labhelpers.trainer.classroom.run_chapters_on_machines import Batch, BatchState
 
 POLL_SECONDS = 10
 
@@ -60,22 +67,22 @@ def run(
     repeat: int,
     resume: bool,
 ) -> int:
-    from labhelpers.trainer.classroom import batches
+    from labhelpers.trainer.classroom import run_chapters_on_machines
 
     if resume:
         if chapters or hosts or language or repeat > 1:
             raise click.UsageError(tr("--resume keeps what was asked of the last batch; leave out the rest."))
-        batch = batches.last_batch(classroom)
+        batch = run_chapters_on_machines.last_batch(classroom)
     else:
         choose(chapters, chapter_files())  # names an unknown one before anything is started
-        batch = batches.new_batch(classroom, hosts, chapters, repeat, language or i18n.language())
+        batch = run_chapters_on_machines.new_batch(classroom, hosts, chapters, repeat, language or i18n.language())
     resume_hint = class_command("run --resume")
     try:
         problems = _run_batch(classroom, batch)
     except KeyboardInterrupt:
         click.echo(tr("\nThe batches go on without this command. Look at them again: {again}", again=resume_hint))
         return 130
-    summary = batches.class_summary(classroom, batch)
+    summary = run_chapters_on_machines.class_summary(classroom, batch)
     _print(summary)
     click.echo(tr("Report: {report}", report=batch.local_directory(classroom) / "summary.html"))
     exit_status = print_problems(problems)
@@ -86,14 +93,14 @@ def run(
 
 def _run_batch(classroom: Classroom, batch: Batch) -> dict[str, str]:
     """Start the batch everywhere, await its end and fetch the reports. Returns the problems, by machine."""
-    from labhelpers.trainer.classroom import batches
+    from labhelpers.trainer.classroom import run_chapters_on_machines
 
     with host_steps(batch.hosts, "start_batch.yml") as report:
-        problems = problems_of(batches.start(classroom, batch, report))
+        problems = problems_of(run_chapters_on_machines.start(classroom, batch, report))
     running_hosts = [name for name in batch.hosts if name not in problems]
     if running_hosts:
         problems |= _follow(classroom, batch, running_hosts)
-        problems |= problems_of(batches.collect(classroom, batch, running_hosts))
+        problems |= problems_of(run_chapters_on_machines.collect(classroom, batch, running_hosts))
     return problems
 
 
@@ -102,19 +109,19 @@ def _follow(classroom: Classroom, batch: Batch, names: list[str]) -> Mapping[str
 
     An unreachable machine is awaited while another one still runs, and for ``UNREACHABLE_TIMEOUT_SECONDS`` more.
     """
-    from labhelpers.trainer.classroom import batches
+    from labhelpers.trainer.classroom import run_chapters_on_machines
     from labhelpers.trainer.classroom.status import HostConnections
 
     started_at = last_active_at = time.monotonic()
     last_line = ""
     with closing(HostConnections(classroom.chosen(names))) as connections:
         while True:
-            states = batches.states(connections, batch)
+            states = run_chapters_on_machines.states(connections, batch)
             line = ", ".join(f"{name} {_progress_text(state)}" for name, state in states.items())
             if line != last_line:
                 log_line(started_at, line)
                 last_line = line
-            reachable = [state for state in states.values() if isinstance(state, batches.BatchState)]
+            reachable = [state for state in states.values() if isinstance(state, run_chapters_on_machines.BatchState)]
             if any(state.active for state in reachable):
                 last_active_at = time.monotonic()
             elif len(reachable) == len(states) or time.monotonic() - last_active_at > UNREACHABLE_TIMEOUT_SECONDS:

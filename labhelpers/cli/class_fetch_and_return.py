@@ -6,8 +6,14 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.class_options import class_option, complete_hosts, host_steps, print_answers, print_problems
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.class_options_and_output import (
+    class_option,
+    complete_hosts,
+    host_steps,
+    print_answers,
+    print_problems,
+)
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import steps
 from labhelpers.common.errors import WaitTimeoutError

@@ -13,9 +13,15 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.class_batch_run import run
-from labhelpers.cli.class_lab_transfer import fetch, return_
-from labhelpers.cli.class_options import class_option, host_steps, hosts_argument, print_answers, print_problems
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.class_fetch_and_return import fetch, return_
+from labhelpers.cli.class_options_and_output import (
+    class_option,
+    host_steps,
+    hosts_argument,
+    print_answers,
+    print_problems,
+)
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import ALIASES, EXISTING_FILE, force_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps
 from labhelpers.cli.shift import shift_options
@@ -116,7 +122,7 @@ def setup(classroom: Classroom, hosts: list[str]) -> int:
 @hosts_argument(required=False)
 @click.option("--watch", is_flag=True, help=tr("Look again every few seconds, until Ctrl-C."))
 def status(classroom: Classroom, hosts: list[str], watch: bool) -> int:
-    from labhelpers.trainer.classroom.overview_page import write_page
+    from labhelpers.trainer.classroom.overview_and_login_cards import write_page
     from labhelpers.trainer.classroom.status import HostConnections
 
     page = classroom.directory / "class.html"
@@ -163,7 +169,7 @@ def _print_status(statuses: list[HostStatus]) -> int:
 @class_option
 def cards(classroom: Classroom) -> None:
 
-    from labhelpers.trainer.classroom.overview_page import cards_page
+    from labhelpers.trainer.classroom.overview_and_login_cards import cards_page
 
     page = classroom.directory / "cards.html"
     write_text(page, cards_page(classroom))

@@ -1,4 +1,4 @@
-"""Declares the commands of ``workshop`` with their help and examples."""
+"""The decorator that turns a function into a command of ``workshop``, and formats its help and examples."""
 
 from __future__ import annotations
 

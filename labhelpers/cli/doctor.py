@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.common.i18n import tr
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.suggested_commands import program

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import json_option, lab_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps, warn
 from labhelpers.common import json_output_schemas
@@ -90,7 +90,7 @@ def ensure_up(lab: str, *, as_json: bool = False) -> None:
 @yes_option
 def down(lab: str, purge: bool, yes: bool) -> int:
     from labhelpers.lab.lock import say_waiting
-    from labhelpers.lifecycle.down import destroy
+    from labhelpers.lifecycle.destroy_lab import destroy
 
     is_interactive = LabPaths(lab).root.exists() and not yes and sys.stdin.isatty()
     if is_interactive and not confirm(_data_loss_warning(lab, purge), tr("Destroy it?")):

@@ -21,7 +21,7 @@ from typing import Any
 
 import click
 
-from labhelpers.cli.command_help import NO_REWRAP
+from labhelpers.cli.command_decorator import NO_REWRAP
 from labhelpers.cli.options import ALIASES
 from labhelpers.common import json_output_schemas
 from labhelpers.common.errors import LabError, did_you_mean, printable
@@ -49,8 +49,8 @@ GROUPS = {
     },
     tr("Course"): {
         "check": "chapter_checks:check",
-        "challenge": "challenge:challenge",
-        "case-study": "challenge:case_study",
+        "challenge": "challenge_and_case_study:challenge",
+        "case-study": "challenge_and_case_study:case_study",
         "shift": "shift:shift",
         "packages": "lab_lifecycle:packages",
         "progress": "progress:progress",

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common import json_output_schemas
@@ -17,7 +17,7 @@ from labhelpers.common.paths import LabPaths
 
 if TYPE_CHECKING:
     from labhelpers.lab.trainee_progress import ChallengeEntry, OutageEntry
-    from labhelpers.trainer.progress_summary import Calibration, ChapterTally, Tally
+    from labhelpers.trainer.summarise_progress_log import Calibration, ChapterTally, Tally
 
 SHOWN_OUTAGES = 20
 """Number of the latest outages that the table shows; ``--json`` has all of them."""
@@ -39,7 +39,7 @@ def progress(lab: str, as_json: bool) -> None:
     import msgspec
 
     from labhelpers.lab import trainee_progress
-    from labhelpers.trainer.progress_summary import tally
+    from labhelpers.trainer.summarise_progress_log import tally
 
     paths = LabPaths(lab)
     if not paths.exists:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.lab_lifecycle import ensure_up
 from labhelpers.cli.options import DIRECTORY, chapters_argument, lab_option, language_option
 from labhelpers.common import i18n
@@ -126,8 +126,8 @@ def _reject_options_with_resume(context: click.Context) -> None:
 
 def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> list[RunRecord]:
     """Execute a request's runs one after the other. A resumed request does not repeat the runs that passed."""
-    from labhelpers.lab.nodes.host_sudo_and_bridge import require_root_without_terminal
-    from labhelpers.trainer.batch import runner
+    from labhelpers.lab.nodes.host_root_commands import require_root_without_terminal
+    from labhelpers.trainer.batch import run_chapters
     from labhelpers.trainer.batch.chapter_checkpoints import LabCheckpoints
     from labhelpers.trainer.batch.progress import watcher
     from labhelpers.trainer.batch.report import write_report, write_summary
@@ -147,7 +147,7 @@ def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> l
             records.append(previous_record)
             continue
         with watcher() as progress_watcher:
-            record = runner.run_batch(
+            record = run_chapters.run_batch(
                 selected_chapters,
                 foundations=foundations(course),
                 lab=request.lab,

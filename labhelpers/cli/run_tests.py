@@ -6,7 +6,7 @@ import sys
 
 import click
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.common.i18n import LANGUAGES, tr
 
 

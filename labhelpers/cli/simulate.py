@@ -8,7 +8,7 @@ from typing import Any
 import click
 from click.shell_completion import CompletionItem
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import FILE, json_option
 from labhelpers.cli.simulate_options import cluster_options
 from labhelpers.common.errors import UsageError

@@ -13,16 +13,16 @@ from labhelpers.cli import simulate_json, simulate_output
 from labhelpers.common import json_output_schemas
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report import formatting
+from labhelpers.simulation.report.apply_change_to_cluster_spec import Change, assignments
 from labhelpers.simulation.report.clamped_settings import effective_settings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.objectives import Objectives
 from labhelpers.simulation.report.paired_runs import differences
 from labhelpers.simulation.report.process_pool import Simulator, require_all
-from labhelpers.simulation.report.recommendation import recommend
 from labhelpers.simulation.report.remedies import Remedy, find_remedy
 from labhelpers.simulation.report.scenarios import Scenario
+from labhelpers.simulation.report.search_recommended_settings import recommend
 from labhelpers.simulation.report.verdict_text import Paragraph, recommendation_paragraphs, verdict_paragraphs
-from labhelpers.simulation.report.what_if_setting_change import Change, assignments
 from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult, Surprise, surprises
 
 OBJECTIVES_MISSED = 3

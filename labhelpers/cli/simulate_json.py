@@ -8,12 +8,12 @@ from importlib.metadata import version
 
 from labhelpers.common import json_output_schemas
 from labhelpers.simulation.group_runs_by_outcome import OutcomeSummary
+from labhelpers.simulation.report.apply_change_to_cluster_spec import Change, edit_config_command, is_local
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.objectives import Miss, Objectives
-from labhelpers.simulation.report.recommendation import Recommendation
 from labhelpers.simulation.report.remedies import Remedy
-from labhelpers.simulation.report.what_if_setting_change import Change, edit_config_command, is_local
+from labhelpers.simulation.report.search_recommended_settings import Recommendation
 from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult, Surprise
 
 SCHEMA_VERSION = 1

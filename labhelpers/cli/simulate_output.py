@@ -11,7 +11,7 @@ from rich.text import Text
 
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import decimal, tr
-from labhelpers.simulation.report import formatting, preamble
+from labhelpers.simulation.report import format_settings_and_assumptions, formatting
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.verdict_text import Paragraph
@@ -148,10 +148,10 @@ def print_preamble(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings)
         spec: The simulated cluster.
         settings: The cluster's settings as Patroni uses them.
     """
-    for line in preamble.settings_lines(spec, settings):
+    for line in format_settings_and_assumptions.settings_lines(spec, settings):
         sheet.paragraph(line, mark="")
     option_width = max((len(assumption.option) for assumption in spec.assumptions), default=0)
-    for heading, assumptions in preamble.assumptions_by_origin(spec):
+    for heading, assumptions in format_settings_and_assumptions.assumptions_by_origin(spec):
         sheet.line()
         sheet.line((heading, "bold"))
         for assumption in assumptions:
@@ -169,9 +169,9 @@ def print_warnings(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings)
         spec: The simulated cluster.
         settings: The cluster's settings as Patroni uses them.
     """
-    for sentence in preamble.warnings(spec, settings):
+    for sentence in format_settings_and_assumptions.warnings(spec, settings):
         sheet.paragraph(sentence, "! ")
-    sheet.paragraph(preamble.key_counts(spec), style="dim")
+    sheet.paragraph(format_settings_and_assumptions.key_counts(spec), style="dim")
 
 
 def print_table(
@@ -226,7 +226,7 @@ def print_differences(
     sheet.line(f"- {', '.join(names[:-1])}")
     print_preamble(sheet, spec, before)
     sheet.line(f"+ {names[-1]}")
-    for line in preamble.settings_lines(other_spec, after):
+    for line in format_settings_and_assumptions.settings_lines(other_spec, after):
         sheet.paragraph(line, mark="")
     print_warnings(sheet, other_spec, after)
     sheet.line()

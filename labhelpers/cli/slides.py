@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import DIRECTORY, chapters_argument, sources_option
 from labhelpers.cli.printing import warn
 from labhelpers.common.i18n import LANGUAGES, tr

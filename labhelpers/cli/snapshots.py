@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.options import EXISTING_FILE, force_option, json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.common import json_output_schemas

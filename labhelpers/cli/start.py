@@ -9,7 +9,7 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
-from labhelpers.cli.command_help import workshop_command
+from labhelpers.cli.command_decorator import workshop_command
 from labhelpers.cli.lab_lifecycle import ensure_up
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import warn
@@ -44,9 +44,9 @@ SERVER = "server.pid"
 @click.option("--no-browser", is_flag=True, help=tr("Print the address and don't open a browser."))
 def start(lab: str, language: Language | None, port: int, no_browser: bool) -> None:
 
-    from labhelpers.course.execution.kernel_setup import ensure_kernels, environment
+    from labhelpers.course.execution.install_and_start_kernels import ensure_kernels, environment
     from labhelpers.jupyter import jupyterlab_settings, server_extension
-    from labhelpers.lab.nodes.host_sudo_and_bridge import require_root_without_terminal
+    from labhelpers.lab.nodes.host_root_commands import require_root_without_terminal
 
     first_chapter = chapter_files()[0]
     require_root_without_terminal()

@@ -5,7 +5,7 @@ is shared by all commands. Later versions may add fields, but never remove one. 
 means unknown or absent. Sentences are in the reader's language; names and kinds are the same in every language.
 
 Where the program's own model has the same content, it is printed as it is, and the field's description names its class.
-``progress`` prints ``lab`` and the fields of ``labhelpers.trainer.progress_summary.Tally``.
+``progress`` prints ``lab`` and the fields of ``labhelpers.trainer.summarise_progress_log.Tally``.
 
 The exit status is the same as without ``--json``. A command that fails prints an ``ErrorJson``.
 

@@ -1,4 +1,4 @@
-"""Tracks the selected lab, and composes the commands that messages suggest for it.
+"""Composes the commands that messages suggest, for the lab that is currently selected.
 
 Users copy the command at the end of a message, so it must reach the lab that the message is about. It has ``--lab``
 only if the user's shell or notebook would otherwise select another lab. For example::

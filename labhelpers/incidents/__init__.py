@@ -34,9 +34,9 @@ from labhelpers.incidents.heal import HealReport, Leftover, survey
 from labhelpers.incidents.heal import heal as _heal_everything
 from labhelpers.incidents.journal import Group, Incident, Journal
 from labhelpers.incidents.lab_driver import driver_of
-from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import is_held
+from labhelpers.lab.oncall_exam_guard import refuse_in_exam
 
 _engines: dict[str, tuple[Lab, Engine]] = {}
 

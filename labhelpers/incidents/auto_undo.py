@@ -40,10 +40,10 @@ from labhelpers.incidents.errors import AutoUndoNotRunningError, HealIncompleteE
 from labhelpers.incidents.heal import heal
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.lab_driver import driver_of
-from labhelpers.lab.clients.endpoint_discovery import ANYBODY
+from labhelpers.lab.clients.patroni_etcd_connection import ANYBODY
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
-from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
+from labhelpers.lab.nodes.host_root_commands import as_root
 
 LOOK_EVERY_SECONDS = 1.0
 RETRY_SECONDS = 5.0

@@ -1,6 +1,6 @@
 """The incidents that the lab offers, with their texts for the panel and the command line.
 
-The target and the fault of each are declared in :mod:`labhelpers.simulation.named_incidents`. The outcome is predicted
+The target and the fault of each are declared in :mod:`labhelpers.simulation.faults_by_incident_name`. The outcome is predicted
 from the fault and the cluster (:mod:`labhelpers.incidents.prediction`).
 """
 
@@ -16,7 +16,7 @@ from labhelpers.incidents.journal import Group, Incident
 from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.incidents.prediction import SimQuery
 from labhelpers.lab.nodes.topology import Topology
-from labhelpers.simulation.named_incidents import NAMED_INCIDENTS, TargetKind
+from labhelpers.simulation.faults_by_incident_name import NAMED_INCIDENTS, TargetKind
 
 _WATCH = {
     "leader-key": LazyText("the leader key"),

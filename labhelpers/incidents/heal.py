@@ -5,7 +5,7 @@ and the check for a clean lab (``incidents.leftovers``) use the same inspection,
 repair: ``service-starting`` is only awaited, and reported if it remains.
 
 While it waits for the cluster, healing also rebuilds diverged members from the leader, and keeps their old data
-(``member_rebuild``).
+(``rebuild_diverged_members``).
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ from labhelpers.incidents.catalogue import label_of
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncompleteError, LabBusyError
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.incidents.wait_healthy import Recovery, wait_for_health
-from labhelpers.lab.clients.endpoint_discovery import yaml_document
+from labhelpers.incidents.wait_and_repair_members import Recovery, wait_for_health
+from labhelpers.lab.clients.patroni_etcd_connection import yaml_document
 from labhelpers.lab.diagnosis import listed
 from labhelpers.lab.diagnosis.etcd_members import OLD_DATA
 

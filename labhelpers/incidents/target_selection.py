@@ -17,7 +17,7 @@ from labhelpers.incidents.errors import IncidentNotPossibleError
 from labhelpers.incidents.journal import Group
 from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.lab.nodes.topology import Role, Topology
-from labhelpers.simulation.named_incidents import TargetKind
+from labhelpers.simulation.faults_by_incident_name import TargetKind
 
 TOGETHER = frozenset({"small-disk", "wal-writer"})
 """The only two incidents that one node can have at the same time: the WAL writer fills the small disk."""

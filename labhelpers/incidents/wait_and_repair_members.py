@@ -10,7 +10,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.incidents.member_rebuild import Rebuilder
+from labhelpers.incidents.rebuild_diverged_members import Rebuilder
 from labhelpers.lab.cluster_and_health_types import Cluster, health
 from labhelpers.lab.diagnosis import Problem
 

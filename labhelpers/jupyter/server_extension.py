@@ -1,7 +1,8 @@
-"""A Jupyter server extension with the course's addresses, which also keeps unedited chapters unchanged on disk.
+"""A Jupyter server extension that serves the course's ``/workshop`` URLs and keeps unedited chapters unchanged.
 
 ``/workshop`` leads to the first chapter in the language that the browser asks for, unless ``workshop start
---language`` chose one. ``/workshop/paths/NAME`` prepares the lab for a learning path (``learning_path_link_handler``).
+--language`` chose one. ``/workshop/paths/NAME`` prepares the lab for a learning path
+(``prepare_lab_for_learning_path``).
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.authoring.find_chapters import chapter_files
 from labhelpers.course.authoring.generate_en_fr_notebooks import LANGUAGE_INFO
 from labhelpers.jupyter.jupyterlab_settings import first_page
-from labhelpers.jupyter.learning_path_link_handler import PreparePathHandler
+from labhelpers.jupyter.prepare_lab_for_learning_path import PreparePathHandler
 
 PATH = "/workshop"
 CHOSEN = "WORKSHOP_START_LANGUAGE"

@@ -9,7 +9,7 @@ from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.incidents import auto_undo
 from labhelpers.lab.lab import open_lab
 from labhelpers.lab.lock import is_held, locked
-from labhelpers.lab.nodes.host_sudo_and_bridge import as_root, bridge_is_ours, bridge_is_unfinished
+from labhelpers.lab.nodes.host_root_commands import as_root, bridge_is_ours, bridge_is_unfinished
 from labhelpers.lab.nodes.topology import Topology, load_topology
 from labhelpers.lifecycle.file_ownership import hand_over, is_mine
 from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress, play

@@ -20,7 +20,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.logs import log_file
 from labhelpers.common.paths import STATE
 from labhelpers.common.suggested_commands import MAIN, command_hint, program
-from labhelpers.lab.nodes.host_sudo_and_bridge import RootNeedsPasswordError, as_root, require_root_without_terminal
+from labhelpers.lab.nodes.host_root_commands import RootNeedsPasswordError, as_root, require_root_without_terminal
 from labhelpers.lab.playbook.files import preflight, required_kernel_features
 
 MEMORY_MB_NEEDED = 2000

@@ -13,7 +13,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import write_text
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.nodes.login_shell_proof_command import for_any_shell, new_mark
+from labhelpers.lab.nodes.shell_independent_ssh_command import for_any_shell, new_mark
 
 RELEASES = {"postgresql-15": "bookworm", "patroni": "forky"}
 """The Debian release of each package. Its dependencies come from the nodes' own release where possible."""

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import write_text
-from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
+from labhelpers.lab.nodes.host_root_commands import as_root
 from labhelpers.lab.nodes.topology import Topology
 
 ROOT_OWNED = ("nodes", "lxc", "saves", "lab.json", "hosts", "resolv.conf", "serial", "mount-node", "seccomp")

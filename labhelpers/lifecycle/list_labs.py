@@ -10,7 +10,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.paths import STATE, LabPaths, is_lab_name
 from labhelpers.lab.nodes.container_states_from_cgroups import State
 from labhelpers.lab.nodes.containers import Containers
-from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
+from labhelpers.lab.nodes.host_root_commands import as_root
 from labhelpers.lab.nodes.topology import load_topology
 
 LabState = Literal["running", "partly running", "stopped", "only saves"]

@@ -24,7 +24,7 @@ from labhelpers.common.output_buffer import OutputStream
 from labhelpers.common.paths import STATE
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.nodes.containers import Containers
-from labhelpers.lab.nodes.host_sudo_and_bridge import network_is_up, require_sudo_did_not_refuse, root_argv
+from labhelpers.lab.nodes.host_root_commands import network_is_up, require_sudo_did_not_refuse, root_argv
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, Topology
 

@@ -11,7 +11,7 @@ from labhelpers.common.state_files import report_once, set_aside
 from labhelpers.incidents import auto_undo
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import locked
-from labhelpers.lab.nodes.host_sudo_and_bridge import network_is_up
+from labhelpers.lab.nodes.host_root_commands import network_is_up
 from labhelpers.lab.nodes.topology import LabConfigDamagedError, Topology, load_topology, read_lab_config
 from labhelpers.lifecycle.disable_pager import disable_pager
 from labhelpers.lifecycle.file_ownership import hand_over, is_mine

@@ -14,8 +14,8 @@ from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.recording.annotations import Marks
 from labhelpers.recording.incident_journal_poller import IncidentFollower
+from labhelpers.recording.mark_incidents_in_recording import Marks
 from labhelpers.recording.record_types import Header, KeyEvent, Mark, NodeChange, Record
 from labhelpers.recording.recording_file import Recording
 from labhelpers.recording.recording_lock import LabChangeWatch

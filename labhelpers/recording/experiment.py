@@ -1,4 +1,4 @@
-"""Runs the chapters' experiments: starts a recording, waits for writes to resume, explains and compares results.
+"""The steps of an experiment in a notebook: start a recording, wait for writes, explain and compare results.
 
 rec = experiment.start(lab, "07-freeze", pinned_to="pg-1")  # returns once its clients write
 experiment.mark_by_hand(rec)         # after a plain lxc-freeze, and again after the thaw

@@ -27,8 +27,8 @@ import httpx
 
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.eventlog import say
-from labhelpers.lab.clients.endpoint_discovery import Identity, Service
 from labhelpers.lab.clients.etcd import encode, patroni_key
+from labhelpers.lab.clients.patroni_etcd_connection import Identity, Service
 from labhelpers.recording.record_types import KeyEvent
 
 CONNECT_TIMEOUT_SECONDS = 1.0

@@ -13,7 +13,7 @@ from labhelpers.incidents.catalogue import freezing
 from labhelpers.recording.outage import BEFORE_SECONDS, last_holder
 from labhelpers.recording.record_types import Mark
 from labhelpers.recording.recording_file import Recording
-from labhelpers.simulation.named_incidents import TargetKind
+from labhelpers.simulation.faults_by_incident_name import TargetKind
 
 TOGETHER_SECONDS = 10.0
 """Freezes that begin within this time of each other are one incident, even if the first was already thawed."""

@@ -20,7 +20,7 @@ from labhelpers.common.i18n import seconds as format_seconds
 from labhelpers.recording.record_types import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent
 from labhelpers.recording.recorder_stalls import Stall, notable, running_seconds, stalls_between
 from labhelpers.recording.recording_file import Recording
-from labhelpers.simulation.prediction_record import Prediction
+from labhelpers.simulation.predicted_outcome import Prediction
 
 LEAST_GAP_SECONDS = 0.3
 """A shorter pause between a client's commits is normal, not an outage."""

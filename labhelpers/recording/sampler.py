@@ -23,9 +23,9 @@ from typing import TYPE_CHECKING, Any, cast
 
 import httpx
 
-from labhelpers.lab.clients.endpoint_discovery import Service, etcd_service, patroni_service
+from labhelpers.lab.clients.patroni_etcd_connection import Service, etcd_service, patroni_service
 from labhelpers.lab.nodes.container_states_from_cgroups import StatesReader
-from labhelpers.lab.nodes.host_sudo_and_bridge import bridge_is_up
+from labhelpers.lab.nodes.host_root_commands import bridge_is_up
 from labhelpers.recording import record_types
 from labhelpers.recording.leader_key_watch import KeyWatch
 from labhelpers.recording.parse_patroni_sample import read_answer

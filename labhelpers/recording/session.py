@@ -23,11 +23,11 @@ from labhelpers.common.i18n import seconds, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.prediction import Prediction, Settings, SimQuery, predict
-from labhelpers.recording.annotations import Marks, question_by_hand
 from labhelpers.recording.commit_audit import Account, account_on
 from labhelpers.recording.incident_journal_poller import IncidentFollower
 from labhelpers.recording.invariants import Report, report
 from labhelpers.recording.leader_key_watch import KeyLog
+from labhelpers.recording.mark_incidents_in_recording import Marks, question_by_hand
 from labhelpers.recording.outage import Outage, find_fault, measure_outage
 from labhelpers.recording.outage_summary import note_outage, outage_finding, without_commit
 from labhelpers.recording.record_types import ClientEnd, Header, KeyEvent, Mark, Record

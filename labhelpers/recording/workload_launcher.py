@@ -18,7 +18,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.incidents.client_namespace import ClientNetwork
-from labhelpers.lab.nodes.host_sudo_and_bridge import root_argv
+from labhelpers.lab.nodes.host_root_commands import root_argv
 from labhelpers.recording.record_types import ORDINARY_CLIENT, ClientInfo
 from labhelpers.recording.recording_file import RecordingWriter
 from labhelpers.recording.workload import GRACE_SECONDS, ClientSettings

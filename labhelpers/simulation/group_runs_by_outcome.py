@@ -15,7 +15,7 @@ from operator import attrgetter
 from typing import TypeVar
 
 from labhelpers.simulation.model import COMMIT_EVERY_SECONDS, Span
-from labhelpers.simulation.prediction_record import UNNOTICED_SECONDS, Prediction
+from labhelpers.simulation.predicted_outcome import UNNOTICED_SECONDS, Prediction
 from labhelpers.simulation.trace import Outcome, OutcomeKind, Trace
 
 LATER_SECONDS = 0.5

@@ -11,7 +11,7 @@ import pytest
 from playwright.sync_api import Browser, Page, expect
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.trainer.classroom.overview_page import RELOAD_SECONDS, cards_page, class_page
+from labhelpers.trainer.classroom.overview_and_login_cards import RELOAD_SECONDS, cards_page, class_page
 from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
 from tests.support.axe import serious_findings
 from tests.support.book_page import PHONE, reading

@@ -12,12 +12,12 @@ from playwright.sync_api import Browser, expect
 from labhelpers.common.i18n import Language, speaking
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.challenges import explain_failed_acceptance_test
-from labhelpers.course.challenges.case_study_verdict import Verdict
+from labhelpers.course.challenges.acceptance_test_verdict import Verdict
 from labhelpers.course.oncall import report
-from labhelpers.course.oncall.infer_lxc_commands import HOST
+from labhelpers.course.oncall.infer_trainee_lxc_commands import HOST
 from labhelpers.course.oncall.scenarios import CASES
 from labhelpers.course.oncall.state import Call, Harm, ShellCommand, ShiftState
-from labhelpers.course.toolkit.case_study_requirement_types import AcceptanceTest
+from labhelpers.course.toolkit.case_study_dataclasses import AcceptanceTest
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.recording_file import Recording
 from labhelpers.simulation.patroni_settings import Settings

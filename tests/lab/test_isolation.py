@@ -23,7 +23,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lab.playbook.files import required_kernel_features
-from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.destroy_lab import destroy
 from labhelpers.lifecycle.file_ownership import hand_over
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.labs import claimed

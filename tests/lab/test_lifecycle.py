@@ -21,7 +21,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
-from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.destroy_lab import destroy
 from labhelpers.lifecycle.run_ansible import is_up
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.dice import dice

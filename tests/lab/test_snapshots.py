@@ -24,7 +24,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.nodes.topology import load_topology
-from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.destroy_lab import destroy
 from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.disks import shift_uids

@@ -24,9 +24,9 @@ from labhelpers.course.authoring.errors import NotebooksMissingError
 from labhelpers.course.authoring.find_chapters import chapter_files, clone_root, foundations, read_course
 from labhelpers.course.authoring.generate_en_fr_notebooks import generate
 from labhelpers.course.execution.execute_notebook import CellStarted, first_line
-from labhelpers.course.execution.kernel_setup import batch_kernel_manager, sweep_sockets
+from labhelpers.course.execution.install_and_start_kernels import batch_kernel_manager, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
-from labhelpers.trainer.batch import runner
+from labhelpers.trainer.batch import run_chapters
 from labhelpers.trainer.batch.report import report_html, write_report
 
 pytestmark = pytest.mark.filterwarnings("ignore")
@@ -72,7 +72,7 @@ def run(directory: Path, output: Path, language: Language = "en", **options: Any
     course = read_course(directory)
     generate(course, directory)
     options = {"watcher": Silent(), "checkpoints": NoCheckpoints(), **options}
-    return runner.run_batch(
+    return run_chapters.run_batch(
         list(zip(chapter_files(directory), course, strict=True)),
         foundations=foundations(course),
         lab="test-none",
@@ -103,7 +103,7 @@ def test_what_a_trainee_left_in_the_notebook_is_neither_run_nor_removed(tmp_path
     notebook.cells[0].source = "patronictl list"
     notebook.cells.insert(1, nbformat.v4.new_code_cell("1 / 0"))
     nbformat.write(notebook, file.notebook("en"))
-    record = runner.run_batch(
+    record = run_chapters.run_batch(
         [(file, course[0])],
         foundations={},
         lab="test-none",
@@ -184,7 +184,7 @@ def test_parameters_reach_the_chapters_that_have_them(tmp_path: Path) -> None:
 def test_a_chapter_that_was_not_generated_is_named_before_anything_runs(tmp_path: Path) -> None:
     add_chapter(tmp_path, "00_first", "1")
     with pytest.raises(NotebooksMissingError, match=r"en/00_first\.ipynb"):
-        runner.run_batch(
+        run_chapters.run_batch(
             list(zip(chapter_files(tmp_path), read_course(tmp_path), strict=True)),
             foundations={},
             lab="test-none",
@@ -268,7 +268,7 @@ def test_batch_kernels_listen_on_no_port_and_leave_no_socket(tmp_path: Path) -> 
 
 def test_sockets_of_a_killed_batch_are_swept_and_a_living_ones_are_not() -> None:
     script = (
-        "from labhelpers.course.execution.kernel_setup import batch_kernel_manager as m; "
+        "from labhelpers.course.execution.install_and_start_kernels import batch_kernel_manager as m; "
         "k = m()(); print(k._sockets, flush=True)"
     )
     process = subprocess.run(

@@ -15,7 +15,7 @@ import pytest
 
 from labhelpers.common import child_environment
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.execution import kernel_setup
+from labhelpers.course.execution import install_and_start_kernels
 from labhelpers.course.execution.execute_notebook import execute_notebook
 from labhelpers.jupyter.jupyterlab_settings import terminal_files
 from labhelpers.jupyter.magics.run_local_script import host_environment, run_on_host
@@ -73,7 +73,7 @@ def test_the_nodes_are_asked_past_the_sites_proxy(monkeypatch: pytest.MonkeyPatc
         monkeypatch.setenv(name, value)
     monkeypatch.setenv("no_proxy", "intranet")
     node = load_topology("test-x").node("pg-1")
-    for environ in (kernel_setup.environment("test-x"), host_environment("test-x")):
+    for environ in (install_and_start_kernels.environment("test-x"), host_environment("test-x")):
         assert environ["HTTPS_PROXY"] == "http://192.0.2.1:3128"
         for name in ("no_proxy", "NO_PROXY"):
             assert {"intranet", node.name, node.address} <= set(environ[name].split(","))
@@ -81,7 +81,7 @@ def test_the_nodes_are_asked_past_the_sites_proxy(monkeypatch: pytest.MonkeyPatc
 
 def test_a_command_of_root_depends_neither_on_the_umask_nor_on_a_directory_that_is_gone(tmp_path: Path) -> None:
     script = (
-        "import os, sys\nfrom labhelpers.lab.nodes.host_sudo_and_bridge import as_root\n"
+        "import os, sys\nfrom labhelpers.lab.nodes.host_root_commands import as_root\n"
         "os.umask(0o077)\nos.mkdir(sys.argv[1])\nos.chdir(sys.argv[1])\nos.rmdir(sys.argv[1])\n"
         "print(as_root(['sh', '-c', 'pwd; umask']).stdout)\n"
     )

@@ -11,7 +11,7 @@ from labhelpers.common.i18n import Language
 from labhelpers.course.authoring.find_chapters import ChapterFile, foundations, read_course
 from labhelpers.course.execution import start_states
 from labhelpers.course.execution.execute_notebook import CellStarted, execute_notebook
-from labhelpers.course.execution.kernel_setup import ensure_kernels
+from labhelpers.course.execution.install_and_start_kernels import ensure_kernels
 from labhelpers.course.execution.results import ChapterRecord
 from labhelpers.lab.lab import open_lab
 from labhelpers.lab.nodes.topology import scratch_lab_name

@@ -25,7 +25,7 @@ from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.authoring.find_chapters import chapter_files, clone_root
-from labhelpers.course.execution.kernel_setup import ensure_kernels
+from labhelpers.course.execution.install_and_start_kernels import ensure_kernels
 from labhelpers.jupyter.jupyterlab_settings import course_arguments, ensure_settings, ensure_workspaces
 
 T = TypeVar("T")

@@ -12,8 +12,8 @@ from IPython.display import display
 
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.prediction import Settings, healthy
-from labhelpers.jupyter.widgets.panel_model import panel_state
-from labhelpers.jupyter.widgets.panel_widgets import PanelView
+from labhelpers.jupyter.widgets.incident_panel_model import panel_state
+from labhelpers.jupyter.widgets.incident_panel_widgets import PanelView
 from labhelpers.jupyter.widgets.side_area import EdgeSidecar
 from labhelpers.recording import charts
 from labhelpers.recording.charts.chart_data import chart_data_of

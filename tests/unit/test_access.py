@@ -15,8 +15,8 @@ from pathlib import Path
 import httpx
 import pytest
 
-from labhelpers.lab.clients import endpoint_discovery
-from labhelpers.lab.clients.endpoint_discovery import (
+from labhelpers.lab.clients import patroni_etcd_connection
+from labhelpers.lab.clients.patroni_etcd_connection import (
     Endpoint,
     Identity,
     Service,
@@ -253,4 +253,4 @@ def test_nothing_secret_is_shown() -> None:
 def test_damaged_certificate_is_as_good_as_none() -> None:
     damaged_identity = Identity(certificate="-----BEGIN", authorities="no certificate")
     assert damaged_identity.tls.verify_mode is ssl.CERT_REQUIRED
-    assert endpoint_discovery.ANYBODY.tls.verify_mode is ssl.CERT_NONE
+    assert patroni_etcd_connection.ANYBODY.tls.verify_mode is ssl.CERT_NONE

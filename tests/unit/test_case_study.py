@@ -10,10 +10,10 @@ import pytest
 
 from labhelpers.common import state_files
 from labhelpers.common.paths import LabPaths
+from labhelpers.course.challenges.acceptance_test_verdict import Verdict
 from labhelpers.course.challenges.case_study_reset import Baseline, config_changes, read_baseline
-from labhelpers.course.challenges.case_study_verdict import Verdict
 from labhelpers.course.challenges.explain_failed_acceptance_test import explain
-from labhelpers.course.toolkit.case_study_requirement_types import AcceptanceTest
+from labhelpers.course.toolkit.case_study_dataclasses import AcceptanceTest
 from labhelpers.lab import trainee_progress
 from labhelpers.recording.outage import Outage
 from labhelpers.recording.record_types import Attempt

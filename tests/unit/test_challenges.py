@@ -32,7 +32,7 @@ from labhelpers.course.chapters import loader, shared_faults
 from labhelpers.course.checks import chapters, find_check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault
 from labhelpers.jupyter.magics.base import NotebookSession
-from labhelpers.jupyter.magics.chapter_commands import CourseMagics
+from labhelpers.jupyter.magics.chapter_check_hint_goto import CourseMagics
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.recording.client_impact import Cost, pauses

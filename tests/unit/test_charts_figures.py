@@ -21,11 +21,11 @@ import pytest
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.charts.chart_data import chart_data_of
 from labhelpers.recording.charts.chart_widget import ChartWidget, Drawing
+from labhelpers.recording.charts.draw_outage_phases import phases_figure
 from labhelpers.recording.charts.embed_in_notebook import LARGEST_BYTES, PLOTLY_MIME, bundle
 from labhelpers.recording.charts.headline import final_headline, live_headline
 from labhelpers.recording.charts.incident import incident_figure
 from labhelpers.recording.charts.live import LiveFigure
-from labhelpers.recording.charts.outage_phases import phases_figure
 from labhelpers.recording.charts.palette import behind_white
 from labhelpers.recording.charts.plotly_to_svg import picture
 from labhelpers.recording.charts.select_marker_events import markers_of

@@ -25,7 +25,7 @@ from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.course.toolkit.check_helpers import run_probes
 from labhelpers.course.toolkit.check_spec import Check, CheckResult
 from labhelpers.jupyter.magics.base import NotebookSession
-from labhelpers.jupyter.magics.chapter_commands import CourseMagics, wrong_state
+from labhelpers.jupyter.magics.chapter_check_hint_goto import CourseMagics, wrong_state
 from labhelpers.jupyter.magics.check_results import failed_html, merged, result_text
 from tests.support.scripted_lab import Reply, ScriptedContainers, ScriptedLab, ScriptedNodes, lab, probed, topology
 

@@ -13,7 +13,7 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.cli.class_options import hosts_argument
+from labhelpers.cli.class_options_and_output import hosts_argument
 from labhelpers.common.errors import HostError, UsageError
 from labhelpers.lifecycle.unlogged_table_warning import WARNING_MARK
 from labhelpers.trainer.classroom import preflight

@@ -22,9 +22,17 @@ from labhelpers.common.errors import UsageError, WaitTimeoutError
 from labhelpers.common.state_files import StateFileDamagedError
 from labhelpers.course.authoring.find_chapters import clone_root
 from labhelpers.trainer.batch.resume import RunRequest, begin
-from labhelpers.trainer.classroom import batches, current_inventory, fetch_and_return_lab
-from labhelpers.trainer.classroom.batches import BATCH, STATE, BatchState, class_summary, last_batch, new_batch, take_in
+from labhelpers.trainer.classroom import current_inventory, fetch_and_return_lab, run_chapters_on_machines
 from labhelpers.trainer.classroom.read_ansible_inventory import Classroom, TraineeHost, read_class
+from labhelpers.trainer.classroom.run_chapters_on_machines import (
+    BATCH,
+    STATE,
+    BatchState,
+    class_summary,
+    last_batch,
+    new_batch,
+    take_in,
+)
 from labhelpers.trainer.classroom.run_playbook import HostResult, play
 from tests.support.scripted_lab import lab
 from tests.unit.test_snapshots_records import SNAPSHOT
@@ -118,7 +126,9 @@ def test_a_missed_answer_does_not_end_the_batch(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch, patience: int, seen: list[Any], problems: dict[str, str]
 ) -> None:
     looks = iter(seen)
-    monkeypatch.setattr(batches, "states", lambda *_: dict(zip(("ada", "bob"), next(looks), strict=True)))
+    monkeypatch.setattr(
+        run_chapters_on_machines, "states", lambda *_: dict(zip(("ada", "bob"), next(looks), strict=True))
+    )
     monkeypatch.setattr(class_batch_run, "POLL_SECONDS", 0)
     monkeypatch.setattr(class_batch_run, "UNREACHABLE_TIMEOUT_SECONDS", patience)
     assert class_batch_run._follow(classroom, new_batch(classroom, [], ["07"], 1, "en"), ["ada", "bob"]) == problems

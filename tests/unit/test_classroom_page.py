@@ -18,7 +18,7 @@ from labhelpers.cli.classroom import class_
 from labhelpers.course.checks import checks_of
 from labhelpers.lab.trainee_progress import AnswerEntry, CheckEntry, Line, OutageEntry
 from labhelpers.trainer.classroom.cloud_init import user_data
-from labhelpers.trainer.classroom.overview_page import cards_page, class_page, write_page
+from labhelpers.trainer.classroom.overview_and_login_cards import cards_page, class_page, write_page
 from labhelpers.trainer.classroom.progress_from_status import TraineeProgress, progress_of
 from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
 from labhelpers.trainer.classroom.ssh_command import ssh_line

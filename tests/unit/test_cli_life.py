@@ -25,7 +25,7 @@ from labhelpers.course.checks import chapters, checks_of, leaves_no_trace
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.journal import new_incident
-from labhelpers.lifecycle import down
+from labhelpers.lifecycle import destroy_lab
 from labhelpers.lifecycle.list_labs import state_of
 from labhelpers.lifecycle.run_ansible import _work_on_image
 from labhelpers.lifecycle.snapshots import export_import, operations
@@ -161,8 +161,8 @@ def test_what_labs_share_is_purged_with_the_last_one(
     shared_directories = [state / "images" / "0123abcd", state / ".workshop-trial-killed-7"]
     for directory in (neighbour, *shared_directories, state / "labs" / ("test-other" if another_lab else "")):
         directory.mkdir(parents=True)
-    monkeypatch.setattr(down, "STATE", state)
-    down._purge_machine("test")
+    monkeypatch.setattr(destroy_lab, "STATE", state)
+    destroy_lab._purge_machine("test")
     assert neighbour.exists()
     assert [path.exists() for path in (state, *shared_directories)] == [another_lab] * 3
 

@@ -38,8 +38,8 @@ from labhelpers.lifecycle.snapshots.disks.layer_usage_and_cleanup import collect
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, Snapshot, read_position, read_snapshots
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch
 from labhelpers.trainer.batch.resume import RunRequest, last_unfinished, read_record, read_request
-from labhelpers.trainer.classroom.batches import Batch
 from labhelpers.trainer.classroom.fetch_and_return_lab import Guest
+from labhelpers.trainer.classroom.run_chapters_on_machines import Batch
 from tests.support.disk_lab import go, make_lab
 
 PACKAGE = Path(labhelpers.__file__).parent

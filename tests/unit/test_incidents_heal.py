@@ -47,7 +47,7 @@ def driver(tmp_path: Path) -> ScriptedDriver:
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     """The wait for a whole cluster takes no time."""
     clock = Clock()
-    clock.rule(monkeypatch, "common.waiting", "incidents.wait_healthy", "incidents.member_rebuild")
+    clock.rule(monkeypatch, "common.waiting", "incidents.wait_and_repair_members", "incidents.rebuild_diverged_members")
     return clock
 
 

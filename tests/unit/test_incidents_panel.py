@@ -14,10 +14,10 @@ import pytest
 from labhelpers.common.process_identity import Owner
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
-from labhelpers.jupyter.widgets.panel_chart import PanelChart
-from labhelpers.jupyter.widgets.panel_html import chips_html, summary_html
-from labhelpers.jupyter.widgets.panel_model import IncidentButton, PanelState, panel_state
-from labhelpers.jupyter.widgets.panel_widgets import PanelView
+from labhelpers.jupyter.widgets.incident_panel_chart import PanelChart
+from labhelpers.jupyter.widgets.incident_panel_html import chips_html, summary_html
+from labhelpers.jupyter.widgets.incident_panel_model import IncidentButton, PanelState, panel_state
+from labhelpers.jupyter.widgets.incident_panel_widgets import PanelView
 from labhelpers.lab.cluster_and_health_types import Member
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.between_recordings_monitor import Monitor

@@ -18,7 +18,7 @@ from labhelpers.lab.diagnosis import Problem
 from labhelpers.lifecycle import doctor, list_labs, status
 from labhelpers.simulation.report.clamped_settings import Correction
 from labhelpers.simulation.report.worst_case_per_scenario import Surprise
-from labhelpers.trainer import progress_summary
+from labhelpers.trainer import summarise_progress_log
 from tests.support.documents import WITH_JSON, read_document
 
 LAB = "test-papers"
@@ -37,10 +37,10 @@ PROMISED = {
     list_labs.LabOnMachine: "name state size_bytes",
     Correction: "name given used",
     Surprise: "kind text faults",
-    progress_summary.Tally: "chapters calibration outages challenges shifts answers stuck",
-    progress_summary.ChapterTally: "chapter checks passed hints solutions right wrong last",
-    progress_summary.Calibration: "answers right durations durations_right off_seconds",
-    progress_summary.Stuck: "check since failures hints",
+    summarise_progress_log.Tally: "chapters calibration outages challenges shifts answers stuck",
+    summarise_progress_log.ChapterTally: "chapter checks passed hints solutions right wrong last",
+    summarise_progress_log.Calibration: "answers right durations durations_right off_seconds",
+    summarise_progress_log.Stuck: "check since failures hints",
     trainee_progress.AnswerEntry: "at chapter name said measured right off unit",
     trainee_progress.OutageEntry: "fault seconds lost",
     trainee_progress.ChallengeEntry: "solved seconds hints outage_seconds lost",

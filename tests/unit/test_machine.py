@@ -20,8 +20,8 @@ from labhelpers.common.i18n import state_text
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.jupyter.server_extension import ssh_destination
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.nodes import host_sudo_and_bridge
-from labhelpers.lab.nodes.host_sudo_and_bridge import SUDO_REFUSED, RootNeedsPasswordError, as_root
+from labhelpers.lab.nodes import host_root_commands
+from labhelpers.lab.nodes.host_root_commands import SUDO_REFUSED, RootNeedsPasswordError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lab.playbook.files import preflight, required_kernel_features
 from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, room
@@ -105,13 +105,13 @@ def test_a_bridge_alone_is_no_network(state: Path, monkeypatch: pytest.MonkeyPat
     """lxc-net makes the default lab's bridge at each boot, without the lab's rules."""
     main, routes = load_topology("main"), state / "route"
     (state / main.bridge / "bridge").mkdir(parents=True)
-    monkeypatch.setattr(host_sudo_and_bridge, "NETWORK_DEVICES", state)
-    monkeypatch.setattr(host_sudo_and_bridge, "ROUTES", routes)
+    monkeypatch.setattr(host_root_commands, "NETWORK_DEVICES", state)
+    monkeypatch.setattr(host_root_commands, "ROUTES", routes)
     of_the_bridge = "Iface\tDestination\tGateway\nlxcbr0\t0003000A\t00000000\n"
     routes.write_text(of_the_bridge)
-    assert not host_sudo_and_bridge.network_is_up(main)
+    assert not host_root_commands.network_is_up(main)
     routes.write_text(f"{of_the_bridge}*\t0003000A\t00000000\n")
-    assert host_sudo_and_bridge.network_is_up(main)
+    assert host_root_commands.network_is_up(main)
 
 
 @pytest.mark.parametrize(

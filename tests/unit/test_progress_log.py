@@ -17,7 +17,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.checks import CheckFailedError
 from labhelpers.jupyter.magics.base import NotebookSession, is_typed
-from labhelpers.jupyter.magics.chapter_commands import CourseMagics
+from labhelpers.jupyter.magics.chapter_check_hint_goto import CourseMagics
 from labhelpers.jupyter.magics.prediction_questions import PredictionMagics
 from labhelpers.jupyter.widgets.prediction_question import parse_question, to_progress_entry
 from labhelpers.lab import trainee_progress
@@ -30,7 +30,7 @@ from labhelpers.lab.trainee_progress import (
     OutageEntry,
     SolutionEntry,
 )
-from labhelpers.trainer.progress_summary import calibration, tally
+from labhelpers.trainer.summarise_progress_log import calibration, tally
 from tests.support.scripted_lab import ScriptedContainers, lab
 
 LAB = "test-none"

@@ -10,8 +10,8 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.precompute_predictions import in_health
 from labhelpers.incidents.prediction import predict
 from labhelpers.lab.nodes.topology import load_topology
-from labhelpers.recording.annotations import labels_of, question_by_hand
 from labhelpers.recording.incident_journal_poller import IncidentFollower
+from labhelpers.recording.mark_incidents_in_recording import labels_of, question_by_hand
 from labhelpers.recording.record_types import Mark
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.recording import experiment
-from labhelpers.recording.annotations import Marks
+from labhelpers.recording.mark_incidents_in_recording import Marks
 from labhelpers.recording.outage import Outage, measure_outage
 from labhelpers.recording.record_types import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, Record
 from labhelpers.recording.recording_file import Recording

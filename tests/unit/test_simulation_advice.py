@@ -17,10 +17,15 @@ from labhelpers.common.errors import UsageError
 from labhelpers.simulation import Outcome, SimulatedCluster
 from labhelpers.simulation.group_runs_by_outcome import effects
 from labhelpers.simulation.longest_survivable_fault import SurvivalLimit
+from labhelpers.simulation.report.apply_change_to_cluster_spec import (
+    PARAMETERS,
+    WATCHDOG,
+    apply_change,
+    edit_config_command,
+)
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.objectives import Miss, Objectives, objectives_for
 from labhelpers.simulation.report.scenarios import Scenario
-from labhelpers.simulation.report.what_if_setting_change import PARAMETERS, WATCHDOG, apply_change, edit_config_command
 from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult
 from tests.support.documents import read_document
 

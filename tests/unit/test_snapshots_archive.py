@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from labhelpers.common.paths import LabPaths
-from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
+from labhelpers.lab.nodes.host_root_commands import as_root
 from labhelpers.lifecycle.snapshots import export_import
 from labhelpers.lifecycle.snapshots.disks import DiskError, validate_imported_snapshot
 from labhelpers.lifecycle.snapshots.disks.shift_uids import CAPABILITY, CAPABILITY_ROOT

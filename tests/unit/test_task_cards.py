@@ -14,9 +14,9 @@ import pytest
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.chapter_source import parse_chapter
 from labhelpers.course.toolkit.task_and_question_builders import Goal, on, state, task
-from labhelpers.jupyter.magics import exercise, task_card_widget
+from labhelpers.jupyter.magics import task_answer_solution, task_card_widget
 from labhelpers.jupyter.magics.base import NotebookSession
-from labhelpers.jupyter.magics.exercise import ExerciseMagics, TaskNotDoneError
+from labhelpers.jupyter.magics.task_answer_solution import ExerciseMagics, TaskNotDoneError
 from tests.support import scripted_lab
 from tests.support.scripted_lab import ScriptedContainers
 
@@ -73,9 +73,9 @@ def notebook(monkeypatch: pytest.MonkeyPatch) -> Iterator[Notebook]:
     monkeypatch.setenv("WORKSHOP_BATCH", "0")
     check = task("pg-1-frozen", LazyText("pg-1 is frozen"), state("pg-1", "frozen"), LazyText("Hint"), "a tool")
     monkeypatch.setattr("labhelpers.course.checks._declared_checks", lambda _: [check])
-    monkeypatch.setattr(exercise, "read_chapter", lambda _: parse_chapter(Path("07_test.md"), SOURCE))
-    monkeypatch.setattr(exercise, "PROPAGATION_TIMEOUT_SECONDS", 0.0)
-    monkeypatch.setattr(exercise, "TRAINEE_TIMEOUT_SECONDS", 0.0)
+    monkeypatch.setattr(task_answer_solution, "read_chapter", lambda _: parse_chapter(Path("07_test.md"), SOURCE))
+    monkeypatch.setattr(task_answer_solution, "PROPAGATION_TIMEOUT_SECONDS", 0.0)
+    monkeypatch.setattr(task_answer_solution, "TRAINEE_TIMEOUT_SECONDS", 0.0)
     monkeypatch.setattr(task_card_widget.TaskCard, "_watch", lambda _: None)
     notebook = Notebook()
     lab = scripted_lab.lab(containers=SimpleNamespace(state=lambda node: notebook.states.get(node, "running")))

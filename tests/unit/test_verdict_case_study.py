@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.course.challenges.case_study_verdict import Verdict, is_trial_over, longest_pause
-from labhelpers.course.toolkit.case_study_requirement_types import AcceptanceTest
+from labhelpers.course.challenges.acceptance_test_verdict import Verdict, is_trial_over, longest_pause
+from labhelpers.course.toolkit.case_study_dataclasses import AcceptanceTest
 from labhelpers.recording.record_types import Attempt
 
 pytestmark = pytest.mark.usefixtures("english")

@@ -6,7 +6,7 @@ import pytest
 from patroni.version import __version__
 
 from labhelpers.simulation.group_runs_by_outcome import SimulationSummary, prediction_from
-from labhelpers.simulation.prediction_record import Prediction
+from labhelpers.simulation.predicted_outcome import Prediction
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult
 from labhelpers.simulation.trace import LeaderKeyChange, LogLine, Outcome, Trace

@@ -12,7 +12,7 @@ from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.observed_lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing
-from labhelpers.jupyter.widgets.partition import (
+from labhelpers.jupyter.widgets.network_partition_experiment import (
     Explorer,
     PartitionOutcome,
     PartitionRun,

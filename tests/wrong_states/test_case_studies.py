@@ -9,8 +9,8 @@ import pytest
 
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges import run_acceptance_tests
-from labhelpers.course.challenges.case_study_catalogue import CASE_STUDIES
 from labhelpers.course.challenges.case_study_reset import reset_settings
+from labhelpers.course.challenges.find_case_study import CASE_STUDIES
 from labhelpers.course.chapters.shared_faults import PATRONI
 from labhelpers.course.execution import start_states
 from labhelpers.course.toolkit.challenge_spec import Script, run_scripts, run_sql

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labhelpers.common.i18n import decimal, seconds, tr
-from labhelpers.course.toolkit.case_study_requirement_types import AcceptanceTest
+from labhelpers.course.toolkit.case_study_dataclasses import AcceptanceTest
 from labhelpers.recording.record_types import Attempt
 
 CALM_SECONDS = 3.0

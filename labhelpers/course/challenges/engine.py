@@ -29,11 +29,11 @@ from labhelpers.course.toolkit.challenge_spec import Challenge, run_scripts
 from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.course.toolkit.check_spec import CheckResult
-from labhelpers.lab import exam_mode, trainee_progress
+from labhelpers.lab import oncall_exam_guard, trainee_progress
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
+from labhelpers.lifecycle.snapshots.report_operation_result import RestoreResult
 from labhelpers.recording.client_impact import Cost, cost_of
 from labhelpers.recording.session import Session
 
@@ -105,8 +105,8 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
             effect.
     """
     challenge, previous = find(name), current(lab)
-    if exam_mode.holder(lab.paths):
-        raise LabError(exam_mode.reminder())
+    if oncall_exam_guard.holder(lab.paths):
+        raise LabError(oncall_exam_guard.reminder())
     if previous is not None:
         raise _busy_error(previous.name, lab.name)
     failure = _persistent_failure(lab, challenge)

@@ -9,7 +9,7 @@ from dataclasses import replace
 from labhelpers import incidents
 from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
-from labhelpers.course.challenges.case_study_verdict import Verdict
+from labhelpers.course.challenges.acceptance_test_verdict import Verdict
 from labhelpers.recording.commit_audit import Account
 from labhelpers.recording.outage import Outage
 from labhelpers.recording.recording_file import Recording

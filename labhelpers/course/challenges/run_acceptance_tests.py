@@ -17,13 +17,13 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges import explain_failed_acceptance_test
-from labhelpers.course.challenges.case_study_catalogue import CASE_STUDIES, find
+from labhelpers.course.challenges.acceptance_test_verdict import Verdict, is_trial_over, longest_pause
 from labhelpers.course.challenges.case_study_reset import remember_settings, reset_settings
-from labhelpers.course.challenges.case_study_verdict import Verdict, is_trial_over, longest_pause
+from labhelpers.course.challenges.find_case_study import CASE_STUDIES, find
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.chapters.ch17_client_routing import HAPROXY
 from labhelpers.course.checks import check_in_order
-from labhelpers.course.toolkit.case_study_requirement_types import TRIALS, AcceptanceTest, CaseStudy
+from labhelpers.course.toolkit.case_study_dataclasses import TRIALS, AcceptanceTest, CaseStudy
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.client_impact import await_commit, pauses_of

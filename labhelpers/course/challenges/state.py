@@ -15,7 +15,7 @@ from labhelpers.common.i18n import duration, plural, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import try_read, write
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.lab import exam_mode
+from labhelpers.lab import oncall_exam_guard
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.client_impact import Cost
 
@@ -166,7 +166,7 @@ def require_no_challenge(lab: Lab) -> None:
     Raises:
         LabError: A challenge or an exam is in progress in the lab.
     """
-    exam_mode.refuse_in_exam(lab.paths)
+    oncall_exam_guard.refuse_in_exam(lab.paths)
     record = current(lab)
     if record is not None:
         continue_command, hint, give_up_command = (
@@ -192,8 +192,8 @@ def reminder(lab: Lab) -> str | None:
     Returns:
         The message, or None if neither is in progress.
     """
-    if exam_mode.holder(lab.paths):
-        return exam_mode.reminder()
+    if oncall_exam_guard.holder(lab.paths):
+        return oncall_exam_guard.reminder()
     record = current(lab)
     if record is None:
         return None

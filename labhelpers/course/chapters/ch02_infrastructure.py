@@ -9,7 +9,7 @@ from labhelpers.course.toolkit.check_helpers import on_cell, probe
 from labhelpers.course.toolkit.task_and_question_builders import LookupTask, question
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers
-from labhelpers.lab.nodes.host_sudo_and_bridge import bridge_is_up
+from labhelpers.lab.nodes.host_root_commands import bridge_is_up
 from labhelpers.lab.nodes.topology import load_topology, scratch_lab_name
 
 

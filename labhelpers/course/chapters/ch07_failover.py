@@ -16,7 +16,7 @@ from labhelpers.course.chapters.shared_faults import (
     change_patroni_file,
 )
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_requirement_types import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.case_study_dataclasses import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, api, has_hba_rule

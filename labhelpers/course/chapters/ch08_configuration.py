@@ -12,7 +12,7 @@ from typing import Any
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import read_yaml
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_requirement_types import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.case_study_dataclasses import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, output_lines, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import api

@@ -24,7 +24,7 @@ from labhelpers.course.toolkit.check_helpers import (
     probe,
     run_probes,
 )
-from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
+from labhelpers.course.toolkit.post_repair_trials import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
 from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.task_and_question_builders import on, task
 from labhelpers.lab.clients.pgbackrest_info import STANZA, BackupInfoUnreadableError, Stanza

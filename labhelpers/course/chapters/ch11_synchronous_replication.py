@@ -10,7 +10,7 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findi
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_requirement_types import (
+from labhelpers.course.toolkit.case_study_dataclasses import (
     AcceptanceTest,
     CaseStudy,
     acceptance_tests,

@@ -10,7 +10,7 @@ from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch11_synchronous_replication import settings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_requirement_types import AcceptanceTest, CaseStudy, isolated_leader
+from labhelpers.course.toolkit.case_study_dataclasses import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, output_lines, probe
 from labhelpers.course.toolkit.task_and_question_builders import LookupTask, question

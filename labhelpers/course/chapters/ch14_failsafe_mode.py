@@ -8,7 +8,7 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findi
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_requirement_types import AcceptanceTest, CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.case_study_dataclasses import AcceptanceTest, CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
 from labhelpers.course.toolkit.rest_conditions import api

@@ -11,7 +11,7 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findi
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_requirement_types import AcceptanceTest, CaseStudy, isolated_leader
+from labhelpers.course.toolkit.case_study_dataclasses import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
 from labhelpers.course.toolkit.describe_lab_for_task_card import current_leader, dynamic_setting

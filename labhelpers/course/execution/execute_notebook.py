@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from labhelpers.common.i18n import Language, tr
-from labhelpers.course.execution.kernel_setup import batch_kernel_manager, environment
+from labhelpers.course.execution.install_and_start_kernels import batch_kernel_manager, environment
 from labhelpers.course.execution.results import CellRecord, ChapterRecord, Outcome
 
 CELL_TIMEOUT_SECONDS = 1200

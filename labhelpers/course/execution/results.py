@@ -1,4 +1,4 @@
-"""The results of a batch as data classes: one record for each cell, chapter and run. Times are in seconds.
+"""Data classes for the results of executing notebooks: a record for each cell, chapter and run. Times are seconds.
 
 ``report.json`` is a run's record; it is read again to resume a run or to summarise several.
 """

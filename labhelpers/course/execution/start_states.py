@@ -28,9 +28,9 @@ from labhelpers.course.authoring.find_cells_that_build_start_states import (
     required_chapters,
 )
 from labhelpers.course.authoring.find_chapters import chapter_files, chapter_names, chapter_numbers, choose
-from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
+from labhelpers.lab.oncall_exam_guard import refuse_in_exam
 from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.change_detection import expectations, fingerprint, is_unchanged
@@ -46,7 +46,7 @@ from labhelpers.lifecycle.snapshots.records import (
     record_path,
     write_position,
 )
-from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, notify
+from labhelpers.lifecycle.snapshots.report_operation_result import RestoreResult, naming_kept_snapshot, notify
 from labhelpers.lifecycle.snapshots.take_and_restore import Transition
 
 
@@ -373,7 +373,7 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], target: str, progress: Pro
 
     from labhelpers.course.authoring.kernelspecs import KERNELS
     from labhelpers.course.execution.execute_notebook import CellStarted, execute_notebook
-    from labhelpers.course.execution.kernel_setup import ensure_kernels
+    from labhelpers.course.execution.install_and_start_kernels import ensure_kernels
 
     cells = [(chapter.number, cell) for chapter in chapters for cell in chapter.builds]
     cells.append((target, f"%chapter {target}"))

@@ -26,11 +26,11 @@ from labhelpers.course.checks import check_in_order
 from labhelpers.course.oncall import report, schedule, state
 from labhelpers.course.oncall.scenarios import CAUSES
 from labhelpers.course.oncall.state import Call, ShiftState, changing
-from labhelpers.lab import exam_mode, trainee_progress
+from labhelpers.lab import oncall_exam_guard, trainee_progress
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
+from labhelpers.lifecycle.snapshots.report_operation_result import RestoreResult
 from labhelpers.recording.recording_lock import take_lock
 
 ANSWER_TIMEOUT_SECONDS = 60.0
@@ -62,8 +62,8 @@ def begin(
         LabError: A shift, a challenge or a recording is under way, the chapters have too few faults, the cluster is
             not healthy, or the shift failed to start.
     """
-    if exam_mode.holder(lab.paths):
-        raise LabError(exam_mode.reminder())
+    if oncall_exam_guard.holder(lab.paths):
+        raise LabError(oncall_exam_guard.reminder())
     require_no_challenge(lab)
     _require_not_interrupted(lab.paths)
     chapters = chapters or schedule.chapters_done(trainee_progress.read(lab.paths))
@@ -114,7 +114,7 @@ def begin(
 
 
 def _require_not_interrupted(paths: LabPaths) -> None:
-    shift = None if exam_mode.holder(paths) else state.last(paths)
+    shift = None if oncall_exam_guard.holder(paths) else state.last(paths)
     if shift and not shift.is_over:
         message = tr(
             "The shift was interrupted (see {log}). Put the lab back: {back}",
@@ -295,7 +295,7 @@ def hint(paths: LabPaths) -> str:
         LabError: The shift is an exam, or no call is open.
         WaitTimeoutError: The shift's process did not answer in time.
     """
-    exam_mode.refuse_in_exam(paths)
+    oncall_exam_guard.refuse_in_exam(paths)
     with _running(paths) as shift:
         _notice_open_call(shift).hints += 1
 
@@ -320,10 +320,12 @@ def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreRes
         LabError: There is no shift, its process does not end, or the restore fails.
     """
     shift = state.read(lab.paths)
-    if (holder := exam_mode.holder(lab.paths)) and holder.process.alive:
+    if (holder := oncall_exam_guard.holder(lab.paths)) and holder.process.alive:
         os.kill(holder.process.pid, signal.SIGTERM)
         wait_until(
-            lambda: not exam_mode.holder(lab.paths), goal=tr("the shift to end"), timeout=2 * ANSWER_TIMEOUT_SECONDS
+            lambda: not oncall_exam_guard.holder(lab.paths),
+            goal=tr("the shift to end"),
+            timeout=2 * ANSWER_TIMEOUT_SECONDS,
         )
     state.path_of(lab.paths).unlink()
     # Without its process the shift may be long over, and the lab may hold newer work.

@@ -15,7 +15,7 @@ from labhelpers.common.i18n import duration, language, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.oncall.explain_score import describe_harm, explain
-from labhelpers.course.oncall.infer_lxc_commands import HOST
+from labhelpers.course.oncall.infer_trainee_lxc_commands import HOST
 from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT
 from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, ShellCommand, ShiftState
 from labhelpers.recording.record_types import Mark

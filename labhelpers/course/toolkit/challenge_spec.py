@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from labhelpers.common.i18n import LazyText
-from labhelpers.course.toolkit.repair_verification import SWITCHOVERS, RepairTest
+from labhelpers.course.toolkit.post_repair_trials import SWITCHOVERS, RepairTest
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import Topology
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from labhelpers.course.toolkit.case_study_requirement_types import CaseStudy
+from labhelpers.course.toolkit.case_study_dataclasses import CaseStudy
 from labhelpers.course.toolkit.challenge_spec import Challenge
 from labhelpers.course.toolkit.check_spec import Check
 

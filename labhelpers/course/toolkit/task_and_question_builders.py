@@ -1,4 +1,4 @@
-"""Declares the checks of tasks whose result does not last until the chapter's end, such as a frozen node.
+"""Builders for questions, and for tasks whose result does not last until the chapter's end, such as a frozen node.
 
 Their names begin with ``task.``, and any chapter may use them. They judge the result, never the method. Each has two
 hints: where to look, and the ``tool`` to use.

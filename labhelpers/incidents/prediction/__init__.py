@@ -14,7 +14,7 @@ from labhelpers.incidents.prediction.cached_predictor import cached_prediction, 
 from labhelpers.incidents.prediction.query_definition import SimQuery
 from labhelpers.incidents.prediction.query_from_lab_state import PredictionInput, healthy
 from labhelpers.simulation.patroni_settings import Settings, Timing
-from labhelpers.simulation.prediction_record import Prediction
+from labhelpers.simulation.predicted_outcome import Prediction
 from labhelpers.simulation.trace import Mechanism
 
 __all__ = [

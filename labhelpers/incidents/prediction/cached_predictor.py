@@ -23,7 +23,7 @@ from labhelpers.common.state_files import decode, read
 from labhelpers.incidents.prediction.query_definition import SimQuery
 from labhelpers.incidents.prediction.unmodelled import describe
 from labhelpers.simulation.model import RUNS
-from labhelpers.simulation.prediction_record import Prediction
+from labhelpers.simulation.predicted_outcome import Prediction
 
 TABLE = Path(__file__).with_name("table.json")
 

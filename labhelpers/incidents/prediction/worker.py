@@ -13,7 +13,7 @@ from dataclasses import asdict
 from labhelpers.incidents.prediction.query_definition import parts_of
 from labhelpers.simulation import ImpossibleStateError, NotSimulatedError, simulate
 from labhelpers.simulation.group_runs_by_outcome import prediction_from
-from labhelpers.simulation.prediction_record import Prediction
+from labhelpers.simulation.predicted_outcome import Prediction
 
 
 def answer(text: str, runs: int) -> Prediction:

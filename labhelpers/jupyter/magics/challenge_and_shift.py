@@ -13,7 +13,7 @@ from labhelpers.course.challenges.state import reminder
 from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.widgets.output_style_and_updates import escape
-from labhelpers.lab import exam_mode
+from labhelpers.lab import oncall_exam_guard
 
 
 @magics_class
@@ -74,7 +74,7 @@ class ChallengeMagics(WorkshopMagics):
         try:
             commands.listen(lab.paths, print)
         except KeyboardInterrupt:
-            print(exam_mode.reminder())
+            print(oncall_exam_guard.reminder())
             return
         _show_page(report.page_of(lab.paths, state.read(lab.paths)))
 

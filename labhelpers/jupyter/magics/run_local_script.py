@@ -18,8 +18,8 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.output_buffer import CommandResult, OutputStream
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.execution.kernel_setup import environment
-from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
+from labhelpers.course.execution.install_and_start_kernels import environment
+from labhelpers.lab.nodes.host_root_commands import as_root
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lab.nodes.ssh import OnLine
 from labhelpers.lab.nodes.topology import load_topology

@@ -28,13 +28,13 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents import HealReport, Incident
+from labhelpers.jupyter.widgets.incident_panel_chart import PanelChart
+from labhelpers.jupyter.widgets.incident_panel_html import summary_html, summary_text
+from labhelpers.jupyter.widgets.incident_panel_model import PanelState, panel_state
+from labhelpers.jupyter.widgets.incident_panel_widgets import PanelView
 from labhelpers.jupyter.widgets.output_style_and_updates import NotebookCanvas, draw_widget, escape
-from labhelpers.jupyter.widgets.panel_chart import PanelChart
-from labhelpers.jupyter.widgets.panel_html import summary_html, summary_text
-from labhelpers.jupyter.widgets.panel_model import PanelState, panel_state
-from labhelpers.jupyter.widgets.panel_widgets import PanelView
 from labhelpers.lifecycle.up import ensure_up_after_reboot
-from labhelpers.recording import open_panel_registry
+from labhelpers.recording import chart_shown_in_panel
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -265,7 +265,7 @@ class Panel:
         if _has_jupyterlab():
             self.view.widget.add_class("workshop-beside")
             self._sidecar = _open_sidecar(self.view.widget)
-            open_panel_registry.set_panel(self.lab.name, is_open=True)
+            chart_shown_in_panel.set_panel(self.lab.name, is_open=True)
         self.draw_summary()
         context = contextvars.copy_context()
         threading.Thread(target=context.run, args=(self._poll,), name="panel", daemon=True).start()
@@ -277,7 +277,7 @@ class Panel:
         self._closed.set()
         if self._chart is not None:
             self._chart.stop()
-            open_panel_registry.set_panel(self.lab.name, is_open=False)
+            chart_shown_in_panel.set_panel(self.lab.name, is_open=False)
         self._wake_up.set()
         self._worker.shutdown(wait=False)
         self.view.close()

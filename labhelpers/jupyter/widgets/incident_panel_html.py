@@ -6,8 +6,8 @@ The style uses JupyterLab's own CSS variables, so that light and dark themes nee
 from __future__ import annotations
 
 from labhelpers.common.i18n import tr
+from labhelpers.jupyter.widgets.incident_panel_model import Chip, IncidentButton, PanelState
 from labhelpers.jupyter.widgets.output_style_and_updates import GOOD, LINE, colour_of, escape
-from labhelpers.jupyter.widgets.panel_model import Chip, IncidentButton, PanelState
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.recording.charts.palette import behind_white, rgba
 

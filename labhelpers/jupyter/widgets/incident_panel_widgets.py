@@ -14,8 +14,8 @@ import ipywidgets as w
 
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.jupyter.widgets.panel_html import STYLE, chips_html, menu_entry_html, message_html
-from labhelpers.jupyter.widgets.panel_model import IncidentButton, PanelState
+from labhelpers.jupyter.widgets.incident_panel_html import STYLE, chips_html, menu_entry_html, message_html
+from labhelpers.jupyter.widgets.incident_panel_model import IncidentButton, PanelState
 from labhelpers.lab.nodes.topology import Topology
 
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from labhelpers.common.child_environment import LIBPQ, forget_libpq
 from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
-from labhelpers.lab.nodes.host_sudo_and_bridge import bridge_is_up
+from labhelpers.lab.nodes.host_root_commands import bridge_is_up
 from labhelpers.lab.nodes.topology import Topology
 
 if TYPE_CHECKING:

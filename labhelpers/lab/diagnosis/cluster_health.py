@@ -21,7 +21,7 @@ from labhelpers.lab.diagnosis.leader_commit import try_commit
 from labhelpers.lab.diagnosis.node_reports import reports
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.diagnosis.read_commit_blockers import ServerState, read_server_state
-from labhelpers.lab.diagnosis.replay import Xlog, await_replay, why_replay_is_behind
+from labhelpers.lab.diagnosis.replica_wal_replay_check import Xlog, await_replay, why_replay_is_behind
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 

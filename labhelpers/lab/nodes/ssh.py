@@ -30,8 +30,8 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import bounded
 from labhelpers.lab.nodes.containers import Containers
-from labhelpers.lab.nodes.host_sudo_and_bridge import bridge_is_up
-from labhelpers.lab.nodes.login_shell_proof_command import RemoteCommand, remote_command
+from labhelpers.lab.nodes.host_root_commands import bridge_is_up
+from labhelpers.lab.nodes.shell_independent_ssh_command import RemoteCommand, remote_command
 from labhelpers.lab.nodes.topology import NodeSpec, Topology
 
 if TYPE_CHECKING:

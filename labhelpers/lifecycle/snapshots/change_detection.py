@@ -1,4 +1,4 @@
-"""Finds out which services of a lab work, and whether it has changed since the last ``goto`` or ``snapshot``.
+"""Detects whether a lab has changed since the last ``goto`` or ``snapshot``, and which of its services work.
 
 Untouched nodes still write logs and heartbeats. So only the files are compared that a node does not change by itself,
 together with the database's next transaction, the members' timelines, and all keys in etcd except Patroni's heartbeats.

@@ -21,7 +21,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
+from labhelpers.lab.nodes.host_root_commands import as_root
 from labhelpers.lab.nodes.topology import LabConfig, read_lab_config
 from labhelpers.lifecycle.snapshots import disk_generations, records
 from labhelpers.lifecycle.snapshots.records import FORMAT, FRESH, Expected, Snapshot, SnapshotKind

@@ -24,7 +24,7 @@ from labhelpers.common.state_files import LARGEST_BYTES, decode, write
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lab.nodes.host_sudo_and_bridge import RootCommandFailedError, as_root
+from labhelpers.lab.nodes.host_root_commands import RootCommandFailedError, as_root
 from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import records
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, lab_config, require_room, require_usable

@@ -22,7 +22,7 @@ from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, 
 from labhelpers.lifecycle.snapshots.disks import call
 from labhelpers.lifecycle.snapshots.errors import UnknownSnapshotError
 from labhelpers.lifecycle.snapshots.records import FRESH, Snapshot, checked_name, read_position, read_snapshots
-from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
+from labhelpers.lifecycle.snapshots.report_operation_result import RestoreResult
 from labhelpers.lifecycle.snapshots.take_and_restore import LONGEST_CHAIN, Transition
 
 

@@ -14,7 +14,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import NodesRefusedError
-from labhelpers.lab.nodes.host_sudo_and_bridge import RootCommandFailedError
+from labhelpers.lab.nodes.host_root_commands import RootCommandFailedError
 from labhelpers.lifecycle.run_ansible import ssh_answers
 
 READY_SECONDS = 120.0

@@ -1,4 +1,4 @@
-"""Takes and restores snapshots, by stopping the nodes and starting them on a new set of disks.
+"""The steps of taking or restoring a snapshot: stop the nodes, switch to a new set of disks, and start them.
 
 A node's disk is an overlay: a writable directory above read-only layers. One set of disks for all nodes is a
 generation, and the symbolic link ``current`` points to the one in use (see ``disk_generations``).
@@ -37,20 +37,25 @@ from labhelpers.common.state_files import write
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients.patroni_responses import streamed_to
 from labhelpers.lab.cluster_and_health_types import WRITABLE_ROLES
-from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lab.nodes.host_sudo_and_bridge import RootCommandFailedError, as_root
+from labhelpers.lab.nodes.host_root_commands import RootCommandFailedError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK
+from labhelpers.lab.oncall_exam_guard import refuse_in_exam
 from labhelpers.lifecycle.disable_pager import disable_pager
 from labhelpers.lifecycle.run_ansible import ProgressCallback, ensure_network, no_progress
 from labhelpers.lifecycle.snapshots import compatibility, disk_generations, records
 from labhelpers.lifecycle.snapshots.change_detection import expectations, fingerprint, is_kept
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, new_snapshot, require_room
 from labhelpers.lifecycle.snapshots.disks import call
-from labhelpers.lifecycle.snapshots.node_starter import POLL_SECONDS, READY_SECONDS, NodeStarter
 from labhelpers.lifecycle.snapshots.records import FRESH, Expected, Position, Snapshot, read_position, write_position
-from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, naming_left_state, notify
+from labhelpers.lifecycle.snapshots.report_operation_result import (
+    RestoreResult,
+    naming_kept_snapshot,
+    naming_left_state,
+    notify,
+)
+from labhelpers.lifecycle.snapshots.start_nodes_with_retries import POLL_SECONDS, READY_SECONDS, NodeStarter
 from labhelpers.lifecycle.unlogged_table_warning import warn_of_unlogged_tables
 from labhelpers.recording.recording_lock import end_recording
 

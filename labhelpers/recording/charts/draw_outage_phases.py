@@ -13,7 +13,7 @@ from labhelpers.recording.charts.plotly_shapes import line, rectangle
 from labhelpers.recording.charts.text_layout import text_width
 from labhelpers.recording.charts.time_axis import TimeAxis
 from labhelpers.recording.outage import LEAST_GAP_SECONDS, Outage, Phase
-from labhelpers.simulation.prediction_record import Prediction
+from labhelpers.simulation.predicted_outcome import Prediction
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.recording import open_panel_registry
+from labhelpers.recording import chart_shown_in_panel
 from labhelpers.recording.charts.chart_data import ChartData
 from labhelpers.recording.charts.embed_in_notebook import show_frozen
 from labhelpers.recording.charts.headline import Headline, live_headline
@@ -147,7 +147,7 @@ class LiveDisplay:
     """
 
     def __init__(self, session: Session) -> None:
-        self._is_in_panel = not in_batch() and open_panel_registry.has_panel(session.lab.name)
+        self._is_in_panel = not in_batch() and chart_shown_in_panel.has_panel(session.lab.name)
         self.figure = None if in_batch() or self._is_in_panel else LiveFigure(session.path)
         self._display_id: str | None = None
         self._cell: int | None = None

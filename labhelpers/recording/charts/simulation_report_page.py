@@ -16,7 +16,7 @@ from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
 from labhelpers.recording.record_types import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
 from labhelpers.simulation import Trace
-from labhelpers.simulation.report import formatting, preamble
+from labhelpers.simulation.report import format_settings_and_assumptions, formatting
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.remedies import Remedy
@@ -84,7 +84,7 @@ def write_page(
         settings=settings,
         results=results,
         formatting=formatting,
-        preamble=preamble,
+        preamble=format_settings_and_assumptions,
         strip_width=STRIP_WIDTH,
         remedies=remedies,
         advice=advice,

@@ -22,10 +22,10 @@ from labhelpers.simulation.engine.consul_gossip_and_raft import (
     RAFT_TIMEOUT_SECONDS,
     ConsulCluster,
 )
-from labhelpers.simulation.engine.dcs_interface import KEY_PREFIX
 from labhelpers.simulation.engine.etcd import Reply
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.scheduler import Event, Scheduler
+from labhelpers.simulation.engine.simulated_dcs_base import KEY_PREFIX
 from labhelpers.simulation.model import SimulatedCluster
 
 TTL_MULTIPLIER = 2

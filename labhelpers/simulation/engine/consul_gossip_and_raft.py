@@ -9,9 +9,9 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
-from labhelpers.simulation.engine.dcs_interface import Dcs
 from labhelpers.simulation.engine.network import Network
 from labhelpers.simulation.engine.scheduler import Process, Scheduler
+from labhelpers.simulation.engine.simulated_dcs_base import Dcs
 
 RAFT_TIMEOUT_SECONDS = 5.0
 """Raft's heartbeat and election timeout with ``raft_multiplier: 5``. Each timer runs for up to twice as long."""

@@ -18,9 +18,9 @@ from urllib.parse import urlsplit
 
 import urllib3
 
-from labhelpers.simulation.engine.dcs_interface import KEY_PREFIX, Dcs
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.scheduler import Event, Scheduler
+from labhelpers.simulation.engine.simulated_dcs_base import KEY_PREFIX, Dcs
 
 ELECTION_SECONDS = (1.0, 2.2)
 """The range of the time for an election.

@@ -17,11 +17,11 @@ from urllib.parse import urlparse
 
 import urllib3
 
-from labhelpers.simulation.engine.dcs_interface import KEY_PREFIX, SCOPE, Dcs
 from labhelpers.simulation.engine.etcd import ELECTION_SECONDS, WATCH_SECONDS, Reply, timeout_seconds
 from labhelpers.simulation.engine.fake_stdlib import current_process
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.scheduler import Event, Scheduler
+from labhelpers.simulation.engine.simulated_dcs_base import KEY_PREFIX, SCOPE, Dcs
 from labhelpers.simulation.model import SimulatedCluster
 
 SERVICE = "kubernetes.default.svc"

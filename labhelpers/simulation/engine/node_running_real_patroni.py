@@ -15,11 +15,11 @@ from simulated_patroni.exceptions import PatroniFatalException
 from simulated_patroni.version import __version__
 
 from labhelpers.simulation.engine import patroni_stubs
-from labhelpers.simulation.engine.dcs_interface import SCOPE, Dcs
 from labhelpers.simulation.engine.etcd import Reply
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.postgres import DATA, Server
 from labhelpers.simulation.engine.scheduler import INTERNAL_ERRORS, Fiber, Process, Scheduler
+from labhelpers.simulation.engine.simulated_dcs_base import SCOPE, Dcs
 from labhelpers.simulation.trace import WATCHDOG_RESET
 
 RESET_SECONDS = (30.0, 90.0)

@@ -11,7 +11,6 @@ from simulated_patroni.postgresql.sync import quote_standby_name
 
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.engine.consul import SimulatedConsul
-from labhelpers.simulation.engine.dcs_interface import KEY_PREFIX, Dcs
 from labhelpers.simulation.engine.etcd import SimulatedEtcd
 from labhelpers.simulation.engine.haproxy import HAProxy
 from labhelpers.simulation.engine.kubernetes import SimulatedKubernetes
@@ -19,6 +18,7 @@ from labhelpers.simulation.engine.network import DELAY_SECONDS, Network, address
 from labhelpers.simulation.engine.node_running_real_patroni import SimulatedNode, member_data
 from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM
 from labhelpers.simulation.engine.scheduler import START, Scheduler
+from labhelpers.simulation.engine.simulated_dcs_base import KEY_PREFIX, Dcs
 from labhelpers.simulation.model import (
     CLIENT,
     COMMIT_EVERY_SECONDS,

@@ -11,7 +11,7 @@ from labhelpers.simulation.report import choose_assumptions, infer_topology
 from labhelpers.simulation.report.option_and_assumption_records import Assumption, ClusterOptions
 from labhelpers.simulation.sources.classify_config_keys import KeyReport
 from labhelpers.simulation.sources.deployment_model import Caveat, Deployment, one_cluster
-from labhelpers.simulation.sources.reader import read_sources
+from labhelpers.simulation.sources.detect_and_combine_configs import read_sources
 from labhelpers.simulation.sources.rest_api import TlsFiles
 
 

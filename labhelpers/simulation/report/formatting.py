@@ -10,11 +10,11 @@ from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.group_runs_by_outcome import OutcomeSummary
 from labhelpers.simulation.longest_survivable_fault import SurvivalLimit
 from labhelpers.simulation.model import Span
-from labhelpers.simulation.prediction_record import UNNOTICED_SECONDS
+from labhelpers.simulation.predicted_outcome import UNNOTICED_SECONDS
+from labhelpers.simulation.report.apply_change_to_cluster_spec import assignments, is_local
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.remedies import Remedy
-from labhelpers.simulation.report.what_if_setting_change import assignments, is_local
 from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult
 
 SHOWN_NAMES = 2

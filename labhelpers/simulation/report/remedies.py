@@ -5,10 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.process_pool import Simulator
-from labhelpers.simulation.report.scenarios import scenario_named
-from labhelpers.simulation.report.what_if_setting_change import (
+from labhelpers.simulation.report.apply_change_to_cluster_spec import (
     COMMITS_WAIT,
     FAILSAFE,
     SYNCHRONOUS,
@@ -16,6 +13,9 @@ from labhelpers.simulation.report.what_if_setting_change import (
     Change,
     apply_change,
 )
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.process_pool import Simulator
+from labhelpers.simulation.report.scenarios import scenario_named
 from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult, Surprise, surprises
 
 _SHORT_RETRIES: Change = {"loop_wait": 5, "retry_timeout": 5}

@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import Fault
+from labhelpers.simulation.faults_by_incident_name import NAMED_INCIDENTS, TargetKind
 from labhelpers.simulation.model import STANDBY
-from labhelpers.simulation.named_incidents import NAMED_INCIDENTS, TargetKind
 from labhelpers.simulation.patroni_settings import Timing
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 

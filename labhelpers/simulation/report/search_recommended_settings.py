@@ -18,11 +18,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.simulation.patroni_settings import Settings
-from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.objectives import Miss, Objectives
-from labhelpers.simulation.report.process_pool import Simulator, require_all
-from labhelpers.simulation.report.scenarios import scenario_named
-from labhelpers.simulation.report.what_if_setting_change import (
+from labhelpers.simulation.report.apply_change_to_cluster_spec import (
     COMMITS_WAIT,
     FAILSAFE,
     PARAMETERS,
@@ -32,6 +28,10 @@ from labhelpers.simulation.report.what_if_setting_change import (
     apply_change,
     leader_parameters,
 )
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.objectives import Miss, Objectives
+from labhelpers.simulation.report.process_pool import Simulator, require_all
+from labhelpers.simulation.report.scenarios import scenario_named
 from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult
 
 SENDER_TIMEOUT = PARAMETERS + "wal_sender_timeout"

@@ -9,10 +9,10 @@ from typing import Literal, NamedTuple
 
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report import formatting
+from labhelpers.simulation.report.apply_change_to_cluster_spec import assignments, edit_config_command, is_local
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.objectives import Miss, Objectives
-from labhelpers.simulation.report.recommendation import SHORTEST_TIMES, Recommendation
-from labhelpers.simulation.report.what_if_setting_change import assignments, edit_config_command, is_local
+from labhelpers.simulation.report.search_recommended_settings import SHORTEST_TIMES, Recommendation
 from labhelpers.simulation.report.worst_case_per_scenario import ScenarioResult
 
 CHANGE_SECONDS = 2.0

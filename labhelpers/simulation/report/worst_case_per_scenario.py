@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.group_runs_by_outcome import OutcomeSummary, SimulationSummary, effects
 from labhelpers.simulation.longest_survivable_fault import SurvivalLimit
-from labhelpers.simulation.prediction_record import UNNOTICED_SECONDS
+from labhelpers.simulation.predicted_outcome import UNNOTICED_SECONDS
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.trace import WATCHDOG_RESET, LogLine, Outcome, Trace
 

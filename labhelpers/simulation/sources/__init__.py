@@ -1,6 +1,6 @@
 """Reads a user's Patroni configuration in any supported form, or refuses it with the reason.
 
-Start with ``reader``, which recognises each source and combines them into one ``Deployment``.
+Start with ``detect_and_combine_configs``, which recognises each source and combines them into one ``Deployment``.
 
 **Invariants.** Sources are untrusted, and never changed. Every key gets a ``KeyReport``. A ``Deployment`` holds
 names of members and hosts, and the values that ``labhelpers.simulation.config_allowlist`` allows, but no other value:

@@ -15,7 +15,7 @@ from labhelpers.simulation.config_allowlist import section
 from labhelpers.simulation.sources import (
     classify_config_keys,
     compose,
-    manifests,
+    kubernetes_operator_manifests,
     merge_member_files_and_variables,
     yaml_loading,
 )
@@ -107,8 +107,8 @@ def _add_file(sources: _Sources, path: Path, in_directory: bool = False) -> None
         sources.environments.append((source, merge_member_files_and_variables.parse_variables(text)))
         return
     documents = yaml_loading.parse_yaml(text, source)
-    if any(map(manifests.is_manifest, documents)):
-        sources.clusters.append(manifests.read_manifests(documents, source))
+    if any(map(kubernetes_operator_manifests.is_manifest, documents)):
+        sources.clusters.append(kubernetes_operator_manifests.read_manifests(documents, source))
         return
     if len(documents) > 1:
         raise UnusableSourceError(path, tr("it has several YAML documents, and Patroni reads files with one."))

@@ -17,7 +17,7 @@ from labhelpers.simulation import Fault, Trace, simulate
 from labhelpers.simulation.group_runs_by_outcome import prediction_from
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.patroni_settings import TIMES, Settings
-from labhelpers.simulation.prediction_record import Prediction
+from labhelpers.simulation.predicted_outcome import Prediction
 
 GAP_SECONDS = 0.5
 """A longer time between two commits is drawn as a gap."""

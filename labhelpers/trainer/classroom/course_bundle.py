@@ -13,7 +13,7 @@ from labhelpers.common.child_environment import as_child
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.find_chapters import clone_root
-from labhelpers.lab.nodes.host_sudo_and_bridge import as_root
+from labhelpers.lab.nodes.host_root_commands import as_root
 from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress, warm_up
 
 PACK_TIMEOUT_SECONDS = 600

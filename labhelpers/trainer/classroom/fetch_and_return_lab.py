@@ -21,7 +21,7 @@ from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.records import read_snapshots
-from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
+from labhelpers.lifecycle.snapshots.report_operation_result import RestoreResult
 from labhelpers.trainer.classroom import run_playbook
 from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.read_ansible_inventory import Classroom

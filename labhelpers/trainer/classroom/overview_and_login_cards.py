@@ -26,7 +26,7 @@ from labhelpers.trainer.classroom.progress_from_status import STUCK_AFTER, progr
 from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
 from labhelpers.trainer.classroom.ssh_command import CLONE, ssh_line
 from labhelpers.trainer.classroom.status import HostStatus
-from labhelpers.trainer.progress_summary import calibration
+from labhelpers.trainer.summarise_progress_log import calibration
 from labhelpers.trainer.titles_and_questions import titles
 
 if TYPE_CHECKING:

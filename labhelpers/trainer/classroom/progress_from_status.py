@@ -17,7 +17,7 @@ from labhelpers.common.i18n import state_text, tr
 from labhelpers.recording.outage_summary import known_title
 from labhelpers.trainer.classroom.read_ansible_inventory import TraineeHost
 from labhelpers.trainer.classroom.status import HostStatus
-from labhelpers.trainer.progress_summary import ChapterTally, Stuck, Tally
+from labhelpers.trainer.summarise_progress_log import ChapterTally, Stuck, Tally
 
 T = TypeVar("T")
 

@@ -18,7 +18,7 @@ from labhelpers.course.toolkit.check_helpers import Facts, on_cell, probe
 from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
 from labhelpers.course.toolkit.describe_lab_for_task_card import listing
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
-from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
+from labhelpers.course.toolkit.post_repair_trials import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.task_and_question_builders import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails

@@ -15,7 +15,7 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findi
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch09_backups import read_ini
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study_requirement_types import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.case_study_dataclasses import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import (
     A_REPLICA,
     Challenge,

@@ -10,7 +10,7 @@ from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, Repair
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.check_helpers import on_cell as on_cell
 from labhelpers.course.toolkit.describe_lab_for_task_card import dynamic_setting, listing
-from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
+from labhelpers.course.toolkit.post_repair_trials import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
 from labhelpers.course.toolkit.task_and_question_builders import on, task
 from labhelpers.lab.lab import Lab

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks whether anything on this machine conflicts with the lab, and prints the remedy.
+"""Checks whether anything on this machine conflicts with the lab, and prints remedies and firewall rules.
 
 It changes nothing; exit status 1 means that the lab can't be built.
 

@@ -39,7 +39,7 @@ from labhelpers.common.child_environment import PYTHON, python_argv
 from labhelpers.common.i18n import language
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import shell_lab
-from labhelpers.lab.nodes.host_sudo_and_bridge import RootCommandFailedError, as_root
+from labhelpers.lab.nodes.host_root_commands import RootCommandFailedError, as_root
 from labhelpers.lifecycle.snapshots.errors import DiskError
 
 LONGEST_WORK_SECONDS = 240.0
