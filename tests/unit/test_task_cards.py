@@ -115,6 +115,16 @@ def test_run_all_does_the_task(notebook: Notebook) -> None:
     assert notebook.states == {"pg-1": "frozen"}
 
 
+@pytest.mark.parametrize(("last_line", "shown"), [("'rows'", ["rows"]), ("None", []), ("rows = 1", [])])
+def test_a_solution_shows_its_result_as_a_cell_does(
+    notebook: Notebook, monkeypatch: pytest.MonkeyPatch, last_line: str, shown: list[str]
+) -> None:
+    values: list[object] = []
+    monkeypatch.setattr(exercise, "display", values.append)
+    notebook.send(0.02, "solution", "1", f"states['pg-1'] = 'frozen'\n{last_line}")
+    assert values == shown
+
+
 def test_the_messages_around_a_solution_are_marked_for_the_book(
     notebook: Notebook, monkeypatch: pytest.MonkeyPatch
 ) -> None:

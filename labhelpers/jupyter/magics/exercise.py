@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import ast
 import datetime
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from IPython.core.magic import cell_magic, line_magic, magics_class
 from IPython.core.magic_arguments import argument
+from IPython.display import display
 
 from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import LabError, UsageError
@@ -170,9 +172,16 @@ class ExerciseMagics(WorkshopMagics):
         return TaskView(result, task)
 
     def _run(self, cell: str) -> None:
+        """Run a cell's code and display the value of its last expression, such as the rows of ``%%sql``."""
         assert self.shell is not None
         # Not run_cell: it shows an error but does not raise it, so the cell would seem to succeed.
-        exec(compile(self.shell.transform_cell(cell), "<solution>", "exec"), self.names)
+        module = ast.parse(self.shell.transform_cell(cell))
+        last = module.body.pop() if module.body and isinstance(module.body[-1], ast.Expr) else None
+        exec(compile(module, "<solution>", "exec"), self.names)
+        if isinstance(last, ast.Expr):
+            value = eval(compile(ast.Expression(last.value), "<solution>", "eval"), self.names)
+            if value is not None:
+                display(value)
 
 
 def _key(check: Check, task: ChapterTask | None) -> int | str:
