@@ -18,6 +18,7 @@ from labhelpers import incidents
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.common.waiting import wait_until
+from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.prediction import cached_predictor
 from labhelpers.incidents.prediction.query_definition import parts_of
 from labhelpers.recording import charts
@@ -118,12 +119,14 @@ def start(
 def mark_by_hand(session: Session, timeout: float = FREEZE_TIMEOUT_SECONDS) -> Mark:
     """Mark a plain ``lxc-freeze`` at the time when LXC reported it or, after the thaw, mark its end.
 
+    A freeze from the panel is accepted instead. It has its mark already.
+
     Args:
         session: The running recording.
         timeout: Seconds to wait for a frozen node.
 
     Returns:
-        The mark of the latest manual freeze.
+        The mark of the latest manual freeze or, if there was none, of the latest freeze from the panel.
 
     Raises:
         LabError: No node was frozen in time.
@@ -131,7 +134,8 @@ def mark_by_hand(session: Session, timeout: float = FREEZE_TIMEOUT_SECONDS) -> M
 
     def frozen_mark() -> Mark | None:
         session.check()
-        return session.marks.by_hand()
+        freezes = (mark for mark in reversed(session.recording.marks) if _is_freeze(mark))
+        return session.marks.by_hand() or next(freezes, None)
 
     try:
         return wait_until(frozen_mark, goal=tr("a frozen node"), timeout=timeout)
@@ -139,6 +143,10 @@ def mark_by_hand(session: Session, timeout: float = FREEZE_TIMEOUT_SECONDS) -> M
         raise LabError(
             tr("No node has frozen since the recording began. Run the cell that freezes one, then this one.")
         ) from error
+
+
+def _is_freeze(mark: Mark) -> bool:
+    return mark.what in CATALOGUE and CATALOGUE[mark.what].freezes
 
 
 def wait_for_writes(session: Session, timeout: float = WRITES_TIMEOUT_SECONDS) -> Outage | None:

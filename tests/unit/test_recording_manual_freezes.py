@@ -116,6 +116,13 @@ def test_freeze_by_the_panel_is_not_a_hands() -> None:
     assert (mark.what, mark.nodes) == ("etcd-node-lost", ("e2",))
 
 
+@pytest.mark.parametrize(("kind", "nodes"), [("primary-frozen", ("pg-1",)), ("dcs-lost", scenes.ETCD)])
+@pytest.mark.parametrize("until", [None, Z + 60])
+def test_the_panels_button_may_replace_lxc_freeze(kind: str, nodes: tuple[str, ...], until: float | None) -> None:
+    clicked = Mark(Z + 9.5, f"{kind}-1a2b3c", kind, nodes, until=until)
+    assert experiment.mark_by_hand(session(clicked, *frozen(*nodes)), timeout=0) == clicked
+
+
 def test_nothing_frozen_is_said() -> None:
     with pytest.raises(LabError, match="Run the cell that freezes"):
         experiment.mark_by_hand(session(NodeChange(Z, "pg-1", "running")), timeout=0)
