@@ -176,7 +176,7 @@ def _row(session: Session, stage: Stage) -> dict[str, Any]:
         tr("waiting for the leader key"): _seconds(detection_seconds),
         tr("then promotion"): _seconds(promotion_seconds),
         "leader": _change(old_leader, new_leader),
-        "timeline": _change(outage.old_timeline, outage.new_timeline) if outage else NOTHING,
+        "timeline": _timeline_change(session.recording, outage) if outage else NOTHING,
         tr("two nodes wrote for"): _seconds(split_brain_seconds or None),
         tr("commits lost"): NOTHING if lost is None else str(lost),
     }
@@ -203,11 +203,20 @@ def _seconds(value: float | None) -> str:
     return NOTHING if value is None else seconds(max(value, 0.0))
 
 
+def _timeline_change(recording: Recording, outage: Outage) -> str:
+    """Return the change of timeline, also if the client never waited and the outage has no old timeline."""
+    before = outage.old_timeline
+    if before is None and outage.new_timeline is not None:
+        earlier_attempts = (attempt for attempt in recording.attempts if attempt.finished <= outage.fault_at)
+        before = max((attempt.timeline for attempt in earlier_attempts if attempt.timeline), default=None)
+    return _change(before, outage.new_timeline)
+
+
 def _change(before: object, after: object) -> str:
-    """Return ``pg-1 → pg-2``, or a single value if nothing changed."""
+    """Return ``pg-1 → pg-2``, ``? → pg-2`` if the old value is unknown, or a single value if nothing changed."""
     if before is None and after is None:
         return NOTHING
-    return str(before) if after in (None, before) else f"{before} → {after}"
+    return str(before) if after in (None, before) else f"{before or '?'} → {after}"
 
 
 def nothing_to_compare(example: str) -> UsageError:

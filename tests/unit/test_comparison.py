@@ -10,7 +10,7 @@ import pytest
 from labhelpers.incidents.prediction import Settings
 from labhelpers.recording.comparison import compare, writers
 from labhelpers.recording.outage import Outage, measure_outage
-from labhelpers.recording.record_types import Attempt, KeyEvent, Mark, NodeChange, Record
+from labhelpers.recording.record_types import Attempt, KeyEvent, Mark, NodeChange, NodeEvent, Record
 from labhelpers.recording.recording_file import Recording
 from labhelpers.recording.session import Session
 from tests.support import scenes
@@ -89,6 +89,14 @@ def test_two_nodes_that_wrote_at_once_are_told() -> None:
     others = commits("pg-2", 40, 50)
     row = compare(cast(Session, Scripted([*scenes.two_leaders(), *others]))).iloc[0]
     assert row["two nodes wrote for"] == "9.8 s"
+
+
+@pytest.mark.parametrize(("first_commit", "change"), [(0, "1 → 2"), (11, "? → 2")])
+def test_promotion_that_no_client_waited_for_has_its_timelines(first_commit: int, change: str) -> None:
+    takeover = [KeyEvent(Z + 30, "absent", None, 2), KeyEvent(Z + 31, "held", "pg-2", 3)]
+    promotion = NodeEvent(Z + 32, "pg-2", "promoted", 2, "history file")
+    recorded_session = session(PARTITION, *takeover, promotion, *commits("pg-1", first_commit, 50))
+    assert column("timeline", recorded_session) == [change]
 
 
 def test_table_speaks_french(monkeypatch: pytest.MonkeyPatch) -> None:
