@@ -13,10 +13,15 @@ import pytest
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.chapter_source import parse_chapter
+from labhelpers.course.chapters.ch04_patroni import dcs
+from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import dcs_faults
+from labhelpers.course.toolkit.check_finding import Finding
+from labhelpers.course.toolkit.check_spec import CheckResult
 from labhelpers.course.toolkit.task_and_question_builders import Goal, on, state, task
 from labhelpers.jupyter.magics import exercise, task_card_widget
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.exercise import ExerciseMagics, TaskNotDoneError
+from labhelpers.jupyter.magics.task_card_html import TaskView
 from tests.support import scripted_lab
 from tests.support.scripted_lab import ScriptedContainers
 
@@ -93,6 +98,14 @@ def test_a_card_shows_its_number_the_present_state_and_the_rest_on_request(noteb
     for label in ("Hint 1 of 2", "Hint 2 of 2", "Show solution"):
         notebook.click(label)
     assert "a tool" in notebook.text and "<code>lxc-freeze</code>" in notebook.text
+
+
+def test_a_card_describes_debians_dcs_file_in_a_sentence() -> None:
+    [fault] = dcs_faults({"zookeeper": {}}, {}, ())
+    findings = tuple(Finding(fault.key, node, fault.observed, fault.expected, "") for node in ("pg-1", "pg-2"))
+    assert TaskView(CheckResult(dcs, findings)).status == (
+        "Now: the file configures zookeeper as the DCS, and not etcd3 (checked on pg-1, pg-2)."
+    )
 
 
 def test_a_card_that_no_longer_polls_does_not_say_now(notebook: Notebook) -> None:

@@ -44,7 +44,11 @@ class TaskView:
     @property
     def observed(self) -> str:
         """The first problem that the check found, without a final period; empty if the task is done."""
-        return merged(self.result.findings)[0].summary.removesuffix(".") if self.result.findings else ""
+        if self.result.passed:
+            return ""
+        finding = merged(self.result.findings)[0]
+        observed, nodes = finding.observed.removesuffix("."), ", ".join(finding.node.split())
+        return tr("{observed} (checked on {nodes})", observed=observed, nodes=nodes) if nodes else observed
 
     @property
     def status(self) -> str:

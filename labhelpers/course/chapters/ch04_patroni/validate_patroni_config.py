@@ -11,6 +11,8 @@ from typing import Any
 
 import yaml
 
+from labhelpers.common.i18n import tr
+
 CLIENT_PORT = "2379"
 
 
@@ -20,8 +22,8 @@ class PatroniFault:
 
     Attributes:
         key: The kind of mistake, such as ``config-scope``. It becomes the key of the finding.
-        observed: The wrong setting, as written in the file.
-        expected: The correct setting, in the same notation.
+        observed: The wrong setting as written in the file, or a translated clause that describes it.
+        expected: The correct setting, in the file's notation.
     """
 
     key: str
@@ -81,10 +83,14 @@ def dcs_faults(
             name for name in ("etcd", "consul", "zookeeper", "raft", "kubernetes", "exhibitor") if name in document
         ]
         key = "dcs-v2" if other_stores == ["etcd"] else "dcs-none"
-        yield PatroniFault(key, ", ".join(f"{name}:" for name in other_stores) or "—", expected)
+        if other_stores:
+            observed = tr("the file configures {stores} as the DCS, and not etcd3", stores=", ".join(other_stores))
+        else:
+            observed = tr("the file has no section etcd3")
+        yield PatroniFault(key, observed, expected)
         return
     if not isinstance(document["etcd3"], Mapping):
-        yield PatroniFault("dcs-hosts", f"etcd3: {document['etcd3']}", expected)
+        yield PatroniFault("dcs-hosts", tr("the section etcd3 has no indented line hosts"), expected)
         return
     hosts = hosts_of(document["etcd3"])
     endpoints = {
@@ -94,7 +100,8 @@ def dcs_faults(
     ports = {address.rpartition(":")[2] for address in endpoints}
     port = ports.pop() if document["etcd3"].get("protocol") == "https" and len(ports) == 1 else CLIENT_PORT
     if endpoints != {f"{addresses[node]}:{port}" for node in etcd}:
-        yield PatroniFault("dcs-hosts", f"hosts: {', '.join(hosts) or '—'}", expected)
+        observed = tr("the section etcd3 lists these hosts: {hosts}", hosts=", ".join(hosts) or "—")
+        yield PatroniFault("dcs-hosts", observed, expected)
 
 
 def address_of(value: Any, addresses: Mapping[str, str]) -> str:
