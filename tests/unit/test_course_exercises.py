@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import re
 from itertools import pairwise
 from pathlib import Path
 
@@ -11,6 +13,7 @@ from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_source import Chapter, read_chapter
 from labhelpers.course.authoring.find_chapters import read_course
 from labhelpers.course.authoring.find_tasks import notebook_cells, tasks_of
+from labhelpers.course.authoring.generate_en_fr_notebooks import notebook_json
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import checks_of, find_check, run_check
 from labhelpers.course.toolkit.task_and_question_builders import LookupTask, QuestionCheck
@@ -98,3 +101,11 @@ def test_a_notebook_numbers_its_tasks_and_leaves_the_solutions_to_their_cards(la
         assert all(task.solution_markdown for task in tasks), chapter.name
         assert not any(task.prose in cells for task in tasks), chapter.name
         assert len(notebook_cells(chapter, language, has_cards=False)) == len(list(chapter.cells_in(language)))
+
+
+def test_a_trainee_sees_neither_the_name_of_a_check_nor_the_condition_of_an_outcome() -> None:
+    for chapter in CHAPTERS:
+        for cell in json.loads(notebook_json(chapter, "en", CHAPTERS))["cells"]:
+            is_folded = cell["metadata"].get("jupyter", {}).get("source_hidden")
+            visible = "".join(cell["source"][:1] if is_folded else cell["source"])
+            assert not re.search(r"%(check|task|solution) (task|\d\d)\.|%outcome |--must", visible), chapter.name

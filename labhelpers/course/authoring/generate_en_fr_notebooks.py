@@ -9,7 +9,9 @@ JupyterLab follows ``#cell-id=…``. French prose gets its no-break spaces here
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +26,11 @@ from labhelpers.course.authoring.kernelspecs import KERNELS
 
 NAVIGATION_ID = "navigation"
 PREDICT_CAPTION = LazyText("▶ run this cell (Shift+Enter) to see the question")
+RUN_CAPTION = LazyText("▶ run this cell (Shift+Enter)")
+CHECK_CAPTION = LazyText("▶ run this cell (Shift+Enter) to check the lab")
+OUTCOME_CAPTION = LazyText("▶ run this cell (Shift+Enter) to compare the result with your prediction")
+INTERNAL_LINE = re.compile(r"^ *%(outcome|check) +[^\s#]", re.M)
+"""A line with the name of a check or of a prediction. The condition of ``%outcome`` also gives the answer away."""
 PATH_ENDS = LazyText("This is the last chapter of the learning path ({paths}).")
 LANGUAGE_INFO = {"name": "python", "file_extension": ".py", "mimetype": "text/x-python"}
 PREVIOUS, NEXT = LazyText("Previous"), LazyText("Next")
@@ -46,11 +53,13 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
         language: The language of the notebook.
         course: All chapters in order, for the links to the previous and the next one.
         for_batch: Keep the prose of the solutions, because an executed notebook has no interactive cards to show it.
+            Add no caption to checks and outcomes, because a batch's report names each cell by its first line.
     """
     import nbformat
 
     cells = [
-        _notebook_cell(chapter, cell, language) for cell in notebook_cells(chapter, language, has_cards=not for_batch)
+        _notebook_cell(chapter, cell if for_batch else _fold_internal_names(cell, language), language)
+        for cell in notebook_cells(chapter, language, has_cards=not for_batch)
     ]
     cells.append(_markdown(NAVIGATION_ID, _navigation(chapter, language, course), {"tags": ["navigation"]}))
     notebook = nbformat.from_dict(
@@ -93,6 +102,15 @@ def _notebook_cell(chapter: Chapter, cell: Cell, language: Language) -> dict[str
     if cell.heading_level in (1, 2):
         text = f"{_language_switch(chapter, cell, language)}\n\n{text}"
     return _markdown(cell.id, text, metadata)
+
+
+def _fold_internal_names(cell: Cell, language: Language) -> Cell:
+    """Fold a cell that has an internal name. JupyterLab still shows its first line, so a caption becomes that line."""
+    if cell.kind != "code" or cell.text.startswith("%%") or not INTERNAL_LINE.search(cell.text):
+        return cell
+    caption = {"%outcome": OUTCOME_CAPTION, "%check": CHECK_CAPTION}.get(cell.text.split()[0], RUN_CAPTION)
+    metadata = {**cell.metadata, "jupyter": {"source_hidden": True}}
+    return replace(cell, text=f"# {caption.translate(language)}\n{cell.text}", metadata=metadata)
 
 
 def _markdown(cell_id: str, text: str, metadata: dict[str, Any]) -> dict[str, Any]:

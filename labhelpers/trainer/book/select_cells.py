@@ -13,7 +13,7 @@ from typing import Any
 OMITTED_TAGS = {"navigation", "papermill-error-cell-tag", "exercise", "parameters", "injected-parameters"}
 """The page has its own navigation, and its own notices for an incomplete run and for changed parameters."""
 OMITTED_CELL = re.compile(r"%load_ext labhelpers|%task ")
-OMITTED_LINE = re.compile(r"%check\b|import \w|from [\w.]+ import [^(]+$|(experiment\.adjust|panel\.open)\(.*\);?$")
+OMITTED_LINE = re.compile(r"# ▶|%check\b|import \w|from [\w.]+ import [^(]+$|(experiment\.adjust|panel\.open)\(.*\);?$")
 """A cell that has only such lines is left out with its outputs."""
 OUTPUT_ONLY_LINE = re.compile(r"%outcome |%case_study ")
 

@@ -68,7 +68,7 @@ def disabled(lab: Lab) -> Findings:
             first_hint = tr("Do the previous step first.")
             remedy = tr("Install the four packages.")
             command = on_cell(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600")
-            yield Finding("package-missing", node, observed, "04.packages", first_hint, remedy, command)
+            yield Finding("package-missing", node, observed, str(packages.title), first_hint, remedy, command)
             continue
         by_service = fact["service"] == "enabled"
         by_instance = fact["instance"] == "enabled"
