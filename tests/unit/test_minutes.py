@@ -10,7 +10,7 @@ import pytest
 from benchmarks.minutes import main, pace_of
 from labhelpers.common.state_files import write
 from labhelpers.course.authoring.chapter_source import Chapter, parse_chapter
-from labhelpers.course.authoring.find_chapters import clone_root, read_course
+from labhelpers.course.authoring.find_chapters import PATHS, clone_root, read_course
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
 
 CHAPTERS = read_course()
@@ -26,6 +26,13 @@ def test_the_readme_has_the_same_minutes() -> None:
     readme = (clone_root() / "README.md").read_text(encoding="utf-8")
     table = dict(re.findall(r"^\| (\d\d) [^|]+\| *(\d*) *\|", readme, re.M))
     assert table == {chapter.number: str(chapter.minutes or "") for chapter in CHAPTERS}
+
+
+def test_the_trainers_timetable_adds_up_the_minutes_of_each_path() -> None:
+    guide = (clone_root() / "docs" / "trainers.md").read_text(encoding="utf-8")
+    table = dict(re.findall(r"^\| `([a-z-]+)`[^|]*\|[^|]+\| (\d+)", guide, re.M))
+    minutes = {chapter.number: chapter.minutes or 0 for chapter in CHAPTERS}
+    assert table == {name: str(sum(minutes[number] for number in numbers)) for name, numbers in PATHS.items()}
 
 
 def chapter(english: str, code: str = "") -> Chapter:
