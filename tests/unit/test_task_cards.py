@@ -17,7 +17,7 @@ from labhelpers.course.chapters.ch04_patroni import dcs
 from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import dcs_faults
 from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.course.toolkit.check_spec import CheckResult
-from labhelpers.course.toolkit.task_and_question_builders import Goal, on, state, task
+from labhelpers.course.toolkit.task_and_question_builders import Goal, on, task
 from labhelpers.jupyter.magics import exercise, task_card_widget
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.exercise import ExerciseMagics, TaskNotDoneError
@@ -76,7 +76,14 @@ class Notebook:
 @pytest.fixture
 def notebook(monkeypatch: pytest.MonkeyPatch) -> Iterator[Notebook]:
     monkeypatch.setenv("WORKSHOP_BATCH", "0")
-    check = task("pg-1-frozen", LazyText("pg-1 is frozen"), state("pg-1", "frozen"), LazyText("Hint"), "a tool")
+    check = task(
+        "pg-1-frozen",
+        LazyText("pg-1 is frozen"),
+        on("pg-1", lambda lab, node: lab.containers.state(node) == "frozen"),
+        LazyText("Hint"),
+        "a tool",
+        observe=lambda lab: f"pg-1 is {lab.containers.state('pg-1')}",
+    )
     monkeypatch.setattr("labhelpers.course.checks._declared_checks", lambda _: [check])
     monkeypatch.setattr(exercise, "read_chapter", lambda _: parse_chapter(Path("07_test.md"), SOURCE))
     monkeypatch.setattr(exercise, "PROPAGATION_TIMEOUT_SECONDS", 0.0)
@@ -156,7 +163,6 @@ def test_the_solution_of_a_finished_task_does_nothing(notebook: Notebook) -> Non
 @pytest.mark.parametrize(
     ("goal", "observed"),
     [
-        (state("pg-1 pg-3", "stopped"), "pg-1 is running, pg-3 is frozen"),
         (on("postgres", lambda _, node: node != "pg-3"), "pg-3 is frozen"),
         (on("etcd", lambda _, node: node == "e1"), "done on e1, not yet on e2, e3"),
         (on("e1", lambda *_: False), "not done yet (checked on e1)"),

@@ -107,11 +107,7 @@ def script_output(lab: Lab, node: str, script: str) -> str:
 
 
 def _describe_states(lab: Lab, nodes: list[str]) -> str:
-    clauses = {
-        "running": LazyText("{node} is running"),
-        "frozen": LazyText("{node} is frozen"),
-        "stopped": LazyText("{node} is stopped"),
-    }
+    clauses = {"frozen": LazyText("{node} is frozen"), "stopped": LazyText("{node} is stopped")}
     other = LazyText("{node} is not running")
     return ", ".join(clauses.get(lab.containers.state(node), other).translate(node=node) for node in nodes)
 
@@ -128,21 +124,6 @@ def _nodes_where(lab: Lab, nodes: list[str], condition: str | Condition) -> list
     return passing
 
 
-def state(nodes: str, expected: str) -> Goal:
-    """Build the goal that LXC shows several nodes in a state.
-
-    Args:
-        nodes: The names of the nodes, separated by spaces.
-        expected: ``running`` or ``frozen``.
-
-    Returns:
-        A function that returns the nodes in another state.
-    """
-    return _DescribedGoal(
-        lambda lab: [node for node in nodes.split() if lab.containers.state(node) != expected], _describe_states
-    )
-
-
 def task(
     name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str, *, observe: Observation | None = None
 ) -> Check:
@@ -155,7 +136,7 @@ def task(
         hint: The first hint: where to look.
         tool: The second hint: the command to use.
         observe: Describes what the lab shows now, for the card of the unfinished task. By default, a goal from
-            :func:`on` or :func:`state` names the leader, the nodes' states, or the nodes on which it does not hold.
+            :func:`on` names the leader, the nodes' states, or the nodes on which it does not hold.
 
     Returns:
         The check ``task.<name>``.
