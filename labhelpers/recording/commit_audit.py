@@ -87,8 +87,8 @@ class Account:
             if self.lost_were_read:
                 text += tr("; {read} of them had been read", read=number(self.lost_were_read))
             if self.lost_still_on:
-                diverged = ", ".join(f"{node} ({number(count)})" for node, count in self.lost_still_on.items())
-                text += tr("; still shown by {where}, which has forked", where=diverged)
+                # The node is not named: finding it is a task of chapter 07.
+                text += tr("; another node still has {kept} of them", kept=number(max(self.lost_still_on.values())))
         details = []
         if self.unknown:
             count, unknown = self.unknown_present, number(self.unknown)

@@ -134,7 +134,7 @@ def test_loss_is_reported_with_its_nodes_duration_and_readers() -> None:
     assert account.sentence() == (
         "Client multi-host: "
         "10 acknowledged commits, 2 of them LOST: acknowledged by pg-1, pg-3, not on pg-2 (500 ms at 4 commits a "
-        "second); 1 of them had been read; still shown by pg-1 (2), pg-3 (1), which has forked."
+        "second); 1 of them had been read; another node still has 2 of them."
     )
 
 
