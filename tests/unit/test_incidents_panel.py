@@ -14,6 +14,7 @@ import pytest
 from labhelpers.common.process_identity import Owner
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
+from labhelpers.jupyter.widgets.panel import Panel
 from labhelpers.jupyter.widgets.panel_chart import PanelChart
 from labhelpers.jupyter.widgets.panel_html import chips_html, summary_html
 from labhelpers.jupyter.widgets.panel_model import IncidentButton, PanelState, panel_state
@@ -70,6 +71,15 @@ def test_button_of_a_running_incident_undoes_it(engine: Engine) -> None:
     [undo] = [button for button in state_of(engine).buttons if button.runs]
     assert (undo.incident_id, undo.label, undo.obstacle) == (entry.id, "Thaw pg-1", "")
     assert chip(state_of(engine), "pg-1") == "frozen: frozen"
+
+
+def test_cell_that_freezes_does_not_thaw_after_a_click(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("labhelpers.incidents.engine", lambda _: engine)
+    monkeypatch.setattr("labhelpers.incidents.active", lambda _: engine.lab_state().active)
+    monkeypatch.setattr(Panel, "_toggle", lambda *_: pytest.fail("the button was pressed again"))
+    clicked = engine.inject("primary-frozen")
+    lab = cast(Lab, SimpleNamespace(topology=engine.lab_state().topology))
+    assert Panel(lab).inject("primary-frozen").id == clicked.id
 
 
 def test_button_that_makes_no_sense_is_disabled_with_the_reason(engine: Engine) -> None:
