@@ -1,7 +1,7 @@
 """The incidents that the lab offers, with their texts for the panel and the command line.
 
-The target and the fault of each are declared in :mod:`labhelpers.simulation.faults_by_incident_name`. The outcome is predicted
-from the fault and the cluster (:mod:`labhelpers.incidents.prediction`).
+The target and the fault of each are declared in :mod:`labhelpers.simulation.faults_by_incident_name`. The outcome is
+predicted from the fault and the cluster (:mod:`labhelpers.incidents.prediction`).
 """
 
 from __future__ import annotations

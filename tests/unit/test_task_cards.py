@@ -13,10 +13,15 @@ import pytest
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.chapter_source import parse_chapter
-from labhelpers.course.toolkit.task_and_question_builders import Goal, on, state, task
+from labhelpers.course.chapters.ch04_patroni import dcs
+from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import dcs_faults
+from labhelpers.course.toolkit.check_finding import Finding
+from labhelpers.course.toolkit.check_spec import CheckResult
+from labhelpers.course.toolkit.task_and_question_builders import Goal, on, task
 from labhelpers.jupyter.magics import task_answer_solution, task_card_widget
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.task_answer_solution import ExerciseMagics, TaskNotDoneError
+from labhelpers.jupyter.magics.task_card_html import TaskView
 from tests.support import scripted_lab
 from tests.support.scripted_lab import ScriptedContainers
 
@@ -71,7 +76,14 @@ class Notebook:
 @pytest.fixture
 def notebook(monkeypatch: pytest.MonkeyPatch) -> Iterator[Notebook]:
     monkeypatch.setenv("WORKSHOP_BATCH", "0")
-    check = task("pg-1-frozen", LazyText("pg-1 is frozen"), state("pg-1", "frozen"), LazyText("Hint"), "a tool")
+    check = task(
+        "pg-1-frozen",
+        LazyText("pg-1 is frozen"),
+        on("pg-1", lambda lab, node: lab.containers.state(node) == "frozen"),
+        LazyText("Hint"),
+        "a tool",
+        observe=lambda lab: f"pg-1 is {lab.containers.state('pg-1')}",
+    )
     monkeypatch.setattr("labhelpers.course.checks._declared_checks", lambda _: [check])
     monkeypatch.setattr(task_answer_solution, "read_chapter", lambda _: parse_chapter(Path("07_test.md"), SOURCE))
     monkeypatch.setattr(task_answer_solution, "PROPAGATION_TIMEOUT_SECONDS", 0.0)
@@ -95,6 +107,14 @@ def test_a_card_shows_its_number_the_present_state_and_the_rest_on_request(noteb
     assert "a tool" in notebook.text and "<code>lxc-freeze</code>" in notebook.text
 
 
+def test_a_card_describes_debians_dcs_file_in_a_sentence() -> None:
+    [fault] = dcs_faults({"zookeeper": {}}, {}, ())
+    findings = tuple(Finding(fault.key, node, fault.observed, fault.expected, "") for node in ("pg-1", "pg-2"))
+    assert TaskView(CheckResult(dcs, findings)).status == (
+        "Now: the file configures zookeeper as the DCS, and not etcd3 (checked on pg-1, pg-2)."
+    )
+
+
 def test_a_card_that_no_longer_polls_does_not_say_now(notebook: Notebook) -> None:
     notebook.magics._cards[1].card.close()
     assert "Now:" not in notebook.text and "Last seen: pg-1 is running." in notebook.text
@@ -115,6 +135,16 @@ def test_run_all_does_the_task(notebook: Notebook) -> None:
     assert notebook.states == {"pg-1": "frozen"}
 
 
+@pytest.mark.parametrize(("last_line", "shown"), [("'rows'", ["rows"]), ("None", []), ("rows = 1", [])])
+def test_a_solution_shows_its_result_as_a_cell_does(
+    notebook: Notebook, monkeypatch: pytest.MonkeyPatch, last_line: str, shown: list[str]
+) -> None:
+    values: list[object] = []
+    monkeypatch.setattr(exercise, "display", values.append)
+    notebook.send(0.02, "solution", "1", f"states['pg-1'] = 'frozen'\n{last_line}")
+    assert values == shown
+
+
 def test_the_messages_around_a_solution_are_marked_for_the_book(
     notebook: Notebook, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -133,7 +163,6 @@ def test_the_solution_of_a_finished_task_does_nothing(notebook: Notebook) -> Non
 @pytest.mark.parametrize(
     ("goal", "observed"),
     [
-        (state("pg-1 pg-3", "stopped"), "pg-1 is running, pg-3 is frozen"),
         (on("postgres", lambda _, node: node != "pg-3"), "pg-3 is frozen"),
         (on("etcd", lambda _, node: node == "e1"), "done on e1, not yet on e2, e3"),
         (on("e1", lambda *_: False), "not done yet (checked on e1)"),
