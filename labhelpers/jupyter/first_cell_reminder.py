@@ -32,8 +32,8 @@ def _remind(
     ipython: Any, kind: type[Exception], error: Exception, trace: TracebackType, tb_offset: int | None = None
 ) -> list[str]:
     message = tr(
-        "This notebook's kernel is new: each language has its own, and a restart empties it. Run the chapter's first "
-        "cell, and the cells whose results this one uses; or continue in the tab where you began."
+        "Run the chapter's first cell, which begins with %load_ext, and the cells whose results this one uses. That is "
+        "needed again after a restart of the kernel, and in the other language, which has its own kernel."
     )
     lines = [f"{kind.__name__}: {error}", message]
     ipython._showtraceback(kind, error, lines)

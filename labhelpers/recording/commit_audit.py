@@ -84,8 +84,6 @@ class Account:
             if self.lost_within_seconds:
                 duration, pace = seconds(self.lost_within_seconds), round(lost / self.lost_within_seconds)
                 text += tr(" ({took} at {pace} commits a second)", took=duration, pace=number(pace))
-            if self.lost_were_read:
-                text += tr("; {read} of them had been read", read=number(self.lost_were_read))
             if self.lost_still_on:
                 # The node is not named: finding it is a task of chapter 07.
                 text += tr("; another node still has {kept} of them", kept=number(max(self.lost_still_on.values())))

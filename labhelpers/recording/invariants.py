@@ -139,7 +139,7 @@ def _observations(
     if attempts and not accounts:
         yield ReportLine(tr("the commits were not counted, so nobody knows whether one is lost"))
     if read_count := sum(account.lost_were_read for account in accounts):
-        yield ReportLine(tr("{read} of the lost rows had been read", read=number(read_count)))
+        yield ReportLine(tr("{read} of the lost rows had already been read by a client", read=number(read_count)))
     present = sum(account.cancelled_present for account in accounts)
     absent = sum(account.cancelled_absent for account in accounts)
     if present or absent:
@@ -149,4 +149,5 @@ def _observations(
     if waited is None or fault is None or fault.until is None or fault.until <= fault.at:
         return
     share = round(100 * waited / (fault.until - fault.at))
-    yield ReportLine(tr("clients waited for {share} % of the fault ({waited})", share=share, waited=seconds(waited)))
+    text = tr("clients waited for {time}, or {share} % of the incident's duration", share=share, time=seconds(waited))
+    yield ReportLine(text)

@@ -65,7 +65,10 @@ def shift_enter(page: Page) -> Locator:
 def open_task(page: Page, number: int) -> Locator:
     cell = cell_with(page, f"%task {number} ")
     expect(cell).to_contain_text("run this cell")
-    ran(run_cell(page, f"%task {number} "))
+    cell.get_by_text("run this cell").first.click()
+    expect(cell.locator(".jp-InputPlaceholder")).to_be_visible()
+    shift_enter(page)
+    expect(cell.locator(".workshop-task")).to_be_visible()
     return cell.locator(".workshop-task")
 
 
@@ -148,7 +151,7 @@ def test_the_detour_is_not_graded(page: Page) -> None:
     expect(outcome).to_contain_text("Your prediction is not graded")
     expect(outcome).not_to_contain_text("as predicted")
     check = run_cell(page, "%check 05.timelines")
-    expect(check).to_contain_text("passed in this notebook")
+    expect(check).to_contain_text("Everybody follows the leader's timeline")
     look_at(outcome.locator(".jp-OutputArea-output"), "not-graded")
 
 

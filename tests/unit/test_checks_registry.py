@@ -192,8 +192,10 @@ def test_several_checks_show_their_progress_once_and_no_internal_name(monkeypatc
     CourseMagics(None, NotebookSession(lab=lab)).check("02")
     total = len(checks_of("02"))
     for text in bundles[-1].values():
-        assert text.count("passed in this notebook") == 1 and f"{total}/{total} passed" in text
+        assert text.count("checks passed") == 1 and f"{total} of {total} checks passed" in text
         assert "02.nodes" not in text
+    CourseMagics(None, NotebookSession(lab=lab)).check("02.nodes")
+    assert "checks passed" not in bundles[-1]["text/plain"]
 
 
 def test_findings_are_shown_as_text_not_markup() -> None:

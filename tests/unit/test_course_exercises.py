@@ -108,4 +108,11 @@ def test_a_trainee_sees_neither_the_name_of_a_check_nor_the_condition_of_an_outc
         for cell in json.loads(notebook_json(chapter, "en", CHAPTERS))["cells"]:
             is_folded = cell["metadata"].get("jupyter", {}).get("source_hidden")
             visible = "".join(cell["source"][:1] if is_folded else cell["source"])
-            assert not re.search(r"%(check|task|solution) (task|\d\d)\.|%outcome |--must", visible), chapter.name
+            assert not re.search(r"\A%+(check|task|solution) (task|\d\d)\.|%outcome |--must", visible), chapter.name
+
+
+def test_a_cell_that_is_folded_for_its_outcome_hides_no_incident() -> None:
+    for chapter in CHAPTERS:
+        for cell in chapter.cells:
+            if cell.kind == "code" and "%outcome " in cell.text:
+                assert not re.search(r"panel\.|%watch|\.drill\(|\.switchover\(", cell.text), chapter.name

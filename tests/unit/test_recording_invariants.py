@@ -50,7 +50,7 @@ def test_failover_without_loss_keeps_both_and_tells_the_share_of_the_fault() -> 
     accounts = [account_for("app-1", recording.attempts, rows, "pg-2")]
     result = report(recording.attempts, accounts, measure_outage(recording), find_fault(recording))
     assert result.holds
-    assert "clients waited for 58 % of the fault (32.2 s)" in str(result)
+    assert "clients waited for 32.2 s, or 58 % of the incident's duration" in str(result)
 
 
 def one(sequence: int, outcome: AttemptOutcome, at: float = 0.0) -> Attempt:
@@ -63,7 +63,7 @@ def test_lost_rows_that_were_read_are_counted() -> None:
     account = account_for("app", attempts, {"pg-2": {"app": range(1, 51)}}, "pg-2", readings)
     assert (len(account.lost), account.lost_were_read) == (51, 1)
     assert "(500 ms at 102 commits a second)" in account.sentence()
-    assert "1 of the lost rows had been read" in str(report(attempts, [account], None, None))
+    assert "1 of the lost rows had already been read by a client" in str(report(attempts, [account], None, None))
 
 
 def test_commit_whose_wait_was_cancelled_is_no_acknowledgement() -> None:

@@ -140,7 +140,7 @@ def test_a_solution_shows_its_result_as_a_cell_does(
     notebook: Notebook, monkeypatch: pytest.MonkeyPatch, last_line: str, shown: list[str]
 ) -> None:
     values: list[object] = []
-    monkeypatch.setattr(exercise, "display", values.append)
+    monkeypatch.setattr(task_answer_solution, "display", values.append)
     notebook.send(0.02, "solution", "1", f"states['pg-1'] = 'frozen'\n{last_line}")
     assert values == shown
 

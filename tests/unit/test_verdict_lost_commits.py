@@ -134,7 +134,7 @@ def test_loss_is_reported_with_its_nodes_duration_and_readers() -> None:
     assert account.sentence() == (
         "Client multi-host: "
         "10 acknowledged commits, 2 of them LOST: acknowledged by pg-1, pg-3, not on pg-2 (500 ms at 4 commits a "
-        "second); 1 of them had been read; another node still has 2 of them."
+        "second); another node still has 2 of them."
     )
 
 
@@ -206,7 +206,7 @@ def test_report_separates_broken_invariants_from_observations() -> None:
         "  ✗ nothing that was acknowledged is lost: 2 of 20 commits",
         "  ✗ only one node at a time acknowledges commits: two did for 1.0 s",
         "What else was seen",
-        "  · 1 of the lost rows had been read",
+        "  · 1 of the lost rows had already been read by a client",
         "  · commits whose wait for the standby was cancelled: 0 kept, 3 gone",
     ]
 
@@ -221,6 +221,8 @@ def test_wait_is_reported_as_a_share_of_a_finished_fault(fault_until: float | No
     fault, attempts = Mark(10, "fault", "primary-frozen", until=fault_until), attempts_on("pg-1", 10, 20)
     outage = measure_outage(Recording([fault, *attempts]))
     lines = str(report(attempts, [NO_LOSS], outage, fault)).splitlines()
-    assert lines[4:] == ([f"  · clients waited for {percent} % of the fault (10.0 s)"] if percent else [])
+    assert lines[4:] == (
+        [f"  · clients waited for 10.0 s, or {percent} % of the incident's duration"] if percent else []
+    )
     assert "waited" not in str(report(attempts, [NO_LOSS], outage, None))
     assert "waited" not in str(report(attempts, [NO_LOSS], None, fault))

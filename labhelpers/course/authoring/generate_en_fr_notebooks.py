@@ -29,8 +29,8 @@ PREDICT_CAPTION = LazyText("▶ run this cell (Shift+Enter) to see the question"
 RUN_CAPTION = LazyText("▶ run this cell (Shift+Enter)")
 CHECK_CAPTION = LazyText("▶ run this cell (Shift+Enter) to check the lab")
 OUTCOME_CAPTION = LazyText("▶ run this cell (Shift+Enter) to compare the result with your prediction")
-INTERNAL_LINE = re.compile(r"^ *%(outcome|check) +[^\s#]", re.M)
-"""A line with the name of a check or of a prediction. The condition of ``%outcome`` also gives the answer away."""
+INTERNAL_LINE = re.compile(r"^ *%outcome |\A%check +[^\s#].*\Z", re.M)
+"""``%outcome``, whose condition gives the answer away, or a cell that only runs checks by name."""
 PATH_ENDS = LazyText("This is the last chapter of the learning path ({paths}).")
 LANGUAGE_INFO = {"name": "python", "file_extension": ".py", "mimetype": "text/x-python"}
 PREVIOUS, NEXT = LazyText("Previous"), LazyText("Next")

@@ -145,7 +145,10 @@ def _scheduled_switchover(lab: Lab) -> str:
     if not switchover:
         return tr("no change of leader is planned")
     candidate = switchover.get("to") or tr("any replica")
-    return tr("a switchover to {candidate} is scheduled for {time}", candidate=candidate, time=switchover["at"])
+    plan = tr("a switchover to {candidate} is scheduled for {time}", candidate=candidate, time=switchover["at"])
+    if switchover.get("to") != "pg-3":
+        return tr("{plan}, so the leader role may go to a node that is busy", plan=plan)
+    return tr("{plan}, which is not between 09:30 and 10:00 UTC", plan=plan)
 
 
 LEADER_ELSEWHERE = RepairableFault(

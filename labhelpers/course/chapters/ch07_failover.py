@@ -249,7 +249,10 @@ def _timelines(lab: Lab) -> str:
 def _rewind_rules(lab: Lab) -> str:
     rules = api("config", lambda config: [rule for rule in config["postgresql"]["pg_hba"] if "rewind" in rule])
     if rewind_rules := rules(lab, HOME):
-        return tr("the rule for rewind reads: {rule}", rule=" ".join(rewind_rules[0].split()))
+        return tr(
+            "rewind is not yet admitted to the database postgres from all nodes; its rule reads: {rule}",
+            rule=" ".join(rewind_rules[0].split()),
+        )
     return tr("no rule in the dynamic configuration names the role rewind")
 
 
@@ -259,7 +262,6 @@ CHAPTER = ChapterSpec(
     checks=(cluster_findings.alias("07.cluster"), home, rewind_findings, one_history),
     tasks=(
         shared_tasks.TTL,
-        shared_tasks.PROMOTED_MEMBER,
         task(
             "rescued-rows",
             LazyText("The table rescued holds the rows that only the broken node has"),

@@ -56,14 +56,6 @@ TTL = question(
     "sudo -iu postgres patronictl show-config",
     explain=_other_timer,
 )
-PROMOTED_MEMBER = question(
-    "promoted-member",
-    LazyText("Find the member that took over"),
-    LookupTask("pg-2", members_with("leader")),
-    LazyText('The Patroni of the new leader has logged "promoted self".'),
-    "journalctl -u patroni@17-main | grep promoted",
-    explain=_role_of,
-)
 SYNCHRONOUS = task(
     "synchronous",
     LazyText("The cluster has a synchronous standby"),

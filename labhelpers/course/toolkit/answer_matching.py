@@ -81,7 +81,7 @@ def match_answer(answer: str, right_answers: Sequence[str], addresses: Mapping[s
     if example in addresses:
         names = {**{address: name for name, address in addresses.items()}, **{name: name for name in addresses}}
         values = [names[word] for word in re.findall(r"\w+(?:-\w+|\.\d+)*", text) if word in names]
-        missing = tr("the answer is the name of a node, and yours contains none")
+        missing = tr("the answer is the name of a node, one of: {nodes}", nodes=", ".join(addresses))
     elif ADDRESS.fullmatch(example):
         values, missing = ADDRESS.findall(text), tr("the answer is an IP address, and yours contains none")
     elif example.isdecimal():

@@ -36,7 +36,6 @@ class NotebookSession:
         answers: The trainee's last answer to each question, by the name of its check.
         predictions: The questions of ``%%predict``, by key.
         hints_given: The level of the last ``%hint``, by the name of its check.
-        passed: The names of the checks that have passed in this notebook, by chapter.
         lab: Returns the lab that ``%chapter`` opened, or else opens the default one. Raises ``LabNotFoundError``.
     """
 
@@ -46,7 +45,6 @@ class NotebookSession:
     answers: dict[str, str] = field(default_factory=dict)
     predictions: dict[str, Quiz] = field(default_factory=dict)
     hints_given: dict[str, int] = field(default_factory=dict)
-    passed: dict[str, set[str]] = field(default_factory=dict)
     lab: Callable[[], Lab] = _current_lab
 
     def lab_name(self) -> str:

@@ -183,7 +183,6 @@ class CourseMagics(WorkshopMagics):
             first_failure = not result.passed and all(earlier.passed for earlier in results)
             results.append(result)
             self.log_progress(result.to_progress_entry())
-            passed_count, total = self._progress(result)
             if result.passed:
                 html += check_results.passed_html(result)
             elif first_failure:
@@ -194,8 +193,12 @@ class CourseMagics(WorkshopMagics):
             brief = not (result.passed or first_failure)
             plain.append(check_results.result_text(result, 1, brief=brief))
             report = [check_results.report_of(item) for item in results]
-            text = "\n".join([*plain, check_results.progress_text(passed_count, total)])
-            canvas.draw(html + check_results.progress_html(passed_count, total), text, report=report)
+            if len(checks) == 1:
+                canvas.draw(html, plain[0], report=report)
+            else:
+                passed_count = sum(item.passed for item in results)
+                text = "\n".join([*plain, check_results.progress_text(passed_count, len(checks))])
+                canvas.draw(html + check_results.progress_html(passed_count, len(checks)), text, report=report)
         if any(not result.passed for result in results):
             raise CheckFailedError(results)
 
@@ -242,7 +245,6 @@ class CourseMagics(WorkshopMagics):
         is_open = start_states.chapter_number(target) == self.session.chapter
         next_step = None if is_open else start_states.what_to_open(target)
         canvas.draw_success(f"{result} {next_step}" if next_step else str(result))
-        self.session.passed.clear()
 
     def _checks(self, name: str | None) -> list[Check]:
         """Return the checks meant by a check's name, a chapter's number, or None (the open chapter).
@@ -269,12 +271,6 @@ class CourseMagics(WorkshopMagics):
         if not checks:
             NotebookCanvas().draw_card(course_checks.nothing_to_check(chapter))
         return checks
-
-    def _progress(self, result: CheckResult) -> tuple[int, int]:
-        """Return how many of the chapter's checks have passed in this notebook, and how many there are."""
-        passed_names = self.session.passed.setdefault(result.check.chapter, set())
-        (passed_names.add if result.passed else passed_names.discard)(result.check.name)
-        return len(passed_names), len(checks_of(result.check.chapter))
 
 
 def start_text(chapter: str, results: Sequence[CheckResult], *, wrong: bool) -> str:

@@ -50,16 +50,15 @@ def merged(findings: Sequence[Finding]) -> list[Finding]:
 
 
 def _so_far(done: int, total: int) -> str:
-    """Describe the progress. It counts the checks passed in this notebook, not the state of the lab."""
-    return tr("{done}/{total} passed in this notebook", done=done, total=total)
+    return tr("{done} of {total} checks passed", done=done, total=total)
 
 
 def progress_html(done: int, total: int) -> str:
     """Render the line that follows the results of ``%check``.
 
     Args:
-        done: The number of the chapter's checks that have passed.
-        total: The number of all its checks.
+        done: The number of checks that have passed.
+        total: The number of checks to run.
     """
     return f'<div style="padding:0 15px">{bar(done, total)} <span style="{MUTED}">{_so_far(done, total)}</span></div>'
 
@@ -68,8 +67,8 @@ def progress_text(done: int, total: int) -> str:
     """Render the line that follows the results of ``%check``, as plain text.
 
     Args:
-        done: The number of the chapter's checks that have passed.
-        total: The number of all its checks.
+        done: The number of checks that have passed.
+        total: The number of checks to run.
     """
     return f"{plain_bar(done, total)} {_so_far(done, total)}"
 

@@ -71,7 +71,7 @@ def output_advice(results: Sequence[CommandResult], *, user: str | None, has_ans
     if not has_answers and has_failed and re.search(r"Aborted!$", errors, re.M):
         return tr(
             "The command asked a question, and a cell cannot answer it: run the command in a terminal, or give the "
-            "answers as options and add --force, as in: patronictl switchover --candidate NODE --force"
+            "answers as options and add --force. Its --help lists the options."
         )
     if has_failed and "Editor exited with return code" in errors:
         return tr(
