@@ -34,7 +34,7 @@ NOTHING = "—"
 AND = " + "
 """The separator between the titles of simultaneous faults."""
 MAY_BREAK = "\u200b"
-_PADDING = "padding-left:0.3em;padding-right:0.3em"
+_PADDING = "padding-left:0.5em;padding-right:0.3em"
 _UNBREAKABLE = re.compile(r"\b(?:[a-z]+-\d+|\d[\d.,]* m?s|\d+ → \d+)\b")
 """A node's name, a duration, or a change of timeline."""
 
@@ -144,7 +144,10 @@ def _stages(recording: Recording) -> Iterator[Stage]:
 
 def _writers_at(recording: Recording, at: float) -> tuple[str, ...]:
     attempts = [attempt for attempt in recording.attempts if at - LAST_SECONDS <= attempt.finished <= at]
-    return tuple(sorted({attempt.node for attempt in attempts if attempt.outcome == "acknowledged" and attempt.node}))
+    commits = [attempt for attempt in attempts if attempt.outcome == "acknowledged" and attempt.node]
+    if commits and not dual_acknowledgement(commits) and len({commit.client for commit in commits}) == 1:
+        commits = [max(commits, key=lambda commit: commit.finished)]  # a client that has moved to the new leader
+    return tuple(sorted({commit.node for commit in commits if commit.node}))
 
 
 def _row(session: Session, stage: Stage) -> dict[str, Any]:

@@ -21,6 +21,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.prediction import cached_predictor
 from labhelpers.incidents.prediction.query_definition import parts_of
+from labhelpers.lab import trainee_progress
 from labhelpers.recording import charts
 from labhelpers.recording.apply_batch_parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
 from labhelpers.recording.client_impact import Cost, await_commit, cost_of
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 FIRST_COMMITS = 10
-LOG_LINE_CHARACTERS = 90
+LOG_LINE_CHARACTERS = 110
 FIRST_COMMITS_TIMEOUT_SECONDS = 60.0
 PINNED_CLIENT_RATE = 100.0
 """Commits a second, so that several fall into the 0.15 s (measured) after a thaw when two nodes accept writes."""
@@ -238,6 +239,11 @@ def recall(lab: Lab, name: str) -> None:
     recording = Recording.load(path)
     outage = measure_outage(recording)
     charts.show_frozen(charts.incident_figure(recording, outage), outage.sentence() if outage else name)
+    # The commits were audited against a table that has changed since. Only the progress log keeps the result.
+    entries = [entry for entry in trainee_progress.read(lab.paths) if isinstance(entry, trainee_progress.OutageEntry)]
+    lost = next((entry.lost for entry in reversed(entries) if entry.name == name), None)
+    if lost is not None:
+        print(tr("Acknowledged commits that were lost: {lost}", lost=lost))
 
 
 def explain(session: Session) -> None:

@@ -42,6 +42,8 @@ _MEASURED_EVENTS = {
     "last commit": LazyText("Writes stopped {seconds} after the fault."),
     "promotion": LazyText("The promotion came {seconds} after the fault."),
 }
+SUM_TOLERANCE_SECONDS = 0.2
+"""Phases that exceed the client's wait by less than this look like a difference of rounding."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -264,11 +266,17 @@ class Outage:
                 old_leader=old,
                 waited=waited,
             )
+        elif self.key_gone_at is not None and self.key_taken_at is not None:
+            text = tr(
+                "{leader} lost the leader key and acquired it again; clients waited {waited}", leader=new, waited=waited
+            )
         else:
             leader = self.old_leader or tr("the leader")
             text = tr("{leader} remained the leader; clients waited {waited}", leader=leader, waited=waited)
         waiting = [phase for phase in self.phases if phase.name != "writes go on"]
         parts = ", ".join(f"{phase.title} {format_seconds(phase.seconds)}" for phase in waiting)
+        if sum(phase.seconds for phase in waiting) > self.bounds[1] + SUM_TOLERANCE_SECONDS:
+            parts = tr("counted from the incident: {phases}", phases=parts)
         text += f" ({parts})" if len(waiting) > 1 else ""
         stall_sentences = [] if self.is_measured else [self._stall_sentence()]
         return " ".join([f"{text}.", *stall_sentences, *self._verdicts()])

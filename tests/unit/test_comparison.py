@@ -181,4 +181,5 @@ def test_wait_that_has_no_end_is_told_as_one() -> None:
 
 def test_writers_are_told_while_the_fault_lasts() -> None:
     assert writers(session(PARTITION, *commits("pg-1", 0, 20), *commits("pg-2", 35, 40))) == ("pg-2",)
+    assert writers(session(PARTITION, *commits("pg-1", 0, 39), *commits("pg-2", 39, 40))) == ("pg-2",)
     assert writers(session(PARTITION, *commits("pg-1", 0, 40), *commits("pg-2", 35, 40))) == ("pg-1", "pg-2")

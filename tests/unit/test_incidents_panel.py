@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
@@ -80,6 +81,22 @@ def test_cell_that_freezes_does_not_thaw_after_a_click(engine: Engine, monkeypat
     clicked = engine.inject("primary-frozen")
     lab = cast(Lab, SimpleNamespace(topology=engine.lab_state().topology))
     assert Panel(lab).inject("primary-frozen").id == clicked.id
+
+
+def test_cell_that_heals_joins_the_healing_of_a_click(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> None:
+    may_finish, report = threading.Event(), object()
+    wait_for = Panel._wait_for
+
+    def finish_and_wait(*arguments: Any) -> Any:
+        may_finish.set()
+        return wait_for(*arguments)
+
+    monkeypatch.setattr("labhelpers.incidents.engine", lambda _: engine)
+    monkeypatch.setattr(Panel, "_heal", lambda _: may_finish.wait(10) and report)
+    monkeypatch.setattr(Panel, "_wait_for", finish_and_wait)
+    panel = Panel(cast(Lab, SimpleNamespace(topology=engine.lab_state().topology)))
+    panel._heal_clicked()
+    assert panel.heal() is report
 
 
 def test_button_that_makes_no_sense_is_disabled_with_the_reason(engine: Engine) -> None:

@@ -353,3 +353,8 @@ def test_outage_ends_at_the_next_incident_and_not_at_a_label() -> None:
     outage = outage_of(FAULT, label, incident, KeyEvent(31, "held", "pg-2"), fault=FAULT)
     assert (outage.observed_until, outage.failed_over) == (30, False)
     assert outage_of(FAULT, label).fault_at == 10
+
+
+def test_leader_that_lost_the_key_in_between_did_not_remain_the_leader() -> None:
+    outage = replace(RESTART, key_gone_at=RESTART.fault_at + 1, key_taken_at=RESTART.fault_at + 2)
+    assert outage.sentence().startswith("pg-1 lost the leader key and acquired it again; clients waited 4.0 s")

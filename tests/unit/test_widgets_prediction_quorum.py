@@ -88,7 +88,7 @@ def test_a_default_that_nobody_chose_is_nobodys_opinion() -> None:
 def test_a_chosen_answer_is_held_against_the_measure() -> None:
     question = parse_question("k", BODY)
     question.chosen, question.touched = 0, True
-    assert "✗ not as predicted: longer" in outcome_text(question, 31.8, "s")
+    assert "✗ not as predicted. The answer: longer" in outcome_text(question, 31.8, "s")
     question.chosen = 2
     assert "✓ as predicted" in outcome_text(question, 31.8, "s")
     assert "31.8 s" in outcome_text(question, 31.8, "s")

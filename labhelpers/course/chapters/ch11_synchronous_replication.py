@@ -25,7 +25,6 @@ from labhelpers.course.toolkit.challenge_spec import (
     edit_config,
 )
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
-from labhelpers.course.toolkit.describe_lab_for_task_card import dynamic_setting
 from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.task_and_question_builders import on, task
 from labhelpers.lab.lab import Lab
@@ -121,7 +120,7 @@ CHAPTER = ChapterSpec(
             on("pg-1", api("config", _is_strict)),
             LazyText("Patroni's synchronous mode has a strict variant, which is a second setting."),
             "patronictl edit-config --force -s synchronous_mode_strict=…",
-            observe=dynamic_setting("synchronous_mode_strict"),
+            observe=lambda _: tr("without a standby, the leader would commit alone"),
         ),
     ),
     challenges=(

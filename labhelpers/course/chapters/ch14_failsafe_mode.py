@@ -23,13 +23,15 @@ def writer(lab: Lab) -> Findings:
     states = lab.containers.states()
     writable = [node for node in lab.topology.postgres if states.get(node) == "running" and accepts_writes(lab, node)]
     if len(writable) != 1:
-        observed = tr("accepting writes: {listed}", listed=", ".join(writable) or tr("none"))
+        observed = tr("no PostgreSQL node accepts writes")
+        if writable:
+            observed = tr("several nodes accept writes: {nodes}", nodes=", ".join(writable))
         expected = tr("one PostgreSQL node, the leader")
         hint = tr("What does Patroni need before it may promote a PostgreSQL?")
         remedy = tr("It needs the leader key. Is there a majority of etcd members that can grant it?")
         command = command_hint("status", lab.topology.lab)
         key = "several-writers" if writable else "no-writer"
-        yield Finding(key, (writable or lab.topology.postgres)[0], observed, expected, hint, remedy, command)
+        yield Finding(key, " ".join(writable or lab.topology.postgres), observed, expected, hint, remedy, command)
 
 
 @check("14.settings", title=LazyText("Failsafe mode is off, as before"))

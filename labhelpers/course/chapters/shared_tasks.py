@@ -66,7 +66,7 @@ SYNCHRONOUS = task(
 )
 STANDBY = question(
     "standby",
-    LazyText("Find the synchronous standby"),
+    LazyText("Find the node that would replace the leader"),
     LookupTask("pg-2", members_with("sync_standby")),
     LazyText("Any member that runs can list the cluster, as the user postgres."),
     "sudo -iu postgres patronictl list",

@@ -67,8 +67,8 @@ def dynamic_setting(*keys: str) -> Observation:
         if config is None:
             return tr("no member returns the dynamic configuration")
         value = reduce(lambda section, key: section.get(key) if isinstance(section, dict) else None, keys, config)
-        if value is None:
-            return tr("the dynamic configuration does not set {name}", name=name)
+        if value is None:  # the name is part of the task's answer
+            return tr("the dynamic configuration does not have the necessary setting")
         return tr("the dynamic configuration has {name}: {value}", name=name, value=json.dumps(value))
 
     return observe

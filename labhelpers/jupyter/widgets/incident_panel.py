@@ -17,8 +17,9 @@ import os
 import threading
 import time
 from collections.abc import Callable, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from html import unescape
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
 
 from labhelpers import incidents
@@ -63,6 +64,7 @@ class Panel:
         self._engine = incidents.engine(lab)
         self._lock = threading.Lock()
         self._busy_keys: set[str] = set()
+        self._latest_work: dict[str, Future[Any]] = {}
         self._healing = False
         self._message = ""
         self._changed_at: dict[str, float] = {}
@@ -106,7 +108,8 @@ class Panel:
             self._busy_keys.add(key)
             self._healing = key == "heal"
         self.view.mark_busy(key)
-        return self._worker.submit(self._run_work, key, work)
+        future = self._latest_work[key] = self._worker.submit(self._run_work, key, work)
+        return future
 
     def _run_work(self, key: str, work: Callable[[], Any]) -> Any:
         try:
@@ -159,6 +162,7 @@ class Panel:
             WaitTimeoutError: The work did not finish in time.
         """
         incidents.kind_of(kind)
+        self._wait_for_clicks()
         return self._running(kind) or self._wait_for(self._toggle(kind, None, *filter(None, nodes)), kind)
 
     def undo(self, kind: str) -> None:
@@ -172,20 +176,25 @@ class Panel:
             WaitTimeoutError: The work did not finish in time.
         """
         incidents.kind_of(kind)
+        self._wait_for_clicks()
         if incident := self._running(kind):
             self._wait_for(self._toggle(kind, incident.id), kind)
 
     def heal(self) -> HealReport:
-        """Press Heal, and wait until healing has finished.
+        """Press Heal unless healing is in progress, and wait until it has finished.
 
         Returns:
             The report of what was healed.
 
         Raises:
-            LabError: Healing is already in progress, or a challenge is running.
+            LabError: A challenge is running.
             WaitTimeoutError: Healing did not finish in time.
         """
-        return self._wait_for(self._heal_clicked(), "heal")
+        return self._wait_for(self._heal_clicked() or self._latest_work.get("heal"), "heal")
+
+    def _wait_for_clicks(self) -> None:
+        """Let the work of earlier clicks finish. Its errors are shown in the panel."""
+        wait(list(self._latest_work.values()), timeout=PRESS_TIMEOUT_SECONDS * timeout_factor())
 
     def _wait_for(self, work: Future[Any] | None, key: str) -> Any:
         if work is None:
@@ -296,7 +305,9 @@ def _open_sidecar(widget: Any) -> Any:
 
     from labhelpers.jupyter.widgets.side_area import EdgeSidecar
 
-    sidecar = EdgeSidecar(title=tr("Incidents"))
+    # Each open chapter has its own panel, so the tab begins like the notebook's.
+    chapter = PurePath(os.environ["JPY_SESSION_NAME"]).stem.partition("_")[0]
+    sidecar = EdgeSidecar(title=f"{chapter} · {tr('Incidents')}")
     with sidecar:
         display(widget)
     return sidecar

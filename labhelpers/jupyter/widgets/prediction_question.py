@@ -353,7 +353,7 @@ def verdict_of(quiz: Quiz | None, measured: Any) -> tuple[str, str]:
         return tr("the answer: {right}", right=right_label), "inherit"
     if verdict:
         return tr("✓ as predicted"), GOOD
-    return tr("✗ not as predicted: {right}", right=right_label), BAD
+    return tr("✗ not as predicted. The answer: {right}", right=right_label), BAD
 
 
 def outcome_text(quiz: Quiz | None, measured: Any, unit: str = "", *, known: bool = False) -> str:

@@ -200,8 +200,8 @@ class ChartData:
             effects = [state_mark for state_mark in state_marks if _is_caused_by(state_mark, mark)]
             state_marks = [state_mark for state_mark in state_marks if state_mark not in effects]
             freeze_times = [state_mark.at for state_mark in effects if state_mark.what == "frozen"]
-            if freeze_times and mark.at < min(freeze_times):
-                mark = replace(mark, at=min(freeze_times))  # the mark was written before the action completed
+            if freeze_times:
+                mark = replace(mark, at=min(freeze_times))  # as the outage is measured: from LXC's exact time
             ends = [state_mark.until for state_mark in effects]
             if mark.until is None and ends and None not in ends:
                 mark = replace(mark, until=max(end for end in ends if end is not None))
