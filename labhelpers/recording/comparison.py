@@ -174,7 +174,7 @@ def _row(session: Session, stage: Stage) -> dict[str, Any]:
         tr("recording"): session.name,
         **session.settings.by_name,
         tr("who writes"): ", ".join(_writers_at(session.recording, stage.end)) or tr("nobody"),
-        tr("writes went on"): _seconds(writing_seconds),
+        tr("writes stopped after"): _seconds(writing_seconds),
         tr("no commit for"): wait_text,
         tr("waiting for the leader key"): _seconds(detection_seconds),
         tr("then promotion"): _seconds(promotion_seconds),

@@ -159,7 +159,7 @@ def test_frozen_primary_is_followed_on_the_chart_healed_and_read_later(lab: Lab,
 
     button(page, "primary-frozen").click()
     expect(chip(page, str(leader))).to_have_class(re.compile("frozen"))
-    expect(chart).to_contain_text(re.compile(r"Simulated beforehand: 23–33\ss"))
+    expect(chart).to_contain_text(re.compile(r"Simulated beforehand: writes resume after 23–33\ss"))
     expect(chart).to_contain_text(re.compile(r"took over\.\s?Writes stopped for"), timeout=FAILOVER_MILLISECONDS)
     for size in WINDOW_SIZES:
         page.set_viewport_size(size)

@@ -99,7 +99,8 @@ def test_only_a_running_recording_is_described_in_the_present_tense(seconds: flo
 @pytest.mark.parametrize(
     ("measure", "sentence"),
     [
-        ("first commit", "Simulated beforehand: 10–30\u00a0s."),
+        ("first commit", "Simulated beforehand: writes resume after 10–30\u00a0s."),
+        ("pause", "Simulated beforehand: 10–30\u00a0s."),
         ("last commit", "Simulated beforehand: writes stop 10–30\u00a0s after the last incident."),
         ("promotion", "Simulated beforehand: a promotion after 10–30\u00a0s."),
     ],

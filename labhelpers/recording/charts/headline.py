@@ -143,6 +143,8 @@ def _prediction(fault: Mark | None) -> Iterator[str]:
     interval = f"{fault.low_seconds:g}–{fault.high_seconds:g}\u00a0s"
     if fault.measure == "last commit":
         yield tr("Simulated beforehand: writes stop {interval} after the last incident.", interval=interval)
+    elif fault.measure == "first commit":
+        yield tr("Simulated beforehand: writes resume after {interval}.", interval=interval)
     elif fault.measure == "promotion":
         yield tr("Simulated beforehand: a promotion after {interval}.", interval=interval)
     else:
