@@ -243,7 +243,7 @@ def recall(lab: Lab, name: str) -> None:
     entries = [entry for entry in trainee_progress.read(lab.paths) if isinstance(entry, trainee_progress.OutageEntry)]
     lost = next((entry.lost for entry in reversed(entries) if entry.name == name), None)
     if lost is not None:
-        print(tr("Acknowledged commits that were lost: {lost}", lost=lost))
+        print(tr("Acknowledged commits that were lost, which this chart does not mark: {lost}", lost=lost))
 
 
 def explain(session: Session) -> None:
@@ -268,6 +268,7 @@ def explain(session: Session) -> None:
         text = textwrap.shorten(question.with_names(line.text), LOG_LINE_CHARACTERS, placeholder=" …")
         first_logged_at.setdefault(f"{question.with_names(line.member)}  {line.source:10}  {text}", line.at)
     print(tr("A simulated run, not the lab's own log. Repeated lines are left out."))
+    print(tr("Columns: time since the incident, member, line of Patroni's source code, message."))
     for text, at in first_logged_at.items():
         print(f"{decimal(at):>5} s  {text}")
 

@@ -67,7 +67,7 @@ def test_headline_is_the_finding(recording: Recording, outage: Outage) -> None:
     account = account_for("app-1", recording.attempts, rows, "pg-2")
     figure = incident_figure(recording, outage, [account])
     assert figure.layout.annotations[0].text == "pg-2 took over. Writes stopped for 32.2 s."
-    assert figure.layout.meta.endswith("Simulated beforehand: 20–43\u00a0s. No acknowledged commit was lost.")
+    assert figure.layout.meta.endswith("writes resume after 20–43\u00a0s. No acknowledged commit was lost.")
 
 
 def test_headline_counts_what_was_lost(recording: Recording, outage: Outage) -> None:

@@ -143,7 +143,7 @@ def require_ready(lab: Lab, chapter: str) -> None:
 
 def _where_to_change(lab: Lab, case_study: CaseStudy) -> str:
     text = tr(
-        "Patroni's settings are in the dynamic configuration. In a terminal: {ssh}, then {edit}",
+        "Patroni's settings are in the dynamic configuration. In a terminal: {ssh}, then {edit}, then exit",
         ssh=command_hint(f"ssh {lab.topology.postgres[0]}", lab.name),
         edit="sudo -iu postgres patronictl edit-config",
     )
