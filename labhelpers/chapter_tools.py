@@ -10,6 +10,7 @@ _LOCATIONS = {
     "alerts": "labhelpers.course.chapters.ch23_monitoring.alert_drill:",
     "client_routing": "labhelpers.course.chapters.ch17_client_routing.route_comparison:",
     "consumer": "labhelpers.course.chapters.ch24_logical_slot_failover.consumer_audit:",
+    "designs": "labhelpers.course.chapters.ch27_cluster_design.simulated_designs:",
     "scratch_lab": "labhelpers.lab.lab:scratch_lab",
 }
 """Where each name is defined, as ``module:attribute``. Without an attribute, the name is the module itself."""

@@ -8,7 +8,7 @@ from labhelpers.common.errors import LabError, UsageError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters.loader import NUMBERS, all_chapters, load_chapter
+from labhelpers.course.chapters.loader import all_chapters, load_chapter
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.course.toolkit.check_spec import START, TASK, Check, CheckResult
 from labhelpers.course.toolkit.task_and_question_builders import QuestionCheck
@@ -43,7 +43,7 @@ UNTIL_NEXT_CYCLE = ("tag-not-in-use", "watchdog-missing", "rest-protected")
 
 def chapters() -> list[str]:
     """Return the numbers of the chapters that have checks, in course order."""
-    return list(NUMBERS)
+    return [chapter.number for chapter in all_chapters() if chapter.checks]
 
 
 def checks_of(chapter: str) -> list[Check]:

@@ -50,7 +50,7 @@ def _execute(notebooks: Path, runs: Path, chapter: Chapter, language: Language) 
     notebook = nbformat.read(notebooks / language / f"{chapter.name}.ipynb", as_version=4)
     for number, cell in enumerate((cell for cell in notebook.cells if cell.cell_type == "code"), start=1):
         cell.execution_count = number
-        if any(call in cell.source for call in ("experiment.", "explorer.", "stop()", "charts.", "alerts.")):
+        if any(call in cell.source for call in ("experiment.", "explorer.", "stop()", "charts.", "alerts.", "_table(")):
             cell.outputs = [nbformat.v4.new_output("display_data", data=_output(cell.source, language))]
     runs.mkdir(parents=True, exist_ok=True)
     nbformat.write(notebook, runs / f"{chapter.name}.ipynb")

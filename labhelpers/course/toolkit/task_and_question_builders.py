@@ -224,6 +224,7 @@ def question(
     tool: str,
     *,
     explain: Callable[[Lab, str], str | None] | None = None,
+    objection: Callable[[str], str | None] | None = None,
 ) -> QuestionCheck:
     """Declare a task in which the trainee looks something up.
 
@@ -235,6 +236,8 @@ def question(
         tool: The second hint: the command to use.
         explain: Given the lab and a wrong answer, returns why it is wrong, or None if it has no explanation. The
             answer is in lower case. Of a pasted line, it is the one node, address or number that the line contains.
+        objection: For a question whose right answers cannot be listed: given the answer as typed, returns why it is
+            wrong, or None to accept it. ``lookup`` then only supplies the answer that the solution shows.
 
     Returns:
         The check ``task.<name>``.
@@ -243,6 +246,10 @@ def question(
     def judge(lab: Lab, answer: str = "") -> Iterator[Finding]:
         if not answer:
             yield _unfinished_finding(tr("no answer yet"), title, hint, tool)
+            return
+        if objection:
+            if reason := objection(answer):
+                yield replace(_unfinished_finding(reason, title, hint, tool), key=WRONG_ANSWER)
             return
         match = match_answer(answer, lookup.answers(lab), {node.name: node.address for node in lab.topology.nodes})
         if not match.is_right:

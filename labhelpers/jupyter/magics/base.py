@@ -54,6 +54,16 @@ class NotebookSession:
         except LabNotFoundError as error:
             return error.lab
 
+    def lab_for_checks(self) -> Lab:
+        """Return the lab to pass to a check. In a chapter that needs no lab, it need not exist."""
+        from labhelpers.course.chapters.loader import load_chapter
+        from labhelpers.lab.lab import Lab
+        from labhelpers.lab.nodes.topology import load_topology
+
+        if self.chapter is None or load_chapter(self.chapter).needs_lab:
+            return self.lab()
+        return Lab(load_topology(self.lab_name()))
+
 
 @magics_class
 class WorkshopMagics(Magics):

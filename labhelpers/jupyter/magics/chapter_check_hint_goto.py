@@ -135,10 +135,14 @@ class CourseMagics(WorkshopMagics):
         numbers = chapter_numbers()
         if numbers and number not in numbers:
             raise UnknownChapterError(number, numbers)
-        lab = self.session.lab()
+        lab = self.session.lab() if load_chapter(number).needs_lab else None
         self.session.chapter = number
         if trainee_progress.is_kept():
             trainee_progress.begin(number)
+        name = tr("Chapter {number}", number=number)
+        if lab is None:
+            NotebookCanvas().draw_success(f"{name} · {tr('needs no lab: all results are simulated')}")
+            return
         self.names["lab"] = lab
         auto_undo.ensure(lab, os.getpid())
         if interruption := unfinished_text(lab.name):
@@ -148,7 +152,6 @@ class CourseMagics(WorkshopMagics):
         error = wrong_state(number, results)
         node_states = list(lab.containers.states().values())
         running, total = node_states.count("running"), len(node_states)
-        name = tr("Chapter {number}", number=number)
         nodes = tr("lab {lab}, {running} of {total} nodes running", lab=lab.topology.lab, running=running, total=total)
         start = start_text(number, results, wrong=error is not None)
         colour = WARN if error or running < total else GOOD
@@ -215,7 +218,7 @@ class CourseMagics(WorkshopMagics):
         checks = self._checks(parse(self.hint, line).name or self.session.failed_check or self.session.task)
         if not checks:
             return
-        lab = self.session.lab()
+        lab = self.session.lab_for_checks()
         require_no_challenge(lab)
         results = (course_checks.check_patiently(lab, check.name, self.session.answers) for check in checks)
         failed_result = next((result for result in results if not result.passed), None)

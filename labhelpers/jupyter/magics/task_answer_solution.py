@@ -66,7 +66,7 @@ class ExerciseMagics(WorkshopMagics):
         check, task = self._find(parse(self.task, without_comment(line)).task)
         self.session.task, self.session.failed_check, self._current = check.name, None, task
         self.session.answers.pop(check.name, None)
-        lab = self.session.lab()
+        lab = self.session.lab_for_checks()
         view = TaskView(run_check(lab, check.name), task)
         if in_batch():
             NotebookCanvas().draw(view.as_html(), view.as_text())
@@ -121,7 +121,7 @@ class ExerciseMagics(WorkshopMagics):
             self.log_progress(trainee_progress.SolutionEntry(check.name))
         if isinstance(check, QuestionCheck):
             self._run(cell)
-            _show_note(canvas, tr("The answer: {answer}", answer=check.lookup.answers(self.session.lab())[0]))
+            _show_note(canvas, tr("The answer: {answer}", answer=check.lookup.answers(self.session.lab_for_checks())[0]))
         elif view.result.passed:
             canvas.draw_success(tr("Already done: the solution is not needed."))
         else:
@@ -166,7 +166,7 @@ class ExerciseMagics(WorkshopMagics):
 
     def _inspect(self, check: Check, task: ChapterTask | None, timeout: float) -> TaskView:
         """Run the check for up to ``timeout`` seconds, and update the task's card."""
-        result = run_check(self.session.lab(), check.name, timeout=timeout, answers=self.session.answers)
+        result = run_check(self.session.lab_for_checks(), check.name, timeout=timeout, answers=self.session.answers)
         if shown := self._cards.get(_key(check, task)):
             shown.card.show(result)
         return TaskView(result, task)
