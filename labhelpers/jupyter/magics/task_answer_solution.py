@@ -121,7 +121,9 @@ class ExerciseMagics(WorkshopMagics):
             self.log_progress(trainee_progress.SolutionEntry(check.name))
         if isinstance(check, QuestionCheck):
             self._run(cell)
-            _show_note(canvas, tr("The answer: {answer}", answer=check.lookup.answers(self.session.lab_for_checks())[0]))
+            _show_note(
+                canvas, tr("The answer: {answer}", answer=check.lookup.answers(self.session.lab_for_checks())[0])
+            )
         elif view.result.passed:
             canvas.draw_success(tr("Already done: the solution is not needed."))
         else:

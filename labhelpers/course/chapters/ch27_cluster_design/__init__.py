@@ -20,7 +20,7 @@ ONE_SITE = {"paris": "pg-1 pg-2 pg-3 e1 e2 e3"}
 PARTITION_SECONDS, RTO_SECONDS = 15, 50
 
 SETTING = re.compile(
-    r"\b(ttl|loop_wait|retry_timeout|synchronous_node_count)[ =:]+(\d{1,3})\b"
+    r"\b(ttl|loop_wait|retry_timeout|synchronous_node_count)[ =:]+([1-9]\d{0,2})\b"
     r"|\b(synchronous_mode|synchronous_mode_strict|failsafe_mode)[ =:]+(true|false|on|off|quorum)\b"
 )
 """A setting in an answer. Three digits are enough, and keep a simulation short."""

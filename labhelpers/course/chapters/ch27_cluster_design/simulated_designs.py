@@ -82,7 +82,9 @@ class Design:
         names = sorted(name for machines in sites.values() for name in machines)
         members: dict[str, dict[str, Any]] = {name: {} for name in names if name.startswith("pg-")}
         servers = tuple(name for name in names if name not in members) or tuple(members)
-        return ClusterSpec(SimulatedCluster(members, servers, self.settings, dcs=DcsSettings(self.dcs)), LEADER, sites=sites)
+        return ClusterSpec(
+            SimulatedCluster(members, servers, self.settings, dcs=DcsSettings(self.dcs)), LEADER, sites=sites
+        )
 
 
 def outcome_table(designs: Mapping[str, Design], *scenarios: str) -> Comparison:
@@ -103,7 +105,8 @@ def outcome_table(designs: Mapping[str, Design], *scenarios: str) -> Comparison:
                 {
                     tr("Simulated design"): label,
                     tr("Fault"): scenario,
-                    tr("Who writes then"): formatting.who_writes(effect, LEADER) + formatting.share_text(effect, result),
+                    tr("Who writes then"): formatting.who_writes(effect, LEADER)
+                    + formatting.share_text(effect, result),
                     tr("Outage"): formatting.outage_text(effect),
                     tr("Lost commits"): formatting.loss_text(effect) or "–",
                 }
