@@ -30,7 +30,7 @@ from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.destroy_lab import destroy
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.up import ensure_up
-from labhelpers.trainer.batch.statistics import nearest_rank
+from labhelpers.trainer.notebook_batch.statistics import nearest_rank
 from tests.support.options import lab_to_break
 
 TARGET_SECONDS = 12.0

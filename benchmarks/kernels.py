@@ -21,7 +21,7 @@ from benchmarks.progress import say
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.course.execution.execute_notebook import execute_notebook
 from labhelpers.course.execution.install_and_start_kernels import ensure_kernels
-from labhelpers.trainer.batch.statistics import nearest_rank
+from labhelpers.trainer.notebook_batch.statistics import nearest_rank
 
 REPORT_EVERY = 10
 

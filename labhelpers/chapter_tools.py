@@ -7,9 +7,9 @@ from typing import Any
 
 _LOCATIONS = {
     "PLAYBOOK": "labhelpers.lab.nodes.topology:PLAYBOOK",
-    "alerts": "labhelpers.course.chapters.ch23_monitoring.alert_drill:",
-    "client_routing": "labhelpers.course.chapters.ch17_client_routing.route_comparison:",
-    "consumer": "labhelpers.course.chapters.ch24_logical_slot_failover.consumer_audit:",
+    "alerts": "labhelpers.course.checks_and_tasks.ch23_monitoring.alert_drill:",
+    "client_routing": "labhelpers.course.checks_and_tasks.ch17_client_routing.route_comparison:",
+    "consumer": "labhelpers.course.checks_and_tasks.ch24_logical_slot_failover.consumer_audit:",
     "scratch_lab": "labhelpers.lab.lab:scratch_lab",
 }
 """Where each name is defined, as ``module:attribute``. Without an attribute, the name is the module itself."""

@@ -23,12 +23,12 @@ from labhelpers.cli.printing import print_table
 from labhelpers.common import i18n
 from labhelpers.common.i18n import Language, duration, tr
 from labhelpers.course.authoring.find_chapters import chapter_files, choose
-from labhelpers.trainer.classroom.current_inventory import class_command
+from labhelpers.trainer.classroom.suggested_class_commands import class_command
 
 if TYPE_CHECKING:
-    from labhelpers.trainer.batch.statistics import OutageStatistics, Summary
     from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
     from labhelpers.trainer.classroom.run_chapters_on_machines import Batch, BatchState
+    from labhelpers.trainer.notebook_batch.statistics import OutageStatistics, Summary
 
 POLL_SECONDS = 10
 

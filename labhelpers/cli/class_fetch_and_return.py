@@ -19,7 +19,7 @@ from labhelpers.cli.printing import steps
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.trainer.classroom.current_inventory import inventory_option
+from labhelpers.trainer.classroom.suggested_class_commands import inventory_option
 
 if TYPE_CHECKING:
     from labhelpers.trainer.classroom.read_ansible_inventory import Classroom

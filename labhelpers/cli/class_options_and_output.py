@@ -14,7 +14,7 @@ import click
 from labhelpers.cli.printing import print_table
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import LazyText, duration, tr
-from labhelpers.trainer.classroom.current_inventory import CLASS_FILE, VARIABLE, select
+from labhelpers.trainer.classroom.suggested_class_commands import CLASS_FILE, VARIABLE, select
 
 if TYPE_CHECKING:
     from labhelpers.trainer.classroom.read_ansible_inventory import Classroom

@@ -53,7 +53,7 @@ GROUPS = {
         "case-study": "challenge_and_case_study:case_study",
         "shift": "shift:shift",
         "packages": "lab_lifecycle:packages",
-        "progress": "progress:progress",
+        "progress": "trainee_progress_command:progress",
     },
     tr("Snapshots"): {"goto": "snapshots:goto", "snapshot": "snapshots:snapshot", "snapshots": "snapshots:snapshots"},
     tr("Incidents"): {"break": "break_and_heal:break_", "heal": "break_and_heal:heal"},

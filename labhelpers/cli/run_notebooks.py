@@ -22,7 +22,7 @@ from labhelpers.course.authoring.find_chapters import PATHS, chapter_files, choo
 
 if TYPE_CHECKING:
     from labhelpers.course.execution.results import RunRecord
-    from labhelpers.trainer.batch.resume import RunRequest
+    from labhelpers.trainer.notebook_batch.resume import RunRequest
 
 LAST = "\0last"
 """The value of ``--resume`` without a directory."""
@@ -86,8 +86,8 @@ def run(
     repeat: int,
     resume: str | None,
 ) -> None:
-    from labhelpers.trainer.batch import resume as resuming
-    from labhelpers.trainer.batch.validate_notebook_parameters import require_known, typed
+    from labhelpers.trainer.notebook_batch import resume as resuming
+    from labhelpers.trainer.notebook_batch.validate_notebook_parameters import require_known, typed
 
     if resume is not None:
         _reject_options_with_resume(click.get_current_context())
@@ -127,12 +127,12 @@ def _reject_options_with_resume(context: click.Context) -> None:
 def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> list[RunRecord]:
     """Execute a request's runs one after the other. A resumed request does not repeat the runs that passed."""
     from labhelpers.lab.nodes.host_root_commands import require_root_without_terminal
-    from labhelpers.trainer.batch import run_chapters
-    from labhelpers.trainer.batch.chapter_checkpoints import LabCheckpoints
-    from labhelpers.trainer.batch.progress import watcher
-    from labhelpers.trainer.batch.report import write_report, write_summary
-    from labhelpers.trainer.batch.resume import is_interrupted, read_record
-    from labhelpers.trainer.batch.statistics import summarise
+    from labhelpers.trainer.notebook_batch import run_chapters
+    from labhelpers.trainer.notebook_batch.chapter_checkpoints import LabCheckpoints
+    from labhelpers.trainer.notebook_batch.progress import watcher
+    from labhelpers.trainer.notebook_batch.report import write_report, write_summary
+    from labhelpers.trainer.notebook_batch.resume import is_interrupted, read_record
+    from labhelpers.trainer.notebook_batch.statistics import summarise
 
     require_root_without_terminal()
     course = read_course()
@@ -203,7 +203,7 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
     from rich.table import Table
 
     from labhelpers.course.execution.results import OUTCOMES
-    from labhelpers.trainer.batch.report import counts
+    from labhelpers.trainer.notebook_batch.report import counts
 
     table = Table(box=None, pad_edge=False, header_style="bold")
     table.add_column(tr("Chapter"))

@@ -40,7 +40,7 @@ from labhelpers.incidents.errors import AutoUndoNotRunningError, HealIncompleteE
 from labhelpers.incidents.heal import heal
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.lab_driver import driver_of
-from labhelpers.lab.clients.patroni_etcd_connection import ANYBODY
+from labhelpers.lab.clients.http_access_to_patroni_and_etcd import ANYBODY
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
 from labhelpers.lab.nodes.host_root_commands import as_root

@@ -26,7 +26,7 @@ from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncompleteError, LabBusyError
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.wait_and_repair_members import Recovery, wait_for_health
-from labhelpers.lab.clients.patroni_etcd_connection import yaml_document
+from labhelpers.lab.clients.http_access_to_patroni_and_etcd import yaml_document
 from labhelpers.lab.diagnosis import listed
 from labhelpers.lab.diagnosis.etcd_members import OLD_DATA
 

@@ -11,7 +11,7 @@ import msgspec
 
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.incidents.prediction.unmodelled import PARAMETERS, MemberDetails
-from labhelpers.lab.clients.patroni_etcd_connection import yaml_document
+from labhelpers.lab.clients.http_access_to_patroni_and_etcd import yaml_document
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lab.nodes.topology import Topology
 

@@ -28,7 +28,7 @@ import httpx
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.eventlog import say
 from labhelpers.lab.clients.etcd import encode, patroni_key
-from labhelpers.lab.clients.patroni_etcd_connection import Identity, Service
+from labhelpers.lab.clients.http_access_to_patroni_and_etcd import Identity, Service
 from labhelpers.recording.record_types import KeyEvent
 
 CONNECT_TIMEOUT_SECONDS = 1.0

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import httpx
 
-from labhelpers.lab.clients.patroni_etcd_connection import Service, etcd_service, patroni_service
+from labhelpers.lab.clients.http_access_to_patroni_and_etcd import Service, etcd_service, patroni_service
 from labhelpers.lab.nodes.container_states_from_cgroups import StatesReader
 from labhelpers.lab.nodes.host_root_commands import bridge_is_up
 from labhelpers.recording import record_types

@@ -18,9 +18,9 @@ from labhelpers.course.authoring.find_chapters import ChapterFile, chapter_files
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import open_lab
 from labhelpers.lifecycle.up import ensure_up
-from labhelpers.trainer.batch import run_chapters
-from labhelpers.trainer.batch.chapter_checkpoints import LabCheckpoints
-from labhelpers.trainer.batch.progress import Lines
+from labhelpers.trainer.notebook_batch import run_chapters
+from labhelpers.trainer.notebook_batch.chapter_checkpoints import LabCheckpoints
+from labhelpers.trainer.notebook_batch.progress import Lines
 from tests.support.this_machine import WORKSHOP, leaving_nothing, workshop
 
 LAB = "test-resume"

@@ -25,9 +25,9 @@ from labhelpers.course.execution.results import ChapterRecord, RunRecord
 from labhelpers.jupyter.magics.node_output import FOLD_ABOVE
 from labhelpers.lab.lab import open_lab
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.trainer.batch.collect_software_versions import versions
-from labhelpers.trainer.batch.report import write_report
 from labhelpers.trainer.book import build_book
+from labhelpers.trainer.notebook_batch.collect_software_versions import versions
+from labhelpers.trainer.notebook_batch.report import write_report
 from tests.support.axe import serious_findings
 from tests.support.book_links import broken
 from tests.support.book_page import PHONE, reading

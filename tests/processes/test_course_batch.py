@@ -26,8 +26,8 @@ from labhelpers.course.authoring.generate_en_fr_notebooks import generate
 from labhelpers.course.execution.execute_notebook import CellStarted, first_line
 from labhelpers.course.execution.install_and_start_kernels import batch_kernel_manager, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
-from labhelpers.trainer.batch import run_chapters
-from labhelpers.trainer.batch.report import report_html, write_report
+from labhelpers.trainer.notebook_batch import run_chapters
+from labhelpers.trainer.notebook_batch.report import report_html, write_report
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -230,7 +230,7 @@ def test_interrupt_leaves_a_whole_report_and_no_kernel(tmp_path: Path) -> None:
         from pathlib import Path
         sys.path.insert(0, {str(Path(__file__).parents[2])!r})
         import tests.processes.test_course_batch as here
-        from labhelpers.trainer.batch.report import write_report
+        from labhelpers.trainer.notebook_batch.report import write_report
         record = here.run(Path({str(tmp_path)!r}), Path({str(tmp_path / "out")!r}), watcher=here.Announcing())
         write_report(record, Path({str(tmp_path / "out")!r}))
         """)

@@ -82,7 +82,7 @@ def test_wheel_carries_the_packages_data(tmp_path: Path) -> None:
     assert names >= playbook
     assert {
         "labhelpers/py.typed",
-        "labhelpers/trainer/batch/templates/report.html.j2",
+        "labhelpers/trainer/notebook_batch/templates/report.html.j2",
         "labhelpers/requirements.lock",
     } <= names
     assert any(name.endswith("entry_points.txt") for name in names)

@@ -15,8 +15,8 @@ from pathlib import Path
 import httpx
 import pytest
 
-from labhelpers.lab.clients import patroni_etcd_connection
-from labhelpers.lab.clients.patroni_etcd_connection import (
+from labhelpers.lab.clients import http_access_to_patroni_and_etcd
+from labhelpers.lab.clients.http_access_to_patroni_and_etcd import (
     Endpoint,
     Identity,
     Service,
@@ -253,4 +253,4 @@ def test_nothing_secret_is_shown() -> None:
 def test_damaged_certificate_is_as_good_as_none() -> None:
     damaged_identity = Identity(certificate="-----BEGIN", authorities="no certificate")
     assert damaged_identity.tls.verify_mode is ssl.CERT_REQUIRED
-    assert patroni_etcd_connection.ANYBODY.tls.verify_mode is ssl.CERT_NONE
+    assert http_access_to_patroni_and_etcd.ANYBODY.tls.verify_mode is ssl.CERT_NONE

@@ -28,8 +28,8 @@ from labhelpers.course.challenges.state import (
     require_no_challenge,
     write_challenge,
 )
-from labhelpers.course.chapters import loader, shared_faults
 from labhelpers.course.checks import chapters, find_check
+from labhelpers.course.checks_and_tasks import loader, shared_faults
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.chapter_check_hint_goto import CourseMagics

@@ -21,8 +21,7 @@ from labhelpers.cli.classroom import class_
 from labhelpers.common.errors import UsageError, WaitTimeoutError
 from labhelpers.common.state_files import StateFileDamagedError
 from labhelpers.course.authoring.find_chapters import clone_root
-from labhelpers.trainer.batch.resume import RunRequest, begin
-from labhelpers.trainer.classroom import current_inventory, fetch_and_return_lab, run_chapters_on_machines
+from labhelpers.trainer.classroom import fetch_and_return_lab, run_chapters_on_machines, suggested_class_commands
 from labhelpers.trainer.classroom.read_ansible_inventory import Classroom, TraineeHost, read_class
 from labhelpers.trainer.classroom.run_chapters_on_machines import (
     BATCH,
@@ -34,6 +33,7 @@ from labhelpers.trainer.classroom.run_chapters_on_machines import (
     take_in,
 )
 from labhelpers.trainer.classroom.run_playbook import HostResult, play
+from labhelpers.trainer.notebook_batch.resume import RunRequest, begin
 from tests.support.scripted_lab import lab
 from tests.unit.test_snapshots_records import SNAPSHOT
 
@@ -194,7 +194,7 @@ def test_next_command_is_for_the_same_class(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, file: str, option: str
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(current_inventory, "_selected", None)
+    monkeypatch.setattr(suggested_class_commands, "_selected", None)
     (tmp_path / file).write_text("all: {hosts: {ada: }}", encoding="utf-8")
     result = CliRunner().invoke(class_, ["run", "--resume", "--inventory", file])
     assert isinstance(result.exception, UsageError)

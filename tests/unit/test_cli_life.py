@@ -31,7 +31,7 @@ from labhelpers.lifecycle.run_ansible import _work_on_image
 from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.records import read_snapshots, record_path
 from labhelpers.lifecycle.snapshots.take_and_restore import Transition
-from labhelpers.trainer.batch.validate_notebook_parameters import require_in_range
+from labhelpers.trainer.notebook_batch.validate_notebook_parameters import require_in_range
 from tests.unit.test_snapshots_records import SNAPSHOT
 
 ABSENT = "test-absent"

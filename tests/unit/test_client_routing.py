@@ -12,8 +12,13 @@ from psycopg.conninfo import conninfo_to_dict
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.find_chapters import read_course
-from labhelpers.course.chapters.ch17_client_routing import route_comparison
-from labhelpers.course.chapters.ch17_client_routing.route_comparison import ROUTES, RoutingExperiment, compare, state_of
+from labhelpers.course.checks_and_tasks.ch17_client_routing import route_comparison
+from labhelpers.course.checks_and_tasks.ch17_client_routing.route_comparison import (
+    ROUTES,
+    RoutingExperiment,
+    compare,
+    state_of,
+)
 from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.record_types import Attempt, ClientInfo, Mark

@@ -81,7 +81,11 @@ def test_one_row_a_recording_and_no_column_that_says_nothing() -> None:
 def test_writes_that_went_on_are_told_from_a_wait_for_the_key() -> None:
     rec = session(Mark(Z + 10, "all", "dcs-lost", scenes.ETCD), *commits("pg-1", 0, 30), *commits("pg-1", 50, 51))
     row = compare(rec).iloc[0]
-    assert (row["incident"], row["writes stopped after"], row["no commit for"]) == ("Lose the whole DCS", "19.8 s", "20.2 s")
+    assert (row["incident"], row["writes stopped after"], row["no commit for"]) == (
+        "Lose the whole DCS",
+        "19.8 s",
+        "20.2 s",
+    )
     assert "waiting for the leader key" not in row
 
 

@@ -12,7 +12,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.course.authoring.chapter_source import Chapter
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots.report_operation_result import RestoreResult
-from labhelpers.trainer.batch.chapter_checkpoints import LabCheckpoints
+from labhelpers.trainer.notebook_batch.chapter_checkpoints import LabCheckpoints
 from tests.unit.test_snapshots_records import SNAPSHOT
 
 

@@ -37,9 +37,9 @@ from labhelpers.lifecycle.snapshots import compatibility
 from labhelpers.lifecycle.snapshots.disks.layer_usage_and_cleanup import collect, keep_named
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, Snapshot, read_position, read_snapshots
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch
-from labhelpers.trainer.batch.resume import RunRequest, last_unfinished, read_record, read_request
 from labhelpers.trainer.classroom.fetch_and_return_lab import Guest
 from labhelpers.trainer.classroom.run_chapters_on_machines import Batch
+from labhelpers.trainer.notebook_batch.resume import RunRequest, last_unfinished, read_record, read_request
 from tests.support.disk_lab import go, make_lab
 
 PACKAGE = Path(labhelpers.__file__).parent
@@ -316,7 +316,7 @@ def test_files_of_state_have_one_reader() -> None:
         if ast.unparse(call.func) in ("json.load", "json.loads") and "read" in ast.unparse(call)
     }
     assert record_types == {
-        "trainer/batch/extract_plotly_charts.py",
+        "trainer/notebook_batch/extract_plotly_charts.py",
         "trainer/titles_and_questions.py",
         "lab/playbook/files/preflight.py",
     }

@@ -8,7 +8,7 @@ import json
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 
-from labhelpers.lab.clients.patroni_etcd_connection import Endpoint, Service
+from labhelpers.lab.clients.http_access_to_patroni_and_etcd import Endpoint, Service
 from labhelpers.recording.leader_key_watch import KeyWatch, parse_message
 from labhelpers.recording.record_types import KeyEvent
 

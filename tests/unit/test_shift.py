@@ -13,8 +13,8 @@ from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.find_case_study import CASE_STUDIES
-from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import find_check
+from labhelpers.course.checks_and_tasks.loader import load_chapter
 from labhelpers.course.oncall import commands, infer_trainee_lxc_commands, state
 from labhelpers.course.oncall.explain_score import explain
 from labhelpers.course.oncall.hints_and_repair_feedback import Feedback
@@ -22,7 +22,7 @@ from labhelpers.course.oncall.outage_attribution import Count, divide
 from labhelpers.course.oncall.scenarios import CASES, CAUSES, FALSE_ALERT
 from labhelpers.course.oncall.schedule import FIRST_YEAR, chapters_done, chapters_in, choose_minutes, draw, pages_in
 from labhelpers.course.oncall.state import Call, Harm, ShellCommand
-from labhelpers.course.toolkit.check_finding import Finding
+from labhelpers.course.toolkit.problem_found_by_check import Finding
 from labhelpers.incidents import CATALOGUE
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lab.trainee_progress import CheckEntry, Line, SolutionEntry

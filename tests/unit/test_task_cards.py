@@ -13,10 +13,10 @@ import pytest
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.chapter_source import parse_chapter
-from labhelpers.course.chapters.ch04_patroni import dcs
-from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import dcs_faults
-from labhelpers.course.toolkit.check_finding import Finding
+from labhelpers.course.checks_and_tasks.ch04_patroni import dcs
+from labhelpers.course.checks_and_tasks.ch04_patroni.validate_patroni_config import dcs_faults
 from labhelpers.course.toolkit.check_spec import CheckResult
+from labhelpers.course.toolkit.problem_found_by_check import Finding
 from labhelpers.course.toolkit.task_and_question_builders import Goal, on, task
 from labhelpers.jupyter.magics import task_answer_solution, task_card_widget
 from labhelpers.jupyter.magics.base import NotebookSession

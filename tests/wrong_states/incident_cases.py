@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from labhelpers import incidents
-from labhelpers.course.chapters import (
+from labhelpers.course.checks import run_check
+from labhelpers.course.checks_and_tasks import (
     ch07_failover,
     ch11_synchronous_replication,
     ch12_split_brain,
@@ -14,7 +15,6 @@ from labhelpers.course.chapters import (
     ch17_client_routing,
     shared_faults,
 )
-from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.record_types import TABLE
 from labhelpers.recording.workload import CREATE_TABLE

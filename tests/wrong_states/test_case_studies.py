@@ -11,7 +11,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges import run_acceptance_tests
 from labhelpers.course.challenges.case_study_reset import reset_settings
 from labhelpers.course.challenges.find_case_study import CASE_STUDIES
-from labhelpers.course.chapters.shared_faults import PATRONI
+from labhelpers.course.checks_and_tasks.shared_faults import PATRONI
 from labhelpers.course.execution import start_states
 from labhelpers.course.toolkit.challenge_spec import Script, run_scripts, run_sql
 from labhelpers.lab.lab import Lab

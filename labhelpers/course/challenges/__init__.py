@@ -1,4 +1,4 @@
-"""Runs the challenges and case studies that the chapters declare in ``labhelpers.course.chapters``.
+"""Runs the challenges and case studies that the chapters declare in ``labhelpers.course.checks_and_tasks``.
 
 In a challenge, the lab gets a fault, and the trainee, who knows only the symptom, repairs it in a terminal. Start
 with ``engine`` for challenges, and with ``run_acceptance_tests`` for case studies.

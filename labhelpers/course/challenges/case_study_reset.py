@@ -18,8 +18,8 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.course.chapters.ch17_client_routing import HAPROXY, PGBOUNCER
-from labhelpers.course.chapters.shared_faults import DATA, PATRONI, UNIT
+from labhelpers.course.checks_and_tasks.ch17_client_routing import HAPROXY, PGBOUNCER
+from labhelpers.course.checks_and_tasks.shared_faults import DATA, PATRONI, UNIT
 from labhelpers.course.toolkit.challenge_spec import Script, run_scripts
 from labhelpers.course.toolkit.check_helpers import leader_or_first, query_rows, run_probes
 from labhelpers.course.toolkit.check_spec import TASK

@@ -26,9 +26,9 @@ from labhelpers.course.challenges.state import (
 )
 from labhelpers.course.checks import run_check
 from labhelpers.course.toolkit.challenge_spec import Challenge, run_scripts
-from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.course.toolkit.check_spec import CheckResult
+from labhelpers.course.toolkit.problem_found_by_check import Finding
 from labhelpers.lab import oncall_exam_guard, trainee_progress
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.run_ansible import ProgressCallback, no_progress

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.course.chapters.loader import all_chapters
+from labhelpers.course.checks_and_tasks.loader import all_chapters
 from labhelpers.course.toolkit.case_study_dataclasses import CaseStudy
 
 CASE_STUDIES = {chapter.number: chapter.case_study for chapter in all_chapters() if chapter.case_study}

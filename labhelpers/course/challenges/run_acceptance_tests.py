@@ -21,8 +21,8 @@ from labhelpers.course.challenges.acceptance_test_verdict import Verdict, is_tri
 from labhelpers.course.challenges.case_study_reset import remember_settings, reset_settings
 from labhelpers.course.challenges.find_case_study import CASE_STUDIES, find
 from labhelpers.course.challenges.state import require_no_challenge
-from labhelpers.course.chapters.ch17_client_routing import HAPROXY
 from labhelpers.course.checks import check_in_order
+from labhelpers.course.checks_and_tasks.ch17_client_routing import HAPROXY
 from labhelpers.course.toolkit.case_study_dataclasses import TRIALS, AcceptanceTest, CaseStudy
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.lab.lab import Lab

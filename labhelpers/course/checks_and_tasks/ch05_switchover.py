@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime, time
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.shared_faults import PAUSED, PROTECTED_API
+from labhelpers.course.checks_and_tasks import shared_tasks
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.shared_faults import PAUSED, PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import postgres_cell

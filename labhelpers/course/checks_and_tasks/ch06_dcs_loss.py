@@ -6,8 +6,8 @@ from datetime import datetime
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, FROZEN_ETCD_MEMBER
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.shared_faults import ETCD_MEMBERS, FROZEN_ETCD_MEMBER
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, all_running, on_cell, output_lines

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import read_yaml
+from labhelpers.course.checks_and_tasks.ch04_patroni.validate_patroni_config import read_yaml
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_dataclasses import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config, run_sql

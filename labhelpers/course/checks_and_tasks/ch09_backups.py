@@ -11,8 +11,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch08_configuration import parameters_of
-from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, PAUSED
+from labhelpers.course.checks_and_tasks.ch08_configuration import parameters_of
+from labhelpers.course.checks_and_tasks.shared_faults import ANOTHER_SCOPE, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, change_file, run_sql
 from labhelpers.course.toolkit.check_helpers import (

@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import read_yaml
-from labhelpers.course.chapters.ch09_backups import names_stanza, read_stanza, stores_archiving
-from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch04_patroni.validate_patroni_config import read_yaml
+from labhelpers.course.checks_and_tasks.ch09_backups import names_stanza, read_stanza, stores_archiving
+from labhelpers.course.checks_and_tasks.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import (

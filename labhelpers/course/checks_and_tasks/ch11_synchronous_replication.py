@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch07_failover import HOME, home
-from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
+from labhelpers.course.checks_and_tasks import shared_tasks
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch07_failover import HOME, home
+from labhelpers.course.checks_and_tasks.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_dataclasses import (
     AcceptanceTest,

@@ -7,11 +7,11 @@ settings again. The check ``12.restart`` therefore passes only during the chapte
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch06_dcs_loss import writers
-from labhelpers.course.chapters.ch07_failover import home
-from labhelpers.course.chapters.ch11_synchronous_replication import settings
-from labhelpers.course.chapters.shared_faults import UNIT, change_patroni_file
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch06_dcs_loss import writers
+from labhelpers.course.checks_and_tasks.ch07_failover import home
+from labhelpers.course.checks_and_tasks.ch11_synchronous_replication import settings
+from labhelpers.course.checks_and_tasks.shared_faults import UNIT, change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, probe, query_rows

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch07_failover import home
-from labhelpers.course.chapters.ch11_synchronous_replication import settings
-from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch07_failover import home
+from labhelpers.course.checks_and_tasks.ch11_synchronous_replication import settings
+from labhelpers.course.checks_and_tasks.shared_faults import ETCD_MEMBERS
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_dataclasses import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch07_failover import HOME, home
-from labhelpers.course.chapters.shared_faults import PROTECTED_API
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch07_failover import HOME, home
+from labhelpers.course.checks_and_tasks.shared_faults import PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_dataclasses import AcceptanceTest, CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config

@@ -7,9 +7,9 @@ asynchronous again.
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch07_failover import HOME, home
-from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch07_failover import HOME, home
+from labhelpers.course.checks_and_tasks.ch09_backups import AS_POSTGRES
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_dataclasses import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, run_sql

@@ -6,11 +6,11 @@ At its end a node accepts writes, every replication slot on the leader is active
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch07_failover import HOME, home
-from labhelpers.course.chapters.ch08_configuration import parameters_of
-from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
-from labhelpers.course.chapters.shared_faults import UNREAD_SLOT, UNREAD_SLOT_GUIDANCE
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch07_failover import HOME, home
+from labhelpers.course.checks_and_tasks.ch08_configuration import parameters_of
+from labhelpers.course.checks_and_tasks.ch09_backups import AS_POSTGRES
+from labhelpers.course.checks_and_tasks.shared_faults import UNREAD_SLOT, UNREAD_SLOT_GUIDANCE
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, postgres_cell, probe, query_rows

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, Script, run_sql
 from labhelpers.course.toolkit.describe_lab_for_task_card import listing

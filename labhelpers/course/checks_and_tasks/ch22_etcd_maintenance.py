@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch03_etcd import RESTARTS
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_file
+from labhelpers.course.checks_and_tasks import shared_tasks
+from labhelpers.course.checks_and_tasks.ch03_etcd import RESTARTS
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.shared_faults import ETCD_MEMBERS, change_etcd_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell

@@ -6,12 +6,12 @@ A finding with the key ``already-done`` means that the chapter's work is already
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch03_etcd import cluster as etcd_cluster
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch07_failover import rewind_findings
-from labhelpers.course.chapters.ch08_configuration import PARAMETER, parameters_of
-from labhelpers.course.chapters.ch09_backups import backup as full_backup
-from labhelpers.course.chapters.ch09_backups import stores_archiving
+from labhelpers.course.checks_and_tasks.ch03_etcd import cluster as etcd_cluster
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch07_failover import rewind_findings
+from labhelpers.course.checks_and_tasks.ch08_configuration import PARAMETER, parameters_of
+from labhelpers.course.checks_and_tasks.ch09_backups import backup as full_backup
+from labhelpers.course.checks_and_tasks.ch09_backups import stores_archiving
 from labhelpers.course.toolkit import Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import all_running, leader_or_first, probe
 from labhelpers.lab.lab import Lab

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from labhelpers.common.i18n import tr
 from labhelpers.course.oncall.state import Call
-from labhelpers.course.toolkit.check_finding import Finding
+from labhelpers.course.toolkit.problem_found_by_check import Finding
 
 
 def describe(finding: Finding) -> str:

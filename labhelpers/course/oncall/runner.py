@@ -26,8 +26,8 @@ from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT, OnCallScenari
 from labhelpers.course.oncall.schedule import draw
 from labhelpers.course.oncall.state import POINTS, Call, changing
 from labhelpers.course.toolkit.challenge_spec import run_scripts
-from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.course.toolkit.check_helpers import lxc_option
+from labhelpers.course.toolkit.problem_found_by_check import Finding
 from labhelpers.incidents.engine import LONGEST_MINUTES
 from labhelpers.lab import oncall_exam_guard, trainee_progress
 from labhelpers.lab.lab import Lab

@@ -18,8 +18,8 @@ from dataclasses import dataclass, replace
 from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.course.toolkit.check_helpers import no_answer, why_unreachable
+from labhelpers.course.toolkit.problem_found_by_check import Finding
 from labhelpers.lab import trainee_progress
 from labhelpers.lab.lab import Lab
 

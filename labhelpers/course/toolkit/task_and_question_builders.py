@@ -15,9 +15,9 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.output_buffer import shortened
 from labhelpers.course.toolkit.answer_matching import match_answer
-from labhelpers.course.toolkit.check_finding import Finding
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, lxc_option, run_probes
 from labhelpers.course.toolkit.check_spec import TASK, Check
+from labhelpers.course.toolkit.problem_found_by_check import Finding
 from labhelpers.course.toolkit.rest_conditions import LEADS, Condition, Lookup
 from labhelpers.lab.lab import Lab
 

@@ -34,7 +34,7 @@ def load(ipython: Any) -> None:
     from labhelpers.jupyter.magics.challenge_and_shift import ChallengeMagics
     from labhelpers.jupyter.magics.chapter_check_hint_goto import CourseMagics
     from labhelpers.jupyter.magics.completion import make_matcher
-    from labhelpers.jupyter.magics.errors import explain_cell_errors
+    from labhelpers.jupyter.magics.exceptions_and_python_cell_hints import explain_cell_errors
     from labhelpers.jupyter.magics.file_cell import FileMagics
     from labhelpers.jupyter.magics.prediction_questions import PredictionMagics
     from labhelpers.jupyter.magics.shell_cells import CommandMagics

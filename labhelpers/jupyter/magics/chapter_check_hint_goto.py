@@ -20,16 +20,16 @@ from labhelpers.course import checks as course_checks
 from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.authoring.find_chapters import chapter_numbers
 from labhelpers.course.challenges.state import require_no_challenge
-from labhelpers.course.chapters.loader import load_chapter
-from labhelpers.course.chapters.start_state_checks import ALREADY_DONE
 from labhelpers.course.checks import Check, CheckFailedError, CheckResult, checks_of, find_check, start_results
+from labhelpers.course.checks_and_tasks.loader import load_chapter
+from labhelpers.course.checks_and_tasks.start_state_checks import ALREADY_DONE
 from labhelpers.course.execution import start_states
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.incidents import auto_undo
 from labhelpers.jupyter.magics import check_results
 from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.errors import WrongStateError
+from labhelpers.jupyter.magics.exceptions_and_python_cell_hints import WrongStateError
 from labhelpers.jupyter.widgets.output_style_and_updates import GOOD, MUTED, WARN, NotebookCanvas, card, escape
 from labhelpers.lab import trainee_progress
 from labhelpers.lifecycle.snapshots.interrupted_warning import unfinished_text

@@ -16,7 +16,7 @@ from labhelpers.common.i18n import plural, tr
 from labhelpers.course.authoring.exercise_cell_placeholder import is_untouched, without_prompt
 from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.errors import CellInterruptedError
+from labhelpers.jupyter.magics.exceptions_and_python_cell_hints import CellInterruptedError
 from labhelpers.jupyter.magics.node_output import FOLD_ABOVE, pre
 from labhelpers.jupyter.widgets.output_style_and_updates import (
     BAD,

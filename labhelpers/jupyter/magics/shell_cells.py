@@ -15,7 +15,7 @@ from labhelpers.common.output_buffer import CommandResult
 from labhelpers.course.authoring.exercise_cell_placeholder import is_untouched
 from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.errors import CellInterruptedError
+from labhelpers.jupyter.magics.exceptions_and_python_cell_hints import CellInterruptedError
 from labhelpers.jupyter.magics.node_output import Block, BlocksView
 from labhelpers.jupyter.magics.prompt_answers import typed
 from labhelpers.jupyter.magics.run_local_script import run_on_host

@@ -21,7 +21,7 @@ import psycopg
 from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult
-from labhelpers.jupyter.magics.errors import CellInterruptedError
+from labhelpers.jupyter.magics.exceptions_and_python_cell_hints import CellInterruptedError
 from labhelpers.lab.clients.postgres import answer_within
 
 STATEMENT_TIMEOUT_SECONDS = 60.0

@@ -23,7 +23,7 @@ from labhelpers.jupyter.magics.arguments import (
     with_arguments,
 )
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.errors import CellInterruptedError
+from labhelpers.jupyter.magics.exceptions_and_python_cell_hints import CellInterruptedError
 from labhelpers.jupyter.magics.node_output import Block, note
 from labhelpers.jupyter.magics.run_local_script import run_on_host
 from labhelpers.jupyter.magics.shell_cells import host_name

@@ -8,7 +8,7 @@ from dataclasses import replace
 from labhelpers.recording import record_types, recorder_stalls
 from labhelpers.recording.charts.client_strips import ClientStrip
 from labhelpers.recording.charts.downsampling import Thinned
-from labhelpers.recording.charts.role_lanes import KeyLane, MemberLane, Stretch, Stretches
+from labhelpers.recording.charts.role_intervals_from_samples import KeyLane, MemberLane, Stretch, Stretches
 from labhelpers.recording.commit_audit import Account
 from labhelpers.recording.outage import MAX_ACTION_SECONDS
 from labhelpers.recording.record_types import Attempt, Header, Mark, MemberSample, NodeChange, NodeState, Record

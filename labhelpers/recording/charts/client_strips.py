@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labhelpers.recording.charts.role_lanes import LIMIT, Stretch
+from labhelpers.recording.charts.role_intervals_from_samples import LIMIT, Stretch
 from labhelpers.recording.outage import least_gap_seconds
 from labhelpers.recording.record_types import Attempt, ClientInfo
 from labhelpers.recording.recorder_stalls import Stall, notable, parts_outside, running_seconds

@@ -1,8 +1,8 @@
 """Shows the live figure of a running recording, with up to two updates a second.
 
-It follows the recording's file. A member's states are stored as one interval for each change (``role_lanes``), and time
-series are downsampled (``downsampling``), so updates stay fast in a long recording. Nothing is sent unless something
-has changed.
+It follows the recording's file. A member's states are stored as one interval for each change
+(``role_intervals_from_samples``), and time series are downsampled (``downsampling``), so updates stay fast in a long
+recording. Nothing is sent unless something has changed.
 """
 
 from __future__ import annotations

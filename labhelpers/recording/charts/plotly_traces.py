@@ -12,7 +12,7 @@ from labhelpers.recording.charts import palette
 from labhelpers.recording.charts.chart_data import ChartData
 from labhelpers.recording.charts.downsampling import thin
 from labhelpers.recording.charts.palette import CLEAR, GREY, HATCH, ON_SOLID, RED, TEXT, member_colour, rgba
-from labhelpers.recording.charts.role_lanes import Stretch, words
+from labhelpers.recording.charts.role_intervals_from_samples import Stretch, words
 from labhelpers.recording.charts.text_layout import FONT_PIXELS, text_width
 from labhelpers.recording.charts.time_axis import TimeAxis
 

@@ -23,11 +23,11 @@ from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.state_files import StateFileDamagedError, read, write
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.authoring.find_chapters import notebooks_directory, read_course
-from labhelpers.trainer.batch.extract_plotly_charts import plotly_js
 from labhelpers.trainer.book import pyodide, simulator_page_data
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.choose_notebooks import Edition, editions, read_notebook
 from labhelpers.trainer.book.pages import chapter_page, first_page, front_page, search_index
+from labhelpers.trainer.notebook_batch.extract_plotly_charts import plotly_js
 
 ASSETS = Path(__file__).parent / "assets"
 PYODIDE = "assets/pyodide"

@@ -23,9 +23,9 @@ from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.records import read_snapshots
 from labhelpers.lifecycle.snapshots.report_operation_result import RestoreResult
 from labhelpers.trainer.classroom import run_playbook
-from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
 from labhelpers.trainer.classroom.run_playbook import HostResult
+from labhelpers.trainer.classroom.suggested_class_commands import class_command
 
 OWN = "before-helping"
 """The name of the snapshot with the trainer's own state, unless another snapshot already has that state."""

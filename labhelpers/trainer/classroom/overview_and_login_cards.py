@@ -19,13 +19,13 @@ from labhelpers.common.i18n import Language, decimal, duration, language
 from labhelpers.common.state_files import write_text
 from labhelpers.course.checks import find_check
 from labhelpers.recording.charts.axis_ticks import second_ticks
-from labhelpers.trainer.batch.statistics import nearest_rank
 from labhelpers.trainer.classroom import statistics
-from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.progress_from_status import STUCK_AFTER, progress_of
 from labhelpers.trainer.classroom.read_ansible_inventory import Classroom
 from labhelpers.trainer.classroom.ssh_command import CLONE, ssh_line
 from labhelpers.trainer.classroom.status import HostStatus
+from labhelpers.trainer.classroom.suggested_class_commands import class_command
+from labhelpers.trainer.notebook_batch.statistics import nearest_rank
 from labhelpers.trainer.summarise_progress_log import calibration
 from labhelpers.trainer.titles_and_questions import titles
 

@@ -22,13 +22,13 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import Language, megabytes, tr
 from labhelpers.course.authoring.errors import NothingToResumeError
 from labhelpers.course.execution.results import RunRecord
-from labhelpers.trainer.batch.report import report_html, summary_html
-from labhelpers.trainer.batch.resume import RunRequest, read_record
-from labhelpers.trainer.batch.statistics import MachineOutages, Summary, outage_statistics, summarise
-from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.read_ansible_inventory import Classroom, TraineeHost
 from labhelpers.trainer.classroom.run_playbook import HostProgressCallback, HostResult, no_progress, play
 from labhelpers.trainer.classroom.status import HostConnections, without_answer
+from labhelpers.trainer.classroom.suggested_class_commands import class_command
+from labhelpers.trainer.notebook_batch.report import report_html, summary_html
+from labhelpers.trainer.notebook_batch.resume import RunRequest, read_record
+from labhelpers.trainer.notebook_batch.statistics import MachineOutages, Summary, outage_statistics, summarise
 
 UNREADABLE = (NothingToResumeError, tarfile.TarError, zlib.error, EOFError, OSError, ValueError, KeyError)
 """The exceptions that a damaged archive or report raises."""
@@ -47,7 +47,7 @@ INTERRUPTED = 130
 STATE = """
 cd ~/patroni-workshop && .venv/bin/python - {directory} <<'END'
 import json, pathlib, subprocess, sys
-from labhelpers.trainer.batch.resume import is_unfinished, read_request
+from labhelpers.trainer.notebook_batch.resume import is_unfinished, read_request
 directory = pathlib.Path(sys.argv[1])
 unit = subprocess.run(["systemctl", "is-active", "--quiet", "workshop-class"]).returncode == 0
 read = lambda name: (directory / name).read_text() if (directory / name).exists() else ""

@@ -25,9 +25,9 @@ from labhelpers.common.output_buffer import OutputStream
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lifecycle.run_ansible import ansible_playbook
 from labhelpers.lifecycle.unlogged_table_warning import WARNING_MARK
-from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.read_ansible_inventory import SSH_PORT, Classroom, TraineeHost
 from labhelpers.trainer.classroom.ssh_command import ssh_line
+from labhelpers.trainer.classroom.suggested_class_commands import class_command
 
 PLAYBOOKS = Path(__file__).parent / "playbooks"
 

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 
 from labhelpers.lab.trainee_progress import AnswerEntry, OutageEntry
 from labhelpers.recording.outage_summary import known_title
-from labhelpers.trainer.batch.statistics import nearest_rank
 from labhelpers.trainer.classroom.progress_from_status import TraineeProgress
 from labhelpers.trainer.classroom.read_ansible_inventory import TraineeHost
+from labhelpers.trainer.notebook_batch.statistics import nearest_rank
 from labhelpers.trainer.summarise_progress_log import Calibration, calibration
 from labhelpers.trainer.titles_and_questions import Titles
 

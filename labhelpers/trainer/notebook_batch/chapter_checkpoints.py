@@ -14,7 +14,7 @@ from labhelpers.course.authoring.find_cells_that_build_start_states import all_c
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.snapshots.report_operation_result import RestoreResult
-from labhelpers.trainer.batch.collect_software_versions import lab_versions
+from labhelpers.trainer.notebook_batch.collect_software_versions import lab_versions
 
 Say = Callable[[str], None]
 Prepare = Callable[..., RestoreResult | None]

@@ -17,13 +17,13 @@ from labhelpers.common import html_templates
 from labhelpers.common.i18n import Language
 from labhelpers.common.state_files import write, write_text
 from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
-from labhelpers.trainer.batch.extract_plotly_charts import charts_of, plotly_js
-from labhelpers.trainer.batch.resume import REPORT, RunRequest
+from labhelpers.trainer.notebook_batch.extract_plotly_charts import charts_of, plotly_js
+from labhelpers.trainer.notebook_batch.resume import REPORT, RunRequest
 
 if TYPE_CHECKING:
     from jinja2 import Environment
 
-    from labhelpers.trainer.batch.statistics import MachineOutages, Summary
+    from labhelpers.trainer.notebook_batch.statistics import MachineOutages, Summary
 
 LOG_CHARACTERS = 12_000
 """The page has the end of a failure's log; the file beside it has all of it."""
@@ -154,7 +154,7 @@ def _outcomes(language: Language) -> dict[Outcome, str]:
 
 @cache
 def _environment(language: Language) -> Environment:
-    return html_templates.environment(language, "labhelpers.trainer.batch", outcomes=_outcomes(language))
+    return html_templates.environment(language, "labhelpers.trainer.notebook_batch", outcomes=_outcomes(language))
 
 
 def _of_kind(record: RunRecord, kind: str) -> Iterator[tuple[ChapterRecord, ReportItem]]:

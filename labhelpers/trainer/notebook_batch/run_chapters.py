@@ -26,8 +26,8 @@ from labhelpers.course.authoring.generate_en_fr_notebooks import notebook_json
 from labhelpers.course.execution.execute_notebook import CellStarted, execute_notebook, one_sentence
 from labhelpers.course.execution.install_and_start_kernels import ensure_kernels, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
-from labhelpers.trainer.batch.collect_software_versions import packages, versions
-from labhelpers.trainer.batch.validate_notebook_parameters import parameters_of, require_known
+from labhelpers.trainer.notebook_batch.collect_software_versions import packages, versions
+from labhelpers.trainer.notebook_batch.validate_notebook_parameters import parameters_of, require_known
 
 T = TypeVar("T")
 

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters.ch03_etcd.validate_etcd_config import EtcdFault, faults, parse_environment
-from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS, change_etcd_file
-from labhelpers.course.chapters.shared_faults import change_patroni_file as change_patroni_file
+from labhelpers.course.checks_and_tasks.ch03_etcd.validate_etcd_config import EtcdFault, faults, parse_environment
+from labhelpers.course.checks_and_tasks.shared_faults import ETCD, ETCD_MEMBERS, change_etcd_file
+from labhelpers.course.checks_and_tasks.shared_faults import change_patroni_file as change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, probe

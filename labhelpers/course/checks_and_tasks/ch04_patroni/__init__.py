@@ -8,10 +8,14 @@ from __future__ import annotations
 import shlex
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni import validate_patroni_config
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import client, cluster_findings, profile
-from labhelpers.course.chapters.ch04_patroni.validate_patroni_config import PatroniFault, read_yaml, replication_login
-from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
+from labhelpers.course.checks_and_tasks.ch04_patroni import validate_patroni_config
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import client, cluster_findings, profile
+from labhelpers.course.checks_and_tasks.ch04_patroni.validate_patroni_config import (
+    PatroniFault,
+    read_yaml,
+    replication_login,
+)
+from labhelpers.course.checks_and_tasks.shared_faults import REPLICATION_PASSWORD
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import (

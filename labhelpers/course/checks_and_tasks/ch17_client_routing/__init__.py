@@ -11,9 +11,9 @@ import re
 
 from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch07_failover import home
-from labhelpers.course.chapters.ch09_backups import read_ini
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch07_failover import home
+from labhelpers.course.checks_and_tasks.ch09_backups import read_ini
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_dataclasses import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import (

@@ -23,7 +23,7 @@ import psycopg
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, seconds, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters.ch17_client_routing import haproxy
+from labhelpers.course.checks_and_tasks.ch17_client_routing import haproxy
 from labhelpers.lab.lab import Lab
 from labhelpers.recording import experiment
 from labhelpers.recording.comparison import NOTHING, Comparison, nothing_to_compare

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch07_failover import home
-from labhelpers.course.chapters.shared_faults import PATRONI as PATRONI
-from labhelpers.course.chapters.shared_faults import UNIT as UNIT
-from labhelpers.course.chapters.shared_faults import change_etcd_file as change_etcd_file
-from labhelpers.course.chapters.shared_faults import change_patroni_file
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch07_failover import home
+from labhelpers.course.checks_and_tasks.shared_faults import PATRONI as PATRONI
+from labhelpers.course.checks_and_tasks.shared_faults import UNIT as UNIT
+from labhelpers.course.checks_and_tasks.shared_faults import change_etcd_file as change_etcd_file
+from labhelpers.course.checks_and_tasks.shared_faults import change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.challenge_spec import Script as Script

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
