@@ -56,7 +56,7 @@ class NotebookSession:
 
     def lab_for_checks(self) -> Lab:
         """Return the lab to pass to a check. In a chapter that needs no lab, it need not exist."""
-        from labhelpers.course.chapters.loader import load_chapter
+        from labhelpers.course.checks_and_tasks.loader import load_chapter
         from labhelpers.lab.lab import Lab
         from labhelpers.lab.nodes.topology import load_topology
 

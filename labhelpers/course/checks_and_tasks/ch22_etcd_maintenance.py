@@ -1,0 +1,147 @@
+"""Declares chapter 22, on etcd maintenance: etcd has no extra member, and the PostgreSQL cluster is healthy."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.checks_and_tasks import shared_tasks
+from labhelpers.course.checks_and_tasks.ch03_etcd import RESTARTS
+from labhelpers.course.checks_and_tasks.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.checks_and_tasks.shared_faults import ETCD_MEMBERS, change_etcd_file
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
+from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, RepairableFault, Script
+from labhelpers.course.toolkit.check_helpers import on_cell
+from labhelpers.course.toolkit.describe_lab_for_task_card import MEMBER_ROLES, listing
+from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
+from labhelpers.course.toolkit.task_and_question_builders import on, task
+from labhelpers.lab.lab import Lab
+
+
+@check("22.members", title=LazyText("etcd has no member besides the three etcd nodes"))
+def members(lab: Lab) -> Findings:
+    """Check that every etcd member is one of the three etcd nodes."""
+    node = lab.topology.etcd[0]
+    for member in lab.etcd.members():
+        if member.name not in lab.topology.etcd:
+            observed = tr("the member {id} is none of the etcd nodes", id=member.id)
+            hint = tr("How many members does etcd list, and how many are a majority?")
+            remedy = tr("Remove the member that never came.")
+            command = on_cell(node, f"etcdctl member remove {member.id}")
+            yield Finding("member-too-many", node, observed, ", ".join(lab.topology.etcd), hint, remedy, command)
+
+
+FOURTH_ETCD_MEMBER = RepairableFault(
+    cause="etcd",
+    draws={"port": ("2380", "2382", "12380")},
+    injection=(Script("e1", "until etcdctl member add e4 --peer-urls=http://backup:$port; do sleep 1; done"),),
+    repair=(Script("e1", "etcdctl member remove $(etcdctl member list | grep unstarted | cut -d , -f 1)"),),
+)
+"""A fourth etcd member was added but never started, so a majority needs all three others."""
+
+NO_COMPACTION = RepairableFault(
+    cause="etcd",
+    draws={"node": ETCD_MEMBERS},
+    injection=change_etcd_file("sed -i '/^ETCD_AUTO_COMPACTION/d' $f"),
+    repair=change_etcd_file("echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
+)
+
+
+def _seconds_without_dcs(status: Mapping[str, Any]) -> float:
+    return time.time() - status["dcs_last_seen"]  # the nodes have this machine's clock
+
+
+_SEES_LEADER = api("patroni", lambda status: not status.get("cluster_unlocked") and _seconds_without_dcs(status) < 10)
+_USES_HTTPS = "grep -E '^ +protocol: .?https' /etc/patroni/17-main.yml"
+
+CHAPTER = ChapterSpec(
+    "22",
+    requires=("start.nodes", "start.healthy"),
+    checks=(members, cluster_findings.alias("22.cluster")),
+    leaves_no_trace=True,
+    tasks=(
+        task(
+            "etcd-member-replaced",
+            LazyText("Three healthy etcd members form one cluster"),
+            on(
+                "etcd", "[ \"$(etcdctl member list | grep -c ', started,')\" = 3 ] && etcdctl endpoint health --cluster"
+            ),
+            LazyText("Send the commands to e1. When you add the member, etcdctl prints the settings that e3 needs."),
+            "etcdctl member list, remove, add --peer-urls=…",
+            observe=listing(LazyText("the state of the etcd service: {values}"), "etcd", "systemctl is-active etcd"),
+        ),
+        task(
+            "cluster-back",
+            LazyText("A leader and two streaming replicas"),
+            on("postgres", lambda lab, node: LEADS(lab, node) or (STREAMS(lab, node) and _SEES_LEADER(lab, node))),
+            LazyText("Compare the WAL positions, and restart Patroni on the most advanced member first, alone."),
+            "curl pg-1:8008/patroni; systemctl restart patroni@17-main",
+            observe=MEMBER_ROLES,
+        ),
+        task(
+            "etcd-users",
+            LazyText("etcd knows root and patroni"),
+            on(
+                "e1",
+                "etcdctl user get root | grep 'Roles:.* root' && [ \"$(etcdctl user get patroni --detail |"
+                " grep -c 'prefix /postgresql-common')\" -ge 2 ]",
+            ),
+            LazyText("A permission belongs to a role, and a role is granted to a user."),
+            "etcdctl user add, user grant-role, role add, role grant-permission --prefix=true",
+            observe=listing(
+                LazyText("etcd's users and their roles: {values}"),
+                "e1",
+                "for user in $(etcdctl user list); do etcdctl user get $user | xargs; done",
+            ),
+        ),
+        shared_tasks.PAUSED,
+        task(
+            "dcs-secured",
+            LazyText("Patroni reaches etcd with TLS and a password"),
+            on("postgres", _USES_HTTPS, THREE_MEMBERS, api("patroni", lambda status: _seconds_without_dcs(status) < 8)),
+            LazyText("The section etcd3 needs username, password, protocol and cacert. Then restart Patroni."),
+            "systemctl restart patroni@17-main; journalctl -u patroni@17-main",
+            observe=listing(
+                LazyText("seconds since Patroni last reached etcd: {values}"),
+                "postgres",
+                api("patroni", lambda status: [round(_seconds_without_dcs(status))]),
+            ),
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "fourth-chair",
+            LazyText(
+                "Somebody began to replace an etcd member, then gave up. All three are healthy, yet etcd no longer "
+                "survives the loss of one."
+            ),
+            (FOURTH_ETCD_MEMBER,),
+            ("22.members", "22.cluster"),
+            RESTARTS,
+            guidance=Guidance(
+                hint=LazyText("On an etcd member, count the lines of etcdctl member list."),
+                problem=LazyText("A fourth etcd member was added and never started, so the quorum is three."),
+                repair=LazyText("Remove the unstarted member with etcdctl member remove and its ID."),
+            ),
+        ),
+        Challenge(
+            "six-months",
+            LazyText(
+                "An etcd member was set up again from an old recipe. Whenever it is etcd's leader, etcd's data only "
+                "grows."
+            ),
+            (NO_COMPACTION,),
+            ("03.compaction", "22.cluster"),
+            RESTARTS,
+            guidance=Guidance(
+                hint=LazyText("Compare /etc/default/etcd on the three etcd members."),
+                problem=LazyText("etcd on {node} has no automatic compaction."),
+                repair=LazyText(
+                    "On {node}, add ETCD_AUTO_COMPACTION_RETENTION=1h to /etc/default/etcd, then restart etcd."
+                ),
+            ),
+        ),
+    ),
+)
