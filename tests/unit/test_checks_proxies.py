@@ -77,3 +77,11 @@ def test_one_lamp_and_a_unique_key(row: tuple[int, int, bool], found: list[str])
     scripted_lab: Any = told()
     scripted_lab.postgres = SimpleNamespace(query=lambda node, sql: (["rows", "keys", "unique"], [row]))
     assert keys(scripted_lab, "17.orders") == found
+
+
+@pytest.mark.parametrize(("row", "missing"), [((2, 1, False), "is 2, not 1"), ((1, 1, False), "the same order twice")])
+def test_the_card_of_the_orders_says_what_is_missing(row: tuple[int, int, bool], missing: str) -> None:
+    scripted_lab: Any = told()
+    scripted_lab.postgres = SimpleNamespace(query=lambda node, sql: (["rows", "keys", "unique"], [row]))
+    [finding] = run_check(scripted_lab, "17.orders").findings
+    assert missing in finding.observed

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import Any
 
 import pytest
 
+import labhelpers
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.chapter_source import parse_chapter
 from labhelpers.course.checks_and_tasks.ch04_patroni import dcs
@@ -172,3 +174,8 @@ def test_a_task_without_an_observation_describes_the_lab(goal: Goal, observed: s
     lab = scripted_lab.lab(containers=ScriptedContainers({"pg-3": "frozen"}))
     [finding] = task("name", LazyText("Hint"), goal, LazyText("Hint"), "a tool").run(lab).findings
     assert finding.observed == observed
+
+
+def test_no_message_names_a_check() -> None:
+    catalogue = Path(labhelpers.__file__).parent / "locale/fr/LC_MESSAGES/labhelpers.po"
+    assert re.findall(r"(?<![\w/.-])\d\d\.[a-z][a-z-]{3,}", catalogue.read_text(encoding="utf-8")) == []

@@ -13,7 +13,7 @@ from labhelpers.course.toolkit.challenge_spec import Challenge, Guidance, Repair
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, all_running, on_cell, output_lines
 from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.task_and_question_builders import LookupTask, on, question, task
+from labhelpers.course.toolkit.task_and_question_builders import LookupTask, describe_leader, on, question, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import statuses_of
 from labhelpers.lab.lab import Lab
@@ -58,8 +58,10 @@ def writers(lab: Lab) -> Findings:
     writable = [node for node in lab.topology.postgres if not lab.postgres.is_in_recovery(node)]
     if leader is not None and writable == [leader]:
         return
-    node_list = ", ".join(writable) or tr("none")
-    observed = tr("accepting writes: {listed}; leader: {leader}", listed=node_list, leader=leader or "—")
+    observed = tr("{leader}, and no PostgreSQL node accepts writes", leader=describe_leader(leader))
+    if writable:
+        nodes = ", ".join(writable)
+        observed = tr("{leader}, but writes are accepted by {nodes}", leader=describe_leader(leader), nodes=nodes)
     expected = tr("the leader, and it alone")
     hint = tr("What does each Patroni say of its own instance?")
     remedy = tr(

@@ -99,7 +99,7 @@ def _not_stored(lab: Lab, config: Mapping[str, Any], documents: Mapping[str, Map
             remedy = tr("Only when the cluster is created. Change an existing cluster with edit-config.")
             yield Finding("config-in-bootstrap", node, observed, expected, hint, remedy, edit)
             return
-    observed = f"{PARAMETER}: {stored_value if stored_value is not None else '—'}"
+    observed = tr("the dynamic configuration does not set {name} to {value}", name=PARAMETER, value=TARGET_VALUE)
     hint = tr("What does patronictl show-config say below parameters?")
     remedy = tr("Store the value once, for all members.")
     yield Finding("config-not-stored", leader, observed, expected, hint, remedy, edit)
@@ -226,7 +226,10 @@ _NO_WORK_MEM_OVERRIDE = on(
 
 def _work_mem_values(lab: Lab) -> str:
     values = output_lines(lab, lab.topology.postgres, "psql -XAtc 'show work_mem'", "postgres")
-    return ", ".join(f"{node}: {value}" for node, value in values)
+    return tr(
+        "work_mem is {values}",
+        values=", ".join(tr("{value} on {node}", value=value, node=node) for node, value in values),
+    )
 
 
 def _work_mem_override_count(lab: Lab) -> str:

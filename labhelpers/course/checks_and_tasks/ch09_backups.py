@@ -200,8 +200,8 @@ def read_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
         observed = tr("pgbackrest info fails: {why}", why=error.why)
         expected = tr("pgBackRest says what it holds")
         hint = tr("Run it yourself, as postgres on this node.")
-        remedy = tr("Most often the configuration is at fault: look at 09.config first.")
-        return None, [Finding("repository-silent", backup, observed, expected, hint, remedy, "%check 09.config")]
+        remedy = tr("Most often the configuration is at fault: look at /etc/pgbackrest.conf first.")
+        return None, [Finding("repository-silent", backup, observed, expected, hint, remedy, "%check")]
 
 
 def _not_installed(node: str) -> Finding:
@@ -351,7 +351,7 @@ def leader_script(lab: Lab) -> Findings:
             command = on_cell(node, f"chown postgres: {SCRIPT}\nchmod 755 {SCRIPT}")
             yield Finding("script-not-executable", node, observed, "755", hint, remedy, command)
         elif fact["says"].strip() != (leader or ""):
-            observed = tr("it says {says}", says=fact["says"] or tr("nothing"))
+            observed = tr("the script prints {says} instead of the leader's name", says=fact["says"] or tr("nothing"))
             hint = tr("Which scope does it ask for, and through which API?")
             remedy = tr("The scope is {scope}; the v3 API wants base64, and v2 is off.", scope=lab.topology.scope)
             yield Finding("script-wrong", node, observed, leader or "—", hint, remedy, repair)
@@ -370,7 +370,7 @@ def backup(lab: Lab) -> Findings:
     )
     full_backups = repository.of_kind("full")
     if not full_backups:
-        observed = tr("a stanza without a backup")
+        observed = tr("the stanza has no full backup")
         hint = tr("What does pgbackrest info list below the archive?")
         remedy = tr("Take one, from the leader.")
         yield Finding("no-backup", node, observed, tr("a full backup"), hint, remedy, take_backup)
@@ -428,7 +428,8 @@ def _archives_with_pgbackrest(config: Mapping[str, Any]) -> bool:
 
 def _archiving_settings(lab: Lab) -> str:
     parameters = parameters_of(lab.patroni.config())
-    return ", ".join(f"{name}: {parameters.get(name, '—')}" for name in ("archive_mode", "archive_command"))
+    settings = ", ".join(f"{name}: {parameters.get(name, '—')}" for name in ("archive_mode", "archive_command"))
+    return tr("the stored settings would not send segments to the stanza main ({settings})", settings=settings)
 
 
 CHAPTER = ChapterSpec(

@@ -289,12 +289,25 @@ _SEQUENCE_IS_AHEAD = "holds 'select last_value >= (select max(id) from orders) f
 
 
 def _saved_orders(lab: Lab) -> str:
-    return tr("orders in late_orders.csv: {count}", count=len(script_output(lab, "pg-1", _SAVED_IDS).split()))
+    return tr(
+        "late_orders.csv is missing, or does not have the right orders (orders found: {count})",
+        count=len(script_output(lab, "pg-1", _SAVED_IDS).split()),
+    )
 
 
 def _recovery_target(lab: Lab) -> str:
     settings = script_output(lab, "pg-1", f"grep ^recovery_target {lab.topology.data_directory}/postgresql.auto.conf")
-    return ", ".join(settings.splitlines()) or tr("the data directory of pg-1 has no recovery target")
+    if not settings:
+        return tr("the data directory of pg-1 has no recovery target")
+    return tr(
+        "pg-1 would not recover to a point in time and then accept writes ({settings})",
+        settings=", ".join(settings.splitlines()),
+    )
+
+
+def _restore_command(lab: Lab) -> str:
+    setting = dynamic_setting("postgresql", "recovery_conf", "restore_command")(lab)
+    return tr("a replica would not fetch WAL from the stanza main, because {setting}", setting=setting)
 
 
 def _missing_orders(lab: Lab) -> str:
@@ -311,7 +324,7 @@ CHAPTER = ChapterSpec(
     tasks=(
         task(
             "late-orders-saved",
-            LazyText("The orders that the recovery will discard are saved"),
+            LazyText("Whatever the recovery may cost is saved in late_orders.csv"),
             on("pg-1", _LATE_ORDERS_SAVED),
             LazyText("The recovery replays the archived WAL up to the target. Compare the column at with that time."),
             'psql -d app -c "copy (select … where …) to stdout (format csv)" > late_orders.csv',
@@ -346,7 +359,7 @@ CHAPTER = ChapterSpec(
             on("pg-1", api("config", _restores_from_archive)),
             LazyText("The command needs the stanza's name, archive-get, and then the segment's name and path."),
             "patronictl edit-config --force -s 'postgresql.recovery_conf.restore_command=pgbackrest …'",
-            observe=dynamic_setting("postgresql", "recovery_conf", "restore_command"),
+            observe=_restore_command,
         ),
     ),
     challenges=(

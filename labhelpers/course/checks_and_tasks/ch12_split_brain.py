@@ -41,12 +41,13 @@ def restart(lab: Lab) -> Findings:
             command = on_cell(node, "systemctl daemon-reload")
             yield Finding("unit-not-read", node, observed, "Restart=always", hint, remedy, command)
             continue
+        observed = tr("a killed Patroni would stay down")
         hint = tr("What does systemd do when this service dies? Look at the unit: systemctl cat {unit}", unit=unit)
         remedy = tr("A drop-in changes a line and leaves the package's file alone: systemctl edit {unit}", unit=unit)
         directory = f"/etc/systemd/system/{unit}.service.d"
         write = f"printf '[Service]\\nRestart=always\\n' > {directory}/restart.conf"
         command = on_cell(node, f"mkdir -p {directory}\n{write}\nsystemctl daemon-reload")
-        yield Finding("restart-off", node, f"Restart={fact['restart'] or '?'}", "Restart=always", hint, remedy, command)
+        yield Finding("restart-off", node, observed, "Restart=always", hint, remedy, command)
 
 
 @check("12.alive", title=LazyText("No Patroni is frozen"))

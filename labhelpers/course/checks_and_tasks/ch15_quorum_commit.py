@@ -121,7 +121,7 @@ def _explain_wait_event(lab: Lab, answer: str) -> str | None:
 def _synchronous_settings(lab: Lab) -> str:
     _, rows = lab.postgres.query("pg-1", "show synchronous_standby_names")
     if rows[0][0]:
-        return tr("commits wait for: {names}", names=rows[0][0])
+        return tr("commits still wait for a standby (synchronous_standby_names: {names})", names=rows[0][0])
     return tr("commits wait for no standby, and {setting}", setting=dynamic_setting("synchronous_mode")(lab))
 
 

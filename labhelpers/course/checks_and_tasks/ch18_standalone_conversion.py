@@ -41,9 +41,6 @@ _REMOTE_RULES = "rules /etc/patroni/17-shop.yml | grep ^host | grep -vE ' (127|:
 _KEEPS_CONNECTION_LIMIT = api(
     "config", lambda config: int(config["postgresql"]["parameters"]["max_connections"]) >= 200
 )
-_PARAMETERS = api(
-    "config", lambda config: [f"{name}={value}" for name, value in config["postgresql"]["parameters"].items()]
-)
 
 
 def _explain_identifier(lab: Lab, answer: str) -> str | None:
@@ -54,10 +51,6 @@ def _explain_identifier(lab: Lab, answer: str) -> str | None:
 
 def _has_forgotten_shop(lab: Lab, node: str) -> bool:
     return lab.etcd.contents(node).keys().isdisjoint(patroni_key("17-shop", name) for name in ("initialize", "config"))
-
-
-def _clusters_with_keys(lab: Lab, node: str) -> list[str]:
-    return sorted({key.split("/")[2] for key in lab.etcd.contents(node) if key.startswith("/postgresql-common/")})
 
 
 CHAPTER = ChapterSpec(
@@ -92,11 +85,7 @@ CHAPTER = ChapterSpec(
             on("e1", _has_forgotten_shop),
             LazyText("A cluster is more than its data directories. Look at what the DCS holds about 17-shop."),
             "patronictl remove",
-            observe=listing(
-                LazyText("the DCS has keys of these clusters: {values}"),
-                "e1",
-                _clusters_with_keys,
-            ),
+            observe=lambda _: tr("Patroni would still wait for a leader of 17-shop"),
         ),
         task(
             "shop-rules",
@@ -105,7 +94,9 @@ CHAPTER = ChapterSpec(
             LazyText("The rules are in the list pg_hba, below bootstrap.dcs. Keep the list's indentation."),
             "- host app app samenet scram-sha-256",
             observe=listing(
-                LazyText("Patroni's file has these rules for remote clients: {values}"), "pg-1", _REMOTE_RULES
+                LazyText("no rule in Patroni's file admits app; its rules for remote clients are: {values}"),
+                "pg-1",
+                _REMOTE_RULES,
             ),
         ),
         task(
@@ -114,11 +105,7 @@ CHAPTER = ChapterSpec(
             on("pg-1", in_shop(_KEEPS_CONNECTION_LIMIT)),
             LazyText('List the cluster 17-shop, and read the column "Pending restart reason".'),
             "patronictl list 17-shop; patronictl edit-config 17-shop -p …",
-            observe=listing(
-                LazyText("parameters in the dynamic configuration: {values}"),
-                "pg-1",
-                lambda lab, node: _PARAMETERS(lab.for_instance("17-shop", 5433), node),
-            ),
+            observe=lambda _: tr("a restart would lower one of the shop's limits"),
         ),
     ),
     challenges=(

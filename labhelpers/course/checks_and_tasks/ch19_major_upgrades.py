@@ -125,7 +125,7 @@ CHAPTER = ChapterSpec(
             LazyText("Changing a role does not end its open sessions. pg_stat_replication lists the subscriber too."),
             "ALTER ROLE; pg_terminate_backend(); pg_current_wal_lsn()",
             observe=listing(
-                LazyText("the old leader shows: {values}"),
+                LazyText("app can still log in or has a session, or the subscriber lags ({values})"),
                 "pg-1",
                 _shop_sql(
                     f"select format('rolcanlogin=%s, sessions=%s, lag=%s', rolcanlogin, ({_APP_SESSIONS}), "

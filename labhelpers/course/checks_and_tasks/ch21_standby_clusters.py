@@ -49,12 +49,7 @@ _IS_STANDBY_LEADER = api("patroni", lambda status: status["role"] == "standby_le
 _PHYSICAL_SLOT_EXISTS = "holds \"select slot_type = 'physical' from pg_replication_slots where slot_name = 'lyon'\""
 _SLOT_IS_GONE = "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'lyon'\""
 
-_SLOTS_IN_PARIS = listing(
-    LazyText("the replication slots in Paris: {values}"),
-    "pg-1 pg-2",
-    "sql 'select slot_name from pg_replication_slots'",
-)
-_ADMITTED_ROLES = "admits app app >/dev/null && echo app; admits rewind postgres >/dev/null && echo rewind"
+_REFUSED_ROLES = "admits app app >/dev/null || echo app; admits rewind postgres >/dev/null || echo rewind"
 
 CHAPTER = ChapterSpec(
     "21",
@@ -76,7 +71,7 @@ CHAPTER = ChapterSpec(
             on("pg-3", "admits app app && admits rewind postgres"),
             LazyText("Compare the pg_hba rules of both clusters for the roles app and rewind."),
             "patronictl edit-config 17-lyon",
-            observe=listing(LazyText("of the roles app and rewind, Lyon admits: {values}"), "pg-3", _ADMITTED_ROLES),
+            observe=listing(LazyText("Lyon refuses the connections of these roles: {values}"), "pg-3", _REFUSED_ROLES),
         ),
         task(
             "paris-writes",
@@ -96,7 +91,7 @@ CHAPTER = ChapterSpec(
             ),
             LazyText("An inactive slot retains WAL. If you drop a permanent slot by SQL, Patroni creates it again."),
             "patronictl edit-config",
-            observe=_SLOTS_IN_PARIS,
+            observe=lambda _: tr("Paris still retains WAL that no node needs"),
         ),
     ),
     challenges=(

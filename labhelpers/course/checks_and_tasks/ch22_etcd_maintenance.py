@@ -91,7 +91,7 @@ CHAPTER = ChapterSpec(
             LazyText("A permission belongs to a role, and a role is granted to a user."),
             "etcdctl user add, user grant-role, role add, role grant-permission --prefix=true",
             observe=listing(
-                LazyText("etcd's users and their roles: {values}"),
+                LazyText("a user, a role or a permission is missing; etcd's users and their roles: {values}"),
                 "e1",
                 "for user in $(etcdctl user list); do etcdctl user get $user | xargs; done",
             ),

@@ -31,7 +31,7 @@ def never_leads(lab: Lab) -> Findings:
         remedy = tr("Patroni does: reload its service.")
         yield Finding("tag-not-in-use", node, observed, f"tags: {TAG}: true", hint, remedy, on_cell(node, reload))
         return
-    observed = tr("its Patroni has no tag {tag}", tag=TAG)
+    observed = tr("this member may still be promoted")
     hint = tr("Which section of the node's own file says what is special about it?")
     remedy = tr("Set {tag} to true below tags in {path}, then reload Patroni.", path=path, tag=TAG)
     command = on_cell(
@@ -54,7 +54,9 @@ CHAPTER = ChapterSpec(
             on("pg-3", api("health", lambda status: status["tags"]["noloadbalance"])),
             LazyText("Look for the tag that makes the health check /replica fail."),
             "noloadbalance; systemctl reload patroni@17-main",
-            observe=listing(LazyText("the tags in effect on pg-3: {values}"), "pg-3", _TAGS),
+            observe=listing(
+                LazyText("pg-3 is down or still in load balancing; its tags in effect: {values}"), "pg-3", _TAGS
+            ),
         ),
     ),
 )

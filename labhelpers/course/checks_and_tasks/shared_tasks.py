@@ -74,8 +74,9 @@ STANDBY = question(
 )
 PAUSED = task(
     "paused",
-    LazyText("All members are in maintenance mode"),
+    LazyText("PostgreSQL would be unaffected if Patroni stopped or lost etcd"),
     on("postgres", api("patroni", lambda status: status["pause"]), THREE_MEMBERS, "log | tail -n 5 | grep PAUSE"),
-    LazyText("patronictl calls it a pause."),
+    LazyText("Patroni has a maintenance mode, which patronictl calls a pause."),
     "patronictl pause --wait",
+    observe=lambda _: tr("at least one Patroni would still stop or demote its PostgreSQL"),
 )

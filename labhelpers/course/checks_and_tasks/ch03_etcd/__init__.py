@@ -125,7 +125,7 @@ _HINTS = {
         tr("Something must be the same on the three nodes, but is not."),
         tr(
             "The token is part of the cluster's identity from the start: another token means another cluster. "
-            "Use the same token everywhere, then look at 03.cluster."
+            "Use the same token everywhere, then run %check."
         ),
     ),
     "config-peer": lambda: (
@@ -161,7 +161,7 @@ def compaction(lab: Lab) -> Findings:
             yield _explain(EtcdFault("config-compaction", node, RETENTION, retention, "1h"))
 
 
-@check("03.cluster", title=LazyText("One cluster of three members with one leader"))
+@check("03.cluster", title=LazyText("The three etcd members form one working cluster"))
 def cluster(lab: Lab) -> Findings:
     """Check that the three etcd members run, answer, and form one cluster with a leader."""
     facts = yield from probe(lab, lab.topology.etcd, state="systemctl is-active etcd", log=LAST_RUN)

@@ -77,13 +77,12 @@ def disabled(lab: Lab) -> Findings:
         by_service = fact["service"] == "enabled"
         by_instance = fact["instance"] == "enabled"
         if by_service or by_instance:
-            enabled_unit = "postgresql" if by_service else unit
-            observed = f"systemctl is-enabled {enabled_unit}: enabled"
+            observed = tr("a systemd unit of PostgreSQL is enabled at boot")
             remedy = tr("Two units can do it: postgresql and {unit}. Disable both.", unit=unit)
             command = on_cell(node, f"systemctl disable postgresql {unit}")
             yield Finding("postgresql-enabled", node, observed, "disabled", hint, remedy, command)
         if fact["active"] in ("active", "activating"):
-            observed = f"systemctl is-active {unit}: {fact['active']}"
+            observed = tr("a systemd unit of PostgreSQL is active")
             first_hint = tr("Which unit do the PostgreSQL processes belong to?")
             remedy = tr("Stop the instance that the package started; Patroni starts its own.")
             command = on_cell(node, f"systemctl disable --now {unit}")
@@ -328,7 +327,11 @@ CHAPTER = ChapterSpec(
                 "patronictl edit-config can read a file. One option merges the file in, another replaces everything."
             ),
             "patronictl edit-config --apply … --force",
-            observe=listing(LazyText("the rules apply to these databases: {values}"), "pg-1", _HBA_DATABASES),
+            observe=listing(
+                LazyText("the rule for app is missing; the rules apply to these databases: {values}"),
+                "pg-1",
+                _HBA_DATABASES,
+            ),
         ),
     ),
     challenges=(

@@ -154,7 +154,9 @@ def orders(lab: Lab) -> Findings:
         yield Finding("orders-missing", leader, error.args[0], tr("the chapter's table orders"), hint, remedy)
         return
     if rows != 1 or keys != 1 or not unique:
-        observed = tr("{rows} rows, {keys} different keys", rows=rows, keys=keys)
+        observed = tr("the table orders would accept the same order twice")
+        if rows != 1:
+            observed = tr("the number of rows in the table orders is {rows}, not 1", rows=rows)
         expected = tr("one row, and a table that refuses another with the same key")
         hint = tr("What could PostgreSQL compare to see that the second attempt is the same order?")
         remedy = tr("Empty the table, give it a primary key, and insert with on conflict do nothing.")

@@ -243,7 +243,7 @@ def start(lab: Lab, name: str) -> RoutingExperiment:
                 idle[route.name].connect()
             except psycopg.Error as error:
                 reason = " ".join(str(error).split())
-                message = LazyText("{route}: no connection ({reason}). Find out why: %check 17.haproxy")
+                message = LazyText("{route}: no connection ({reason}). Run %check to find out why.")
                 raise LabError(message.translate(route=route.title, reason=reason)) from error
         session = experiment.start(lab, name, others=specs)
         on_failure.pop_all()
@@ -252,7 +252,7 @@ def start(lab: Lab, name: str) -> RoutingExperiment:
 
 def _wait_for_haproxy(lab: Lab) -> None:
     """Wait until HAProxy routes only to the leader. Until then, it also connects to the former leader."""
-    description = tr("HAProxy to lead to the leader only (%check 17.haproxy)")
+    description = tr("HAProxy to lead to the leader only (%check shows the cause)")
     wait_until(lambda: haproxy.run(lab).passed, goal=description, timeout=HAPROXY_TIMEOUT_SECONDS, every=1.0)
 
 

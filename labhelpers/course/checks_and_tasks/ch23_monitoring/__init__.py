@@ -108,7 +108,9 @@ CHAPTER = ChapterSpec(
             LazyText("The script must be executable. A frozen node never answers, so set a time limit."),
             "curl -sf -m 3 http://e1:2379/health",
             observe=listing(
-                LazyText("the alert's exit status, with and without a network: {values}"),
+                LazyText(
+                    "the script must exit with 0 now, and fail without a network; its two exit statuses: {values}"
+                ),
                 "backup",
                 '[ -e /etc/alarms/etcd ] && for prefix in "" "unshare --net"; do '
                 "$prefix timeout 4 /etc/alarms/etcd &>/dev/null; echo $?; done",

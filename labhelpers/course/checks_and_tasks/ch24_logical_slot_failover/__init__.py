@@ -113,10 +113,6 @@ def _observe_settings(lab: Lab) -> str:
     return dynamic_setting("ignore_slots")(lab)
 
 
-def _replicas_with_copy(lab: Lab, _: str) -> list[str]:
-    return [node for node, _ in query_rows(lab, ["pg-2", "pg-3"], f"{_LOGICAL} and synced")]
-
-
 CHAPTER = ChapterSpec(
     "24",
     requires=("start.nodes", "start.healthy"),
@@ -162,9 +158,7 @@ CHAPTER = ChapterSpec(
                 "Compare the column synced of pg_replication_slots on both replicas, and read their PostgreSQL logs."
             ),
             "pg_drop_replication_slot()",
-            observe=listing(
-                LazyText("replicas with a synchronised copy of the slot: {values}"), "pg-2", _replicas_with_copy
-            ),
+            observe=lambda _: tr("a replica cannot synchronise the slot"),
         ),
     ),
     challenges=(
