@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.browser, pytest.mark.live]
 
 MAP = """\
 from labhelpers.lab.lab import open_lab
-from labhelpers.jupyter.widgets import partition
+from labhelpers.widgets import partition
 partition.Explorer(open_lab()).show()"""
 PARTITION_MILLISECONDS = 180_000 * timeout_factor()
 
