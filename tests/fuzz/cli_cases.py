@@ -157,7 +157,8 @@ def attempt(command: str) -> Callable[[list[str]], None]:
             if "error" in document:
                 out, err = "", document["error"]
         if exit_status == 0:
-            has_no_checks = command == "check" and "nothing to check in chapter" in out  # such as the glossary, 99
+            # A chapter without checks, such as the glossary (99), is a valid argument.
+            has_no_checks = command == "check" and ("nothing to check in chapter" in out or '"checks": []' in out)
             if command not in MAY_SUCCEED and not asked_for_help and not has_no_checks:
                 raise BrokenError(f"{arguments!r} succeeded: {out[:200]!r}")
             return
