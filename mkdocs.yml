@@ -21,7 +21,7 @@ nav:
       - Simulate your own cluster: simulate.md
       - Teaching a class: trainers.md
       - In a container: container.md
-      - Simulate your cluster: simulate.md
+      - Runbooks: runbooks.md
       - Surprises: surprises.md
       - Patroni's behave suite: behave.md
   - Bugs in Patroni:

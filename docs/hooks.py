@@ -1,4 +1,4 @@
-"""MkDocs hooks that generate the reference pages from the code.
+"""MkDocs hooks that generate the reference pages from the code, and the runbooks from the chapters.
 
 A line ``<!-- generated: NAME ARGUMENT… -->`` in a page is replaced by the result of ``GENERATORS[NAME]``.
 """
@@ -21,6 +21,7 @@ import labhelpers
 PICTURES = Path(__file__).parents[1] / "notebooks" / "pictures"
 MARKER = re.compile(r"^<!-- generated: (.+) -->$", re.MULTILINE)
 SPHINX_ROLE = re.compile(r":(?:attr|class|data|exc|func|meth|mod):(?=<code>)")
+FOLD = re.compile(r"<details><summary>.*</summary>|</details>")
 HELP_COLUMNS = 88
 
 # Help texts are translated when their modules are imported, and the site is in English.
@@ -80,7 +81,26 @@ def _magics() -> Iterator[str]:
                 yield f"## {prefix}{name}\n\n```text\n{text.strip()}\n```"
 
 
-GENERATORS = {"api": _api, "commands": _commands, "errors": _errors, "incidents": _incidents, "magics": _magics}
+def _runbooks() -> Iterator[str]:
+    """Yield the chapters' runbooks, unfolded."""
+    from labhelpers.course.authoring.find_chapters import read_course
+
+    for chapter in read_course():
+        for cell in chapter.cells_in("en"):
+            if "runbook" in cell.metadata.get("tags", ()):
+                heading, text = FOLD.sub("", cell.text).split("\n", 1)
+                title = heading.removeprefix("## Runbook: ")
+                yield f"## {title[0].upper()}{title[1:]}\n\n*From chapter {chapter.number}.*{text}"
+
+
+GENERATORS = {
+    "api": _api,
+    "commands": _commands,
+    "errors": _errors,
+    "incidents": _incidents,
+    "magics": _magics,
+    "runbooks": _runbooks,
+}
 
 
 def on_files(files: Files, config: Any) -> None:

@@ -34,7 +34,18 @@ from tests.support.labs import CHOSEN_LAB
 ROOT = Path(__file__).parents[1]
 RESULTS = ROOT / "test-results"
 
-PARTS_WITH_LAB = ("tour", "wrong_states", "live", "trials", "fresh_machine", "lab", "image", "browser", "smoke")
+PARTS_WITH_LAB = (
+    "tour",
+    "wrong_states",
+    "live",
+    "trials",
+    "runbooks",
+    "fresh_machine",
+    "lab",
+    "image",
+    "browser",
+    "smoke",
+)
 """Folders of ``tests/``, the longest first, so that the parts end at about the same time."""
 PARTS_WITHOUT_LAB = ("simulation", "fuzz", "processes", "unit", "static")
 NOTEBOOK_TOOLS = ("papermill", "nbval")

@@ -45,6 +45,7 @@ jobs:
           - browser
           - wrong_states
           - trials
+          - runbooks
           - image
           - fresh_machine
           - tour
@@ -73,7 +74,7 @@ jobs:
         with:
           # Every part except reader_pace, which would exceed this job's time limit and has the next job.
           arguments: >-
-            papermill nbval tour wrong_states live trials fresh_machine lab image browser smoke
+            papermill nbval tour wrong_states live trials runbooks fresh_machine lab image browser smoke
             simulation fuzz processes unit static fast --all
           seed: ${{ github.run_number }}
 

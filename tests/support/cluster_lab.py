@@ -85,7 +85,7 @@ def trial_lab(name: str | None = None) -> Lab:
     report = incidents.heal(lab)
     assert report.ok, report
     ensure_app(lab)
-    _ensure_rewind(lab)
+    ensure_rewind(lab)
     leader = lab.patroni.wait_for_leader(timeout=60)
     lab.postgres.query(leader, "create table if not exists trial (id serial primary key)")
     return lab
@@ -122,7 +122,7 @@ def ensure_app(lab: Lab) -> None:
         wait_until(partial(_lets_app_in, lab, node), goal=f"the role app to be let in on {node}", timeout=90)
 
 
-def _ensure_rewind(lab: Lab) -> None:
+def ensure_rewind(lab: Lab) -> None:
     """Set up pg_rewind as in chapter 07: the role, its pg_hba entry, and its password in each member's file."""
     topology, entry = lab.topology, "host postgres rewind samenet scram-sha-256"
     leader, entries = lab.patroni.wait_for_leader(timeout=60), lab.patroni.config()["postgresql"]["pg_hba"]

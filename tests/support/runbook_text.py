@@ -1,0 +1,49 @@
+"""Reads the runbooks from the chapters, so that the tests execute the text that a reader sees.
+
+A runbook is a prose cell with the tag ``runbook`` and an anchor ``runbook-NAME``.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from labhelpers.common.i18n import Language
+from labhelpers.course.authoring.find_chapters import read_course
+
+HEADING_OR_BLOCK = re.compile(
+    r"^(?P<level>#{3,4}) (?P<heading>[^\n]+)$|^(?P<caption>[^\n]+)\n\n```bash\n(?P<script>.*?)^```$", re.M | re.S
+)
+
+
+@dataclass(frozen=True)
+class Block:
+    """A terminal block, with the headings above it and the nodes and the user that its caption names."""
+
+    headings: tuple[str, ...]
+    nodes: tuple[str, ...]
+    user: str
+    script: str
+
+
+def runbook_texts(language: Language) -> dict[str, str]:
+    """Return the Markdown of each runbook by its name, such as ``switchover``."""
+    return {
+        cell.id.removeprefix("runbook-"): cell.text
+        for chapter in read_course()
+        for cell in chapter.cells_in(language)
+        if "runbook" in cell.metadata.get("tags", ())
+    }
+
+
+def blocks_of(text: str) -> list[Block]:
+    """Return a runbook's terminal blocks in order."""
+    blocks: list[Block] = []
+    headings: tuple[str, ...] = ()
+    for match in HEADING_OR_BLOCK.finditer(text):
+        if match["heading"]:
+            headings = (*headings[: len(match["level"]) - 3], match["heading"])
+        else:
+            *nodes, user = re.findall(r"`([^`]+)`", match["caption"])
+            blocks.append(Block(headings, tuple(nodes), user, match["script"]))
+    return blocks
