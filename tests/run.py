@@ -86,6 +86,8 @@ def plan(parts: Sequence[str], everything: bool, language: str | None, shard: st
         elif part == READER_PACE:
             chapters = (f"--language={language or 'en'}", f"--shard={shard or '1/1'}")
             jobs.append(Job(part, (f"tests/{part}", "-v", "-rP", *chapters), needs_lab=True))
+        elif part == "runbooks":  # its output has the measured downtimes
+            jobs.append(Job(part, (f"tests/{part}", "-v", "-rP"), needs_lab=True))
         elif part in PARTS_WITH_LAB:
             jobs.append(Job(part, (f"tests/{part}", "-v", *selection), needs_lab=True))
         else:

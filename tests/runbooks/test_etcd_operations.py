@@ -41,7 +41,7 @@ def test_replace_etcd_member(lab: Lab, baseline: Baseline) -> None:
 
 @pytest.mark.parametrize(
     ("lost_members", "recreation"),
-    [(["e1", "e2", "e3"], "Either: recreate etcd empty"), (["e2", "e3"], "Or: restore etcd from a snapshot")],
+    [(["e1", "e2", "e3"], "Option 1: recreate etcd empty"), (["e2", "e3"], "Option 2: restore etcd from a snapshot")],
     ids=["data", "quorum"],
 )
 def test_restore_etcd(lab: Lab, baseline: Baseline, lost_members: list[str], recreation: str) -> None:
