@@ -1,0 +1,161 @@
+"""The runbook converts a standalone server and keeps its settings and its slot, whereas Debian's template does not.
+
+The server is the instance ``17/shop`` on ``pg-2``. It has the unfriendly cluster's parameters, an idle logical slot,
+archiving and its own ``pg_hba.conf`` rules.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import time
+from collections.abc import Collection, Iterator
+from contextlib import closing
+from typing import Any
+
+import pytest
+
+from labhelpers.lab.lab import Lab
+from tests.runbooks.cluster_state import LOGICAL_SLOT, changes, primary_state, psql
+from tests.runbooks.execute import Runbook
+from tests.runbooks.unfriendly_cluster import PARAMETERS
+from tests.runbooks.writing_client import TABLE, WritingClient
+
+pytestmark = pytest.mark.live
+
+ARCHIVE = "/var/lib/postgresql/shop_archive"
+SHOP_PARAMETERS = PARAMETERS | {"archive_mode": "on", "archive_command": f"cp %p {ARCHIVE}/%f"}
+APP_RULE = "host app app samenet scram-sha-256"
+CREATE_SHOP = f"""
+set -e
+pg_createcluster 17 shop -p 5433 -o listen_addresses='*'
+echo "$SETTINGS" > /etc/postgresql/17/shop/conf.d/shop.conf
+printf '%s\\n' '{APP_RULE}' 'host all all all reject' >> /etc/postgresql/17/shop/pg_hba.conf
+install -d -o postgres -g postgres {ARCHIVE}
+systemctl start postgresql@17-shop
+sudo -iu postgres psql -qp 5433 -v ON_ERROR_STOP=1 <<SQL
+create role app login password '$APP_PASSWORD';
+create database app owner app;
+\\c app
+create table {TABLE} (id integer primary key);
+alter table {TABLE} owner to app;
+select pg_create_logical_replication_slot('{LOGICAL_SLOT}', 'test_decoding');
+SQL
+"""
+
+CHANGED_BY_THE_RESTART = {
+    "cluster_name",  # Patroni's scope
+    "logging_collector",  # Debian's template, because pg_ctlcluster no longer redirects the log
+    "unix_socket_directories",  # the same directory, with a trailing slash in Debian's template
+    "wal_log_hints",  # for pg_rewind
+}
+CHANGED_AT_ONCE = {
+    "log_directory",  # with log_filename, the file to which pg_ctlcluster redirected the log
+    "log_filename",
+    "wal_keep_size",  # Patroni does not accept 0
+    "hot_standby_feedback",  # Patroni turns it on if there is a permanent logical slot
+}
+
+
+@pytest.fixture
+def shop(lab: Lab) -> Iterator[Lab]:
+    # The unfriendly cluster's loop_wait, which only makes the tests faster.
+    lab.nodes.run(["pg-1", "pg-2"], "sed -i 's/loop_wait: 10/loop_wait: 2/' /etc/patroni/config.yml.in")
+    settings = "".join(f"{name} = '{value}'\n" for name, value in SHOP_PARAMETERS.items())
+    lab.nodes["pg-2"].run(CREATE_SHOP, env={"SETTINGS": settings, "APP_PASSWORD": lab.secret("app")})
+    with closing(lab.for_instance("17-shop", 5433)) as shop:
+        yield shop
+
+
+@pytest.fixture
+def client(shop: Lab) -> Iterator[WritingClient]:
+    with WritingClient(shop.postgres.conninfo(["pg-2"])) as client:
+        yield client
+
+
+def _assert_intact(shop: Lab, client: WritingClient, before: dict[str, Any], changed: Collection[str] = ()) -> None:
+    """Assert that no commit is lost, not even for the slot, that WAL is archived, and that only ``changed`` differs."""
+    assert not client.lost()  # opens a new connection, and so also checks pg_hba.conf
+    differences = changes(before, primary_state(shop, "pg-2"))
+    assert set(differences) == set(changed), differences
+    numbers = set(client.acknowledged.copy())
+    decoded = psql(shop, "pg-2", f"select data from pg_logical_slot_peek_changes('{LOGICAL_SLOT}', null, null)")
+    assert not numbers - set(map(int, re.findall(rf"{TABLE}: INSERT: id\[integer\]:(\d+)", decoded)))
+    segment = psql(shop, "pg-2", "select pg_walfile_name(pg_switch_wal() - 1)")
+    shop.nodes["pg-2"].run(f"until test -f {ARCHIVE}/{segment}; do sleep 0.2; done")
+
+
+def _pending_restart(shop: Lab) -> set[str]:
+    status = json.loads(shop.nodes["pg-2"].run("curl -s pg-2:8009/patroni").stdout)
+    return set(status.get("pending_restart_reason", ()))
+
+
+def _started_at_boot(shop: Lab) -> set[str]:
+    units = shop.nodes["pg-2"].run("systemctl show -P Wants multi-user.target postgresql.service").stdout.split()
+    return {unit.partition("@")[0] for unit in units if unit.endswith("@17-shop.service")}
+
+
+def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
+    def print_downtime(step: str, since: float) -> None:
+        print(f"Downtime of {step}: the client waited for at most {client.longest_wait_seconds(since):.1f} s")
+
+    def start_time() -> str:
+        return psql(shop, "pg-2", "select pg_postmaster_start_time()")
+
+    shop.nodes["pg-1"].run("pg_createcluster 17 shop -p 5433")  # a leftover, with another system identifier
+    before, started, since = primary_state(shop, "pg-2"), start_time(), time.time()
+    runbook = Runbook(lab, "convert-standalone")
+
+    runbook.run("Preconditions", "Prepare the configuration", "Start Patroni")
+    assert _pending_restart(shop) == CHANGED_BY_THE_RESTART
+    assert _started_at_boot(shop) == {"patroni"}
+    runbook.run("Add a replica")
+    _assert_intact(shop, client, before, CHANGED_AT_ONCE)
+    assert start_time() == started
+    print_downtime("the takeover", since)
+
+    since = time.time()
+    runbook.run("Restart PostgreSQL", "Verification")
+    _assert_intact(shop, client, before, CHANGED_AT_ONCE | CHANGED_BY_THE_RESTART)
+    assert not _pending_restart(shop)
+    assert not shop.nodes["pg-2"].try_run("systemctl is-active postgresql@17-shop").ok
+    assert not changes(before, primary_state(shop, "pg-1")).keys() & {*SHOP_PARAMETERS, f"slot {LOGICAL_SLOT}"}
+    shop.nodes["pg-1"].run(
+        f"grep -x '{APP_RULE}' /etc/postgresql/17/shop/pg_hba.conf && test -d /var/lib/postgresql/17/shop.old/base"
+    )
+    print_downtime("the restart", since)
+
+    since = time.time()
+    runbook.run("Rollback")
+    _assert_intact(shop, client, before)
+    assert psql(shop, "pg-2", "select slot_name from pg_replication_slots") == LOGICAL_SLOT
+    assert _started_at_boot(shop) == {"postgresql"}
+    assert not shop.nodes["e1"].run("etcdctl get --prefix --keys-only /postgresql-common/17-shop/").stdout.strip()
+    print_downtime("the rollback", since)
+
+
+def test_old_procedure_for_a_conversion_resets_settings_and_drops_the_slot(shop: Lab, client: WritingClient) -> None:
+    """Until version 0.2.0, chapter 18 added only the application's rule to Debian's file, and advised a restart."""
+    before = primary_state(shop, "pg-2")
+    psql(shop, "pg-2", "create user replicator replication password 'rep-pass'")
+    shop.nodes["pg-2"].run(
+        f"""set -e
+        pg_createconfig_patroni 17 shop
+        sed -i '/^      pg_hba:/a\\      - {APP_RULE}' /etc/patroni/17-shop.yml
+        systemctl start patroni@17-shop
+        until curl -sf -o /dev/null pg-2:8009/primary; do sleep 0.5; done
+        while test -d /var/lib/postgresql/17/shop/pg_replslot/{LOGICAL_SLOT}; do sleep 0.5; done
+        patronictl -c /etc/patroni/17-shop.yml restart 17-shop pg-2 --force"""
+    )
+    client.wait_for_commits()
+    differences = changes(before, primary_state(shop, "pg-2"))
+    print(f"The old procedure changed {differences}")
+    expected = {
+        "max_connections": ("150", "100"),
+        "max_locks_per_transaction": ("128", "64"),
+        "max_prepared_transactions": ("10", "0"),
+        "max_worker_processes": ("12", "8"),
+        "wal_level": ("logical", "replica"),
+        f"slot {LOGICAL_SLOT}": ("logical test_decoding app", None),
+    }
+    assert {name: differences.get(name) for name in expected} == expected
