@@ -1,0 +1,179 @@
+"""The major upgrade and its rollback lose no commit, not even for the logical slot's consumer, and keep the settings.
+
+The unfriendly cluster is built once more, on PostgreSQL 15, as the second instance ``15-shop`` of chapter 19.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from contextlib import closing
+
+import pytest
+
+from labhelpers.lab.lab import Lab
+from labhelpers.lifecycle.fetch_upgrade_packages import DIRECTORY, provide
+from tests.runbooks import unfriendly_cluster
+from tests.runbooks.cluster_state import LOGICAL_SLOT, Baseline, changes, cluster_state, psql
+from tests.runbooks.execute import Runbook
+from tests.runbooks.writing_client import TABLE, WritingClient
+
+pytestmark = pytest.mark.live
+
+PORT = 5433
+CONSUMED = "/var/lib/postgresql/consumed_changes"
+CONTAIN_THE_VERSION = {
+    "cluster_name",
+    "config_file",
+    "data_directory",
+    "external_pid_file",
+    "hba_file",
+    "ident_file",
+    "log_filename",
+}
+DYNAMIC_CONFIGURATION = {
+    **unfriendly_cluster.PATRONI_SETTINGS,
+    "loop_wait": 1,
+    "check_timeline": True,
+    "postgresql": {
+        "use_pg_rewind": True,
+        "parameters": {
+            **unfriendly_cluster.PARAMETERS,
+            "archive_mode": "on",
+            "archive_command": "pgbackrest --stanza=shop archive-push %p",
+            "checkpoint_completion_target": 0,  # a replica's copy starts at once
+            # initdb takes these from the environment, which differs between a shell and Patroni's service.
+            **dict.fromkeys(["lc_messages", "lc_monetary", "lc_numeric", "lc_time"], "C"),
+        },
+        "pg_hba": [
+            "local all all peer",
+            "host all app,rewind samenet scram-sha-256",
+            "host replication replicator all scram-sha-256",
+        ],
+    },
+}
+"""Not in ``bootstrap.dcs``, so that version 17 gets it only if the runbook carries it over."""
+
+INSTALL = f"""
+set -e
+DEBIAN_FRONTEND=noninteractive apt-get install -y -q {DIRECTORY}/postgresql-15/*.deb
+pg_createconfig_patroni --force --port={PORT} 15 shop
+sed -i '/^# *rewind:/,/password:/ s/^#//' /etc/patroni/15-shop.yml
+"""
+STANZA = f"\n[shop]\npg1-path=/var/lib/postgresql/15/shop\npg1-port={PORT}\n"
+SCHEMA = r"""
+create user replicator replication password 'rep-pass';
+create user rewind password 'rewind-pass';
+grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
+  pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to rewind;
+create user app password :'password';
+create database app owner app;
+\c app
+create extension amcheck;
+create collation fr (provider = icu, locale = 'fr');
+create table orders (customer text collate fr unique) with (autovacuum_enabled = off);
+insert into orders select generate_series(1, 1000);
+"""
+CREATE_LEADER = f"""
+set -e
+pg_createcluster 15 shop -p {PORT} --locale C.UTF-8 --start-conf manual
+pg_ctlcluster 15 shop start < /dev/null
+psql -Xq -p {PORT} -v ON_ERROR_STOP=1 -v password="$APP_PASSWORD" <<< "$SCHEMA"
+pg_ctlcluster 15 shop stop
+echo "$CONFIGURATION" > ~/15/shop/patroni.dynamic.json
+pgbackrest --stanza shop --no-online stanza-create
+"""
+START_CONSUMER = f"""
+systemd-run --unit consumer --uid postgres /usr/lib/postgresql/17/bin/pg_recvlogical -p {PORT} -d app \
+  --slot {LOGICAL_SLOT} --start --file {CONSUMED} --fsync-interval 1 --status-interval 1
+"""
+INDEX_FILE = "select pg_relation_filenode('orders_customer_key')"
+COLLATION_IS_CURRENT = "select collversion = pg_collation_actual_version(oid) from pg_collation where collname = 'fr'"
+OUTDATED_EXTENSIONS = "select name from pg_available_extensions where installed_version <> default_version"
+
+
+@pytest.fixture
+def old(lab: Lab) -> Iterator[Baseline]:
+    """The unfriendly cluster on version 15, with a client that writes and a consumer that reads the slot."""
+    provide(lab, "postgresql-15")
+    lab.nodes.run(["postgres"], INSTALL, timeout=300)
+    lab.nodes.run(["postgres", "backup"], "cat >> /etc/pgbackrest.conf", input=STANZA)
+    variables = {
+        "APP_PASSWORD": lab.secret("app"),
+        "SCHEMA": SCHEMA,
+        "CONFIGURATION": json.dumps(DYNAMIC_CONFIGURATION),
+    }
+    lab.nodes["pg-2"].run(CREATE_LEADER, user="postgres", login=True, env=variables)
+    with closing(lab.for_instance("15-shop", PORT)) as shop:
+        lab.nodes["pg-2"].run("systemctl enable --now patroni@15-shop")
+        shop.patroni.wait_for_leader("pg-2")
+        lab.nodes.run(["pg-1", "pg-3"], "systemctl enable --now patroni@15-shop")
+        unfriendly_cluster.add_table_and_slot(shop)
+        lab.nodes["pg-2"].run(START_CONSUMER)
+        with WritingClient(shop.postgres.conninfo(attributes="read-write")) as client:
+            unfriendly_cluster.make_pg_1_stale(shop, client)
+            yield Baseline(shop, client)
+
+
+def _upgrade_until_checked(lab: Lab) -> Runbook:
+    """Execute the runbook as far as a rollback loses nothing."""
+    runbook = Runbook(lab, "major-upgrade")
+    runbook.run("Preconditions", "Block the application and drain the slot")
+    lab.nodes["pg-2"].run("systemctl stop consumer")
+    runbook.run(
+        "Upgrade the leader", "Add a replica", "Update extensions, indexes and statistics", "Check before clients write"
+    )
+    return runbook
+
+
+def _assert_no_commit_lost(shop: Lab, leader: str, client: WritingClient) -> None:
+    """Assert that each acknowledged row is in the table, and was either consumed or is still in the slot."""
+    assert not client.lost()
+    numbers = set(client.acknowledged.copy())
+    decoded = shop.nodes["pg-2"].run(f"cat {CONSUMED}").stdout
+    decoded += psql(shop, leader, f"select data from pg_logical_slot_peek_changes('{LOGICAL_SLOT}', null, null)")
+    assert not numbers - set(map(int, re.findall(rf"{TABLE}: INSERT: id\[integer\]:(\d+)", decoded)))
+
+
+def _backed_up_versions(lab: Lab) -> list[str]:
+    """Return the PostgreSQL version of each backup, the oldest first."""
+    output = lab.nodes["backup"].run("pgbackrest --stanza shop --output json info", user="postgres").stdout
+    (stanza,) = json.loads(output)
+    versions = {database["id"]: database["version"] for database in stanza["db"]}
+    return [versions[backup["database"]["id"]] for backup in stanza["backup"]]
+
+
+def test_major_upgrade(lab: Lab, old: Baseline) -> None:
+    index_file = psql(old.lab, "pg-2", INDEX_FILE)
+    assert psql(old.lab, "pg-2", "show server_version_num").startswith("15")
+    runbook = _upgrade_until_checked(lab)
+
+    with closing(lab.for_instance("17-shop", PORT)) as new:
+        assert psql(new, "pg-2", "show server_version_num").startswith("17")
+        assert psql(new, "pg-2", "select rolcanlogin from pg_roles where rolname = 'app'") == "f"
+        assert psql(new, "pg-2", INDEX_FILE) != index_file  # pg_upgrade keeps this number, and REINDEX changes it
+        assert psql(new, "pg-2", COLLATION_IS_CURRENT) == "t"
+        assert not psql(new, "pg-2", OUTDATED_EXTENSIONS)
+        assert psql(new, "pg-2", "select attname from pg_stats where tablename = 'orders'") == "customer"
+
+        runbook.run("Let the application back in", "Finish")
+        new.patroni.wait_for_healthy()
+        _assert_no_commit_lost(new, "pg-2", old.client)
+        in_one_version_only = {
+            name
+            for name, values in changes(old.state, cluster_state(new)).items()
+            if None in values and not name.startswith(("dcs.", "slot "))
+        }
+        old.lab = new
+        old.assert_same_configuration("pg-2", changed=CONTAIN_THE_VERSION | in_one_version_only)
+    assert _backed_up_versions(lab) == ["15", "17"]
+
+
+def test_major_upgrade_is_rolled_back(lab: Lab, old: Baseline) -> None:
+    _upgrade_until_checked(lab).run("Rollback")
+    old.lab.patroni.wait_for_healthy()
+    assert psql(old.lab, "pg-3", "show server_version_num").startswith("15")
+    _assert_no_commit_lost(old.lab, "pg-3", old.client)
+    old.assert_same_configuration("pg-3")
+    assert _backed_up_versions(lab) == ["15", "15"]
