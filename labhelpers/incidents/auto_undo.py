@@ -44,6 +44,7 @@ from labhelpers.lab.clients.http_access_to_patroni_and_etcd import ANYBODY
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
 from labhelpers.lab.nodes.host_root_commands import as_root
+from labhelpers.simulation.patroni_settings import Settings
 
 LOOK_EVERY_SECONDS = 1.0
 RETRY_SECONDS = 5.0
@@ -55,7 +56,7 @@ A command of the dead process may still be running. If the incident were undone 
 fault would stay.
 """
 START_SECONDS = 30.0
-"""The time that the process may take to start and hold its lock (measured: 0.6 s, and 4 s on a busy machine)."""
+"""The time that the process may take to start and hold its lock. It needs a few seconds on a busy machine."""
 LOCK_PURPOSE = "auto_undo"
 """The name of the automatic undo in its lock."""
 SECOND_ONE_SECONDS = 2.0
@@ -300,9 +301,10 @@ def _take_lock(path: Path) -> IO[bytes] | None:
 
 def _import_all() -> None:
     """Import everything that undoing and healing need, because the clone may be moved or deleted during an incident."""
-    for module in ("fabric.runners", "msgspec", "paramiko"):
+    for module in ("fabric.runners", "msgspec", "paramiko", "patroni.tags", "psycopg"):
         import_module(module)
     _ = ANYBODY.client
+    Settings.from_config({"ttl": 30})  # imports the modules of Patroni that read a configuration
 
 
 def run(name: str) -> None:

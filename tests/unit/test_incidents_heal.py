@@ -801,3 +801,22 @@ def test_warning_is_a_note_of_a_healthy_cluster(engine: Engine, driver: Scripted
     driver.cluster.ails = [Problem("archiving-fails", "pg-1", "WAL archiving fails", is_warning=True)]
     report = heal(engine)
     assert report.ok and report.notes == ["pg-1: WAL archiving fails"]
+
+
+HEALING_IMPORTS = """
+import sys
+from labhelpers.incidents import auto_undo
+from labhelpers.simulation.patroni_settings import Settings, may_lead
+
+auto_undo._import_all()
+loaded = set(sys.modules)
+import psycopg.conninfo, psycopg.errors
+Settings.from_config({"ttl": 20}), may_lead({"nofailover": True})
+print(sorted(set(sys.modules) - loaded))
+"""
+
+
+def test_automatic_undo_has_imported_what_the_health_check_after_healing_needs() -> None:
+    """The clone may be gone by then. ``tests/live/test_incidents.py`` removes it."""
+    process = subprocess.run([sys.executable, "-c", HEALING_IMPORTS], capture_output=True, text=True, check=True)
+    assert process.stdout == "[]\n"
