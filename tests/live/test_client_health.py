@@ -160,6 +160,12 @@ def test_pending_restart_is_shown_with_its_reason(lab: Lab, leader: str) -> None
     edit = f"{PATRONICTL} edit-config --force -p max_locks_per_transaction="
     with fault(lab, leader, f"{edit}65", f"{edit}null", "pending-restart") as problem:
         assert "max_locks_per_transaction" in problem.text and failed_keys(lab) == []
+        # A member that has read the change could otherwise report it after the undo, in the next test.
+        wait_until(
+            lambda: all(member.pending_restart for member in lab.patroni.cluster().members),
+            goal="a pending restart on every member",
+            timeout=30,
+        )
 
 
 def test_pending_restart_that_patroni_does_not_know_of_is_shown(lab: Lab, replica: str) -> None:

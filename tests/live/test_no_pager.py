@@ -21,6 +21,7 @@ QUERY = "psql -c 'select generate_series(1, 100)'"
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     lab = cluster_lab()
+    lab.patroni.wait_for_healthy()  # a member that an earlier test has restarted would change the fingerprint
     yield lab
     lab.close()
 
