@@ -44,7 +44,7 @@ from labhelpers.lab.clients.http_access_to_patroni_and_etcd import ANYBODY
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
 from labhelpers.lab.nodes.host_root_commands import as_root
-from labhelpers.simulation.patroni_settings import Settings
+from labhelpers.simulation.patroni_settings import dynamic_configuration
 
 LOOK_EVERY_SECONDS = 1.0
 RETRY_SECONDS = 5.0
@@ -301,10 +301,10 @@ def _take_lock(path: Path) -> IO[bytes] | None:
 
 def _import_all() -> None:
     """Import everything that undoing and healing need, because the clone may be moved or deleted during an incident."""
-    for module in ("fabric.runners", "msgspec", "paramiko", "patroni.tags", "psycopg"):
+    for module in ("fabric.runners", "msgspec", "paramiko", "patroni.global_config", "patroni.tags", "psycopg"):
         import_module(module)
     _ = ANYBODY.client
-    Settings.from_config({"ttl": 30})  # imports the modules of Patroni that read a configuration
+    dynamic_configuration({})  # imports the modules of Patroni that read a configuration
 
 
 def run(name: str) -> None:
