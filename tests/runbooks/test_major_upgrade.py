@@ -109,6 +109,8 @@ def old(lab: Lab) -> Iterator[Baseline]:
         lab.nodes["pg-2"].run("systemctl enable --now patroni@15-shop")
         shop.patroni.wait_for_leader("pg-2")
         lab.nodes.run(["pg-1", "pg-3"], "systemctl enable --now patroni@15-shop")
+        # A replica copied after the slot's creation lacks its WAL, and Patroni would restart it again and again.
+        shop.patroni.wait_for_healthy("pg-1", "pg-2", "pg-3", timeout=90)
         unfriendly_cluster.add_table_and_slot(shop)
         lab.nodes["pg-2"].run(START_CONSUMER)
         with WritingClient(shop.postgres.conninfo(attributes="read-write")) as client:
