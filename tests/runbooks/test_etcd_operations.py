@@ -81,9 +81,9 @@ def test_old_procedure_for_an_empty_etcd_loses_commits(lab: Lab, baseline: Basel
     lab.nodes.run(["etcd"], LOSE_DATA)
     lab.nodes.run(["etcd"], "sed -i \"s/STATE='existing'/STATE='new'/\" /etc/default/etcd && systemctl start etcd")
     _wait_for_demotion(lab)
-    for node in lab.topology.postgres:
-        lab.nodes[node].run("systemctl restart patroni@17-main")
-    assert lab.patroni.wait_for_leader() == "pg-1"
+    lab.nodes["pg-1"].run("systemctl restart patroni@17-main")
+    lab.patroni.wait_for_leader("pg-1")  # it takes seconds, in which a person logs in to the next node
+    lab.nodes.run(["pg-2", "pg-3"], "systemctl restart patroni@17-main")
     lost = baseline.client.lost()
     print(f"The old procedure lost {len(lost)} acknowledged commits.")
     assert lost
