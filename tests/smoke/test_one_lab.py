@@ -130,5 +130,9 @@ def test_button_in_jupyterlab_freezes_a_node(lab: Lab, tmp_path: Path) -> None:
         page.locator(".workshop-menu button.workshop-incident-etcd-node-lost").click()
         frozen_chip = page.locator(".workshop-chip.frozen")
         expect(frozen_chip).to_have_count(1, timeout=jupyterlab.PATIENCE_MILLISECONDS)
-        [node] = [node for node in lab.topology.etcd if cluster_lab.lxc_state(lab, node) == "FROZEN"]
+        [node] = wait_until(
+            lambda: [node for node in lab.topology.etcd if cluster_lab.lxc_state(lab, node) == "FROZEN"],
+            goal="LXC to report a frozen etcd node",
+            timeout=20,
+        )
         expect(frozen_chip).to_contain_text(node)
