@@ -82,8 +82,7 @@ class Account:
                 counted_on=node,
             )
             if self.lost_within_seconds:
-                duration, pace = seconds(self.lost_within_seconds), round(lost / self.lost_within_seconds)
-                text += tr(" ({took} at {pace} commits a second)", took=duration, pace=number(pace))
+                text += tr(" (first to last: {duration})", duration=seconds(self.lost_within_seconds))
             if self.lost_still_on:
                 # The node is not named: finding it is a task of chapter 07.
                 text += tr("; another node still has {kept} of them", kept=number(max(self.lost_still_on.values())))

@@ -62,7 +62,7 @@ def test_lost_rows_that_were_read_are_counted() -> None:
     readings = [Reading(0.5, "app", 50, "pg-1"), Reading(0.5, "app", 51, "pg-1"), Reading(0.5, "other", 60, "pg-1")]
     account = account_for("app", attempts, {"pg-2": {"app": range(1, 51)}}, "pg-2", readings)
     assert (len(account.lost), account.lost_were_read) == (51, 1)
-    assert "(500 ms at 102 commits a second)" in account.sentence()
+    assert "(first to last: 500 ms)" in account.sentence()
     assert "1 of the lost rows had already been read by a client" in str(report(attempts, [account], None, None))
 
 
