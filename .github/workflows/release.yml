@@ -26,7 +26,7 @@ jobs:
 
   image:
     name: Image for ${{ matrix.architecture }}
-    needs: check
+    needs: chapters  # nothing is published of a version whose chapters fail
     # Native runners: the build runs the nodes' own programs.
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
