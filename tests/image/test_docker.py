@@ -122,6 +122,8 @@ def test_compose_keeps_the_link_the_lab_and_the_answers(tmp_path: Path) -> None:
             page.reload()
             expect(page.locator(NOTEBOOK)).to_contain_text(ANSWER)
             assert "pg-1" in docker.run(*WORKSHOP, "ssh", "pg-1", "grep ^name /etc/patroni/17-main.yml")
+            shutil.copy(clone_root() / "tests/simulation/patroni.yml", MINE)
+            assert "primary-frozen" in docker.run(*WORKSHOP, "simulate", "/notebooks/patroni.yml")
 
         docker.run("docker", "compose", "down", "--volumes")
     assert ANSWER in CHAPTER.read_text(encoding="utf-8")
