@@ -25,6 +25,7 @@ nav:
   - Guides:
       - Write your own experiment: experiment.md
       - Simulate your own cluster: simulate.md
+      - How accurate the simulator is: simulator-accuracy.md
       - Teaching a class: trainers.md
       - Batches, slides and the book: batches.md
       - Runbooks: runbooks.md

@@ -1,9 +1,9 @@
 """All benchmarks in one run, with one report: ``python -m benchmarks [--only NAME…] [--loss] [--report FILE]``.
 
-``lab``, ``labs``, ``goto``, ``recording`` and ``kernels`` one after another (about half an hour), as BENCHMARKS.md has
+``lab``, ``sizing``, ``goto`` and ``newcomer`` one after another (about half an hour), as BENCHMARKS.md has
 them; ``loss``, which takes more than an hour, where ``--loss`` or ``--only loss`` asks for it. One that fails is told
 in the report, and the others still run. The report is Markdown on stdout, and in FILE after each benchmark; exit
-status 1 if one failed or missed its target. Each makes its own labs (test-bench, test-side-1, …) and removes them.
+status 1 if one failed or missed its target. Each makes its own lab, and removes it.
 """
 
 from __future__ import annotations
@@ -42,10 +42,9 @@ class Benchmark:
 
 BENCHMARKS = (
     Benchmark("lab", "How long a lab takes", ("--runs", "3", "--from-nothing")),
-    Benchmark("labs", "Several labs on one machine"),
+    Benchmark("sizing", "Memory and processor for one trainee"),
     Benchmark("goto", "How long a return takes", ("--resets", "20")),
-    Benchmark("recording", "What watching costs"),
-    Benchmark("kernels", "Whether kernels start"),
+    Benchmark("newcomer", "The first start on a bare machine"),
     Benchmark("loss", "What a failover loses", long=True),
 )
 

@@ -19,8 +19,8 @@ from labhelpers.simulation.predicted_outcome import UNNOTICED_SECONDS, Predictio
 from labhelpers.simulation.trace import Outcome, OutcomeKind, Trace
 
 LATER_SECONDS = 0.5
-"""Seconds that a real client's pace and login may add to a simulated time. ``BENCHMARKS.md`` says how often the lab's
-times were inside the interval."""
+"""Seconds that a real client's pace and login may add to a simulated time. ``docs/simulator-accuracy.md`` says how
+often the lab's times were inside the interval."""
 
 _Run = TypeVar("_Run", Outcome, Trace)
 

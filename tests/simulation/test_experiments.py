@@ -9,7 +9,7 @@ import pytest
 from tests.support.recorded_experiments import EXPERIMENTS, Result, read_results
 
 KNOWN_MISSES = {("sender-timeout-standby-frozen", "4.3"): "4.3 s, not 5-12 s"}
-"""The runs whose time was outside the prediction, by experiment and seconds. ``BENCHMARKS.md`` reports them."""
+"""The runs outside the predicted time, by experiment and seconds. ``docs/simulator-accuracy.md`` reports them."""
 
 
 @pytest.mark.parametrize("result", read_results(), ids=lambda result: result.experiment)

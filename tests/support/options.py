@@ -8,17 +8,12 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.paths import validate_lab_name
 
 
-def lab_name(text: str) -> str:
-    """The value of ``--lab``, for argparse."""
-    try:
-        return validate_lab_name(text)
-    except UsageError as error:
-        raise argparse.ArgumentTypeError(str(error)) from None
-
-
 def lab_to_break(text: str) -> str:
     """The value of ``--lab`` for a command that destroys the lab."""
-    name = lab_name(text)
+    try:
+        name = validate_lab_name(text)
+    except UsageError as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
     if not name.startswith("test"):
         raise argparse.ArgumentTypeError("this takes a lab apart: only one whose name begins with 'test'")
     return name

@@ -1,8 +1,7 @@
 """Polls every machine of a class over SSH for the state of its lab and its trainee's progress.
 
-A trainer looks at this all day, so it has to come within seconds. Ansible can't do that: for a hundred machines it
-needs 5 s of this machine's processor at each poll. Fabric, with its connections kept open, needs half a second. So this
-module does not use a playbook. (``BENCHMARKS.md``, "A whole class at a glance")
+A trainer looks at this all day, so it has to come within seconds. This module does not use a playbook, because Ansible
+starts a process for each machine at each poll. Fabric keeps its connections open in one process.
 """
 
 from __future__ import annotations
