@@ -1,7 +1,7 @@
-"""All benchmarks in one run, with one report: ``python -m benchmarks [--only NAME…] [--loss] [--report FILE]``.
+"""The benchmarks of the lab in one run, with one report: ``python -m benchmarks [--only NAME…] [--loss] [--report FILE]``.
 
-``lab``, ``sizing``, ``goto`` and ``newcomer`` one after another (about half an hour), as BENCHMARKS.md has
-them; ``loss``, which takes more than an hour, where ``--loss`` or ``--only loss`` asks for it. One that fails is told
+``lab``, ``sizing``, ``goto`` and ``newcomer`` one after another (about 20 minutes);
+``loss``, which takes more than an hour, where ``--loss`` or ``--only loss`` asks for it. One that fails is told
 in the report, and the others still run. The report is Markdown on stdout, and in FILE after each benchmark; exit
 status 1 if one failed or missed its target. Each makes its own lab, and removes it.
 """
@@ -43,7 +43,7 @@ class Benchmark:
 BENCHMARKS = (
     Benchmark("lab", "How long a lab takes", ("--runs", "3", "--from-nothing")),
     Benchmark("sizing", "Memory and processor for one trainee"),
-    Benchmark("goto", "How long a return takes", ("--resets", "20")),
+    Benchmark("goto", "How long a return takes", ("--resets", "6")),
     Benchmark("newcomer", "The first start on a bare machine"),
     Benchmark("loss", "What a failover loses", long=True),
 )

@@ -1,8 +1,8 @@
 """How much of a machine does a trainee need? ``python -m benchmarks.sizing [--chapter 07]``
 
 A new lab is brought to the chapter's start, with JupyterLab running. The benchmark measures it idle for half a minute,
-and then while the chapter runs as a batch. It counts the whole machine's memory and processor time, so **nothing else
-may run**. The trainee's browser is not counted. Prints a Markdown table.
+and then while the chapter runs as a batch. It counts the whole machine's memory and processor time, so nothing else
+may run. The trainee's browser is not counted. Prints a Markdown table.
 """
 
 from __future__ import annotations
@@ -93,7 +93,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     finally:
         destroy(LAB)
     print("| a lab with JupyterLab | memory, peak | cores, mean |\n|---|--:|--:|")
-    for phase, usage in (("idle", idle), (f"while chapter {chapter} runs", working)):
+    for phase, usage in (("idle, with no notebook open", idle), (f"while chapter {chapter} runs", working)):
         print(f"| {phase} | {(usage.peak_bytes - bytes_before) / 1e9:.2f} GB | {usage.cores:.2f} |")
     print(f"\nAfterwards the lab and its snapshots take {disk_bytes / 1e9:.1f} GB of disk, without the image.")
     return 0

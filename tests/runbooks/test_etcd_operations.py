@@ -67,7 +67,7 @@ def test_restore_etcd(lab: Lab, baseline: Baseline, lost_members: list[str], rec
 
 
 def test_old_procedure_for_an_empty_etcd_loses_commits(lab: Lab, baseline: Baseline) -> None:
-    """Until version 0.2.0, chapter 22 recreated etcd as it was, and restarted Patroni on pg-1, pg-2 and pg-3."""
+    """A draft of chapter 22 recreated etcd as it was, and restarted Patroni on pg-1, pg-2 and pg-3."""
     lab.nodes["e1"].run(
         """export ETCDCTL_ENDPOINTS=e1:2379,e2:2379,e3:2379
         for election in 1 2 3 4 5; do

@@ -133,7 +133,7 @@ def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
 
 
 def test_old_procedure_for_a_conversion_resets_settings_and_drops_the_slot(shop: Lab, client: WritingClient) -> None:
-    """Until version 0.2.0, chapter 18 added only the application's rule to Debian's file, and advised a restart."""
+    """A draft of chapter 18 added only the application's rule to Debian's file, and advised a restart."""
     before = primary_state(shop, "pg-2")
     psql(shop, "pg-2", "create user replicator replication password 'rep-pass'")
     shop.nodes["pg-2"].run(
