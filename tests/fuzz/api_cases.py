@@ -122,6 +122,7 @@ def _nodes(lab: Lab) -> dict[str, Any]:
         "containers.freeze": (lab.containers.freeze, (node,)),
         "containers.unfreeze": (lab.containers.unfreeze, (node,)),
         "containers.start": (lab.containers.start, (node,)),
+        "containers.why_stopped": (lab.containers.why_stopped, (no_node,)),
         "containers.stop": (lambda name, bound: lab.containers.stop(name, timeout=bound), (node, numbers)),
         "containers.kill": (lab.containers.kill, (node,)),
         "containers.hold": (lab.containers.hold, (node,)),

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from labhelpers.lab.lab import Lab
 from tests.fuzz import api_cases
 from tests.fuzz.public import EXCUSED, public_functions
 from tests.support.scripted_lab import topology
 
 
+@pytest.mark.fast  # so that a new function is noticed when it is added
 def test_each_public_function_is_tried_or_excused() -> None:
     target_names = {name.split("(")[0] for name in api_cases.calls(Lab(topology()))}
     assert set(public_functions()) - target_names == set(EXCUSED)

@@ -235,7 +235,11 @@ class Containers:
 
         Args:
             name: The name of a node that has stopped.
+
+        Raises:
+            UnknownNodeError: The lab has no such node.
         """
+        self._topology.node(name)
         return as_root([str(PLAYBOOK / "files" / "why-stopped.sh"), str(self._paths.root), name]).stdout.strip()
 
     def stop(self, *names: str, timeout: float = 30) -> None:
