@@ -133,8 +133,8 @@ def test_loss_is_reported_with_its_nodes_duration_and_readers() -> None:
     )
     assert account.sentence() == (
         "Client multi-host: "
-        "10 acknowledged commits, 2 of them LOST: acknowledged by pg-1, pg-3, not on pg-2 (500 ms at 4 commits a "
-        "second); another node still has 2 of them."
+        "10 acknowledged commits, 2 of them LOST: acknowledged by pg-1, pg-3, not on pg-2 (first to last: 500 ms); "
+        "another node still has 2 of them."
     )
 
 
