@@ -172,8 +172,9 @@ def test_folded_cell_opens_by_keyboard(page: Page) -> None:
 
 
 def test_other_language_opens_at_the_same_place(page: Page) -> None:
-    page.locator(".sections a", has_text="What it cost").click()
-    page.wait_for_selector(".sections a[data-here]")
+    section = page.locator(".sections a", has_text="What it cost")
+    section.click()
+    expect(section).to_have_attribute("data-here", "")  # smooth scrolling marks the earlier sections on its way
     page.get_by_role("link", name="Français", exact=True).click()
     page.wait_for_url("**/fr/05_switchover.html#*")
     expect(page.locator("h2", has_text="cela a coûté")).to_be_in_viewport()
