@@ -1,9 +1,9 @@
-"""The benchmarks of the lab in one run, with one report: ``python -m benchmarks [--only NAME…] [--loss] [--report FILE]``.
+"""The lab's benchmarks with one report: ``python -m benchmarks [--only NAME…] [--loss] [--report FILE]``.
 
-``lab``, ``sizing``, ``goto`` and ``newcomer`` one after another (about 20 minutes);
-``loss``, which takes more than an hour, where ``--loss`` or ``--only loss`` asks for it. One that fails is told
-in the report, and the others still run. The report is Markdown on stdout, and in FILE after each benchmark; exit
-status 1 if one failed or missed its target. Each makes its own lab, and removes it.
+It runs ``lab``, ``sizing``, ``goto`` and ``newcomer``, which takes about 20 minutes. ``--loss`` or ``--only loss`` adds
+``loss``, which takes about an hour and leaves its lab, ``test-los``. A failure is noted in the report, and the other
+benchmarks still run. The report is Markdown on stdout, and in FILE after each benchmark. The exit status is 1 if a
+benchmark failed or missed its target.
 """
 
 from __future__ import annotations
