@@ -66,6 +66,17 @@ def test_restore_etcd(lab: Lab, baseline: Baseline, lost_members: list[str], rec
     assert ("auditor" in lab.nodes["e2"].run("etcdctl role list").stdout) == ("snapshot" in recreation)
 
 
+def test_etcd_is_restored_when_postgresql_outlives_patroni(lab: Lab, baseline: Baseline) -> None:
+    """Killing Patroni stands in for a race: a Patroni that is stopped while it starts PostgreSQL leaves it running."""
+    lab.nodes.run(["etcd"], LOSE_DATA)
+    _wait_for_demotion(lab)
+    lab.nodes["pg-2"].run("systemctl kill --kill-whom=main --signal=KILL patroni@17-main")
+    Runbook(lab, "restore-etcd").run(
+        "Preconditions", "Stop Patroni and etcd", "Option 1: recreate etcd empty", "Start Patroni", "Verification"
+    )
+    baseline.assert_intact("pg-2")
+
+
 def test_old_procedure_for_an_empty_etcd_loses_commits(lab: Lab, baseline: Baseline) -> None:
     """A draft of chapter 22 recreated etcd as it was, and restarted Patroni on pg-1, pg-2 and pg-3."""
     lab.nodes["e1"].run(
