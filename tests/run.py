@@ -50,7 +50,7 @@ PARTS_WITH_LAB = (
 PARTS_WITHOUT_LAB = ("simulation", "fuzz", "processes", "unit", "static")
 NOTEBOOK_TOOLS = ("papermill", "nbval")
 READER_PACE = "reader_pace"
-"""The longest part: it waits for about seven hours."""
+"""The longest part: it takes about eight hours, most of them waiting."""
 PARTS = (READER_PACE, *NOTEBOOK_TOOLS, *PARTS_WITH_LAB, *PARTS_WITHOUT_LAB, "fast")
 
 SIDE_BY_SIDE = max(2, min(4, os.cpu_count() or 1))

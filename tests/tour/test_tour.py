@@ -1,7 +1,7 @@
 """Any chapter, in any order, on a new lab; and a tour from chapter to chapter that ends well each time.
 
-On a quiet machine of two cores the chapters alone take some 35 minutes, most of it the incidents' own time; each is
-bounded by ``RUN_SECONDS``. The tour takes some 10, the rest some 5.
+On two cores, beside another lab, this takes about 80 minutes, of which the chapters take 55. Each chapter is bounded by
+``RUN_SECONDS``.
 """
 
 from __future__ import annotations
