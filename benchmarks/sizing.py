@@ -18,9 +18,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks.progress import say
-from labhelpers.common.paths import LabPaths
-from labhelpers.lab.nodes.host_root_commands import as_root
 from labhelpers.lifecycle.destroy_lab import destroy
+from labhelpers.lifecycle.list_labs import labs
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.this_machine import WORKSHOP
 
@@ -89,7 +88,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
                     raise SystemExit("JupyterLab has ended, so its memory was not counted. Its messages are above.")
             finally:
                 jupyterlab.terminate()
-        disk_bytes = int(as_root(["du", "-sx", "--block-size=1", str(LabPaths(LAB).root)]).stdout.split()[0])
+        [disk_bytes] = [lab.size_bytes for lab in labs() if lab.name == LAB]
     finally:
         destroy(LAB)
     print("| a lab with JupyterLab | memory, peak | cores, mean |\n|---|--:|--:|")
