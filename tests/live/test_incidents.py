@@ -47,10 +47,20 @@ def lab() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def family(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """nftables' family for the network partitions: this kernel's, unless a test names one."""
-    if hasattr(request, "param"):
-        monkeypatch.setenv(FAMILY, request.param)
+def family(request: pytest.FixtureRequest, lab: Lab, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """nftables' family for the network partitions: this kernel's, unless a test names one.
+
+    The variable reaches only new processes. The engine has already chosen its table, and so has a running automatic
+    undo.
+    """
+    if not hasattr(request, "param"):
+        yield
+        return
+    monkeypatch.setenv(FAMILY, request.param)
+    monkeypatch.setattr(incidents.engine(lab).driver.network, "table", HostNetwork(lab.topology).table)
+    incidents.auto_undo.stop(lab)
+    yield
+    incidents.auto_undo.stop(lab)
 
 
 with_each_family = pytest.mark.parametrize("family", ["bridge", "ip"], indirect=True)
@@ -213,6 +223,7 @@ def test_leader_cut_off_from_etcd_still_reaches_its_replicas(lab: Lab, kind: str
     [leader] = incidents.inject(lab, kind).nodes
     replica = lab.topology.replicas(leader)[0]
     node, rules = lab.topology.node(leader), eyes.our_rules(lab)
+    assert rules.startswith(f"table {os.environ[FAMILY]} ")
     assert node.interface in rules or node.address in rules
     assert not any(eyes.reaches(lab, leader, etcd_node, 2379) for etcd_node in lab.topology.etcd)
     assert eyes.reaches(lab, replica, "e1", 2379) and eyes.reaches(lab, leader, replica, 5432)
@@ -561,7 +572,7 @@ def test_heal_after_a_reboot(lab: Lab) -> None:
     assert isinstance(engine.driver.nodes, Nodes)
     engine.driver.nodes.close()  # no process with an open connection outlives a reboot
     take_down_like_a_reboot(lab.name)
-    eyes.command("nft", "delete", "table", *HostNetwork(lab.topology).table.split())
+    eyes.command("nft", "delete", "table", *HostNetwork(lab.topology).table.split()).check_returncode()
     for entry in engine.active():
         engine.journal.write(replace(entry, boot="another"))
     code, output = ended(workshop("heal", "--lab", lab.name))
