@@ -163,7 +163,10 @@ def lesson(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequ
         for name in TRAINEES:  # the tests' helpers need `window.jupyterapp`
             config = json.dumps({"LabApp": {"expose_app_in_browser": True}})
             lesson.on(name, f"mkdir -p .jupyter && echo '{config}' >.jupyter/jupyter_lab_config.json")
+        lesson.on("ada", "sudo dpkg --remove git")  # so that the set-up has to install it
+        machines["ada"].begin_automatic_updates()
         lesson.workshop("setup")
+        machines["gateway"].begin_automatic_updates()
         assert lesson.make_links("--domain", DOMAIN, "--until", from_now(86400), "--own-ca")["problems"] == {}
         yield lesson
 

@@ -64,8 +64,9 @@ def test_a_bare_machine_answers_and_stays_bare(machine: FreshMachine) -> None:
     assert machine.run("command -v lxc-start || ls -d .venv", cwd=COURSE).returncode != 0
 
 
-def test_one_command_gives_seven_nodes(machine: FreshMachine) -> None:
+def test_one_command_gives_seven_nodes_even_during_automatic_updates(machine: FreshMachine) -> None:
     typed(machine, "mkdir -p ~/.config/pip && printf '[global]\\nuser = true\\n' >~/.config/pip/pip.conf")
+    machine.begin_automatic_updates()
     typed(machine, "./workshop up")
     document = json.loads(typed(machine, "./workshop status --json"))
     assert [node["state"] for node in document["nodes"]] == ["running"] * 7

@@ -49,6 +49,16 @@ lxc.mount.auto = proc:rw sys:rw cgroup:rw:force
 STOP_SECONDS = 60
 PASSED_ON = ("PIP_", "UV_", "SSL_CERT_", "REQUESTS_CA_", "CURL_CA_", "WORKSHOP_SLOWNESS")
 """Settings that a nested machine inherits: those of the package clients, and the timeout factor."""
+AUTOMATIC_UPDATES = """
+import fcntl, subprocess, time
+locks = [open(path, "w") for path in ("/var/lib/dpkg/lock-frontend", "/var/lib/apt/lists/lock")]
+for lock in locks:
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+subprocess.run(["systemd-notify", "--ready"], check=True)
+for lock in locks:
+    time.sleep(15)
+    lock.close()
+"""
 
 
 class FreshMachine:
@@ -94,6 +104,13 @@ class FreshMachine:
         target = Path(f"{self.root}{to}")
         _run(["git", "clone", "-q", "--no-hardlinks", str(repository), str(target)])
         _run(["chroot", str(self.root), "chown", "-R", f"{USER}:", to])
+
+    def begin_automatic_updates(self) -> None:
+        """Imitate a new VM's first minutes: no package lists, and dpkg's lock held for 15 s and apt's for 30 s."""
+        service = "systemd-run --quiet --service-type=notify --property=NotifyAccess=all"
+        hold_locks = f"sudo {service} python3 -c {shlex.quote(AUTOMATIC_UPDATES)}"
+        process = self.run(f"sudo find /var/lib/apt/lists -type f -delete && {hold_locks}")
+        assert process.returncode == 0, process.stdout
 
     def let_in(self, public_key: str) -> None:
         """Let the owner of that key log in as the user, by SSH."""

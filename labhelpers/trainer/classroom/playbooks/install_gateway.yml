@@ -9,10 +9,15 @@
       ansible.builtin.raw: |
         sh -ec 'for program in caddy curl ssh python3; do command -v $program >/dev/null || missing=yes; done
           [ -n "$missing" ] || exit 0
-          apt-get -o DPkg::Lock::Timeout=300 update -qq
+          apt-get update -qq
           DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends \
             caddy curl ca-certificates openssh-client python3'
       changed_when: false
+      # `apt-get update` does not wait for its lock, which a new machine's automatic updates may hold.
+      register: installation
+      until: "'/lists/lock' not in installation.stdout | default('') + installation.stderr | default('')"
+      retries: 60
+      delay: 5
 
     # The account is not Caddy's, so that the program that faces the network cannot read the key.
     - name: Create the gateway's key

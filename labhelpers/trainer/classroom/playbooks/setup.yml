@@ -13,9 +13,14 @@
       ansible.builtin.raw: |
         command -v git >/dev/null && command -v python3 >/dev/null && exit
         as_root=; [ "$(id -u)" = 0 ] || as_root=sudo
-        $as_root sh -c 'apt-get -o DPkg::Lock::Timeout=300 update -qq
+        $as_root sh -c 'apt-get update -qq
           DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 install -y -qq git python3'
       changed_when: false
+      # `apt-get update` does not wait for its lock, which a new machine's automatic updates may hold.
+      register: installation
+      until: "'/lists/lock' not in installation.stdout | default('') + installation.stderr | default('')"
+      retries: 60
+      delay: 5
 
     - name: Copy the course
       ansible.builtin.copy:
