@@ -34,7 +34,10 @@ def _says(where: str, question: str, answer: str, user: str = "postgres") -> Scr
 
 
 def _sql(where: str, question: str, answer: str, options: str = "") -> Script:
-    return _says(where, f'psql -XAt {options} -c "{question}"', answer)
+    """A script that succeeds if the result of the SQL ``question`` matches the pattern ``answer``."""
+    # A fault that restarts Patroni takes effect before PostgreSQL has started again.
+    ready = "until pg_isready -q; do sleep 0.2; done"
+    return _says(where, f'{ready}; psql -XAt {options} -c "{question}"', answer)
 
 
 def _restart(where: str, unit: str = UNIT) -> tuple[Script, ...]:
