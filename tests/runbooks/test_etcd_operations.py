@@ -84,6 +84,7 @@ def test_old_procedure_for_an_empty_etcd_loses_commits(lab: Lab, baseline: Basel
         for election in 1 2 3 4 5; do
           etcdctl move-leader $(etcdctl endpoint status | awk -F ', ' '$5 == "false" {print $2; exit}')
         done
+        etcdctl put /postgresql-common/17-main/test 1 && etcdctl del /postgresql-common/17-main/test
         now=$(date +%s)
         for node in pg-2 pg-3; do
           until curl -s $node:8008/patroni | jq -e ".dcs_last_seen > $now + 1"; do sleep 0.5; done

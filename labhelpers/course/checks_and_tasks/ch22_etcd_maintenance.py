@@ -54,6 +54,8 @@ def _seconds_without_dcs(status: Mapping[str, Any]) -> float:
 
 
 _SEES_LEADER = api("patroni", lambda status: not status.get("cluster_unlocked") and _seconds_without_dcs(status) < 10)
+_SEES_CONFIGURATION = api("config")
+"""In an empty DCS, the leader writes the configuration one HA loop cycle after it has taken the leader key (ha.py)."""
 _USES_HTTPS = "grep -E '^ +protocol: .?https' /etc/patroni/17-main.yml"
 
 
@@ -81,7 +83,7 @@ CHAPTER = ChapterSpec(
         task(
             "etcd-accepted",
             LazyText("pg-2 and pg-3 are a leader and a streaming replica"),
-            on("pg-2 pg-3", _leads_or_follows),
+            on("pg-2 pg-3", _leads_or_follows, _SEES_CONFIGURATION),
             LazyText("Patroni forgets the old term when etcd's cluster ID changes. When is that ID computed?"),
             "ETCD_INITIAL_CLUSTER_TOKEN, /etc/default/etcd, /var/lib/etcd/default/member",
             observe=MEMBER_ROLES,
@@ -89,7 +91,7 @@ CHAPTER = ChapterSpec(
         task(
             "cluster-back",
             LazyText("A leader and two streaming replicas"),
-            on("postgres", _leads_or_follows),
+            on("postgres", _leads_or_follows, _SEES_CONFIGURATION),
             LazyText("Compare the WAL positions, and start Patroni on the most advanced member first, alone."),
             "systemctl start patroni@17-main; curl NODE:8008/primary",
             observe=MEMBER_ROLES,

@@ -465,4 +465,6 @@ class Patroni:
 
 
 def _status_and_body(answer: httpx.Response) -> str:
-    return f"{answer.status_code} {answer.text.strip()[:200]}".strip()
+    # Where Patroni gives no explanation, Python's HTTP server sends its standard error page.
+    body = answer.reason_phrase if answer.text.startswith("<!DOCTYPE") else answer.text.strip()[:200]
+    return f"{answer.status_code} {body}".strip()
