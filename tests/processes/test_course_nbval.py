@@ -12,6 +12,7 @@ import pytest
 
 from labhelpers.course.authoring.find_chapters import clone_root
 from tests.support.course_lab import follows
+from tests.support.junit import read_cases
 
 
 def nbval(directory: Path, *cells: str, expect: Sequence[str] = ()) -> subprocess.CompletedProcess[str]:
@@ -20,7 +21,7 @@ def nbval(directory: Path, *cells: str, expect: Sequence[str] = ()) -> subproces
     nbformat.write(notebook, directory / "sample.ipynb")
     return subprocess.run(
         [sys.executable, "-m", "pytest", "-p", "tests.notebooks.nbval_rules", "-rA", "--color=no",
-         f"--rootdir={clone_root()}", f"--confcutdir={clone_root()}",
+         f"--rootdir={clone_root()}", f"--confcutdir={clone_root()}", f"--junitxml={directory / 'junit.xml'}",
          "--nbval-lax", "--nbval-current-env", "--nbval-cell-timeout=60", str(directory / "sample.ipynb")],
         cwd=clone_root(), capture_output=True, text=True, timeout=300, check=False,
     )  # fmt: skip
@@ -32,6 +33,11 @@ def test_a_failed_cell_stops_its_notebook(tmp_path: Path) -> None:
     assert result.returncode == 1, result.stdout + result.stderr
     assert "1 failed, 1 passed, 2 skipped" in result.stdout
     assert not marker.exists()
+
+
+def test_the_summary_of_a_failed_cell_names_its_error(tmp_path: Path) -> None:
+    nbval(tmp_path, "raise ValueError('no leader\\nsecond line')")
+    assert [case.reason for case in read_cases(tmp_path / "junit.xml")] == ["ValueError: no leader"]
 
 
 def test_a_sound_notebook_passes_over_private_sockets(tmp_path: Path) -> None:
