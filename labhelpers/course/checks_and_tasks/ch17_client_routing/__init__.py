@@ -151,7 +151,13 @@ def orders(lab: Lab) -> Findings:
             raise
         hint = tr("Which cell creates it?")
         remedy = tr("Run the cell that orders a lamp twice.")
-        yield Finding("orders-missing", leader, error.args[0], tr("the chapter's table orders"), hint, remedy)
+        command = postgres_cell(
+            "leader",
+            "psql -d app -c 'set role app' -c 'drop table if exists orders' \\\n"
+            "  -c 'create table orders (key text primary key, item text)' \\\n"
+            "  -c \"insert into orders values ('order-1', 'lamp')\"",
+        )
+        yield Finding("orders-missing", leader, error.args[0], tr("the chapter's table orders"), hint, remedy, command)
         return
     if rows != 1 or keys != 1 or not unique:
         observed = tr("the table orders would accept the same order twice")
