@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import CheckResult, run_check
+from labhelpers.course.checks_and_tasks.ch07_failover import HOME
 from labhelpers.jupyter.magics.check_results import SHOWN_FINDINGS, merged
 from labhelpers.lab.lab import Lab
 from tests.wrong_states.case import Case
@@ -86,10 +87,18 @@ def try_case(lab: Lab, case: Case) -> Outcome:
         _await_passing(look, RECOVERY_TIMEOUT_SECONDS)
         for step in reversed(applied_steps[: len(case.before)]):
             step.undo(lab)
+        _restore_roles(lab)
         restored = True
     except LabError as error:
         reason = f"{reason} not restored: {_short(error)}".strip()
     return Outcome(case, caught, restored, findings, time.monotonic() - started_at, reason)
+
+
+def _restore_roles(lab: Lab) -> None:
+    """A case that stops etcd can end in a failover, but the next ones expect pg-1 to lead and the others to stream."""
+    lab.patroni.wait_for_healthy(timeout=RECOVERY_TIMEOUT_SECONDS)
+    lab.patroni.switchover(HOME)
+    lab.patroni.wait_for_healthy(timeout=RECOVERY_TIMEOUT_SECONDS)
 
 
 def _await_passing(look: Callable[[], CheckResult], timeout: float) -> None:
