@@ -72,10 +72,10 @@ def faulty(fault: RepairableFault, **values: str) -> Step:
 
 
 def on(nodes: str, do: str, undo: str, *, user: str | None = None) -> Step:
-    """Scripts for nodes: names and groups with blanks between them, or ``leader``."""
+    """Scripts for nodes: names and groups with blanks between them, or ``leader``. A ``user`` has a login shell."""
 
     def run(script: str) -> Callable[[Lab], object]:
-        return lambda lab: lab.nodes.run(_names(lab, nodes), script, user=user, timeout=120)
+        return lambda lab: lab.nodes.run(_names(lab, nodes), script, user=user, login=user is not None, timeout=120)
 
     return Step(run(do), run(undo))
 
@@ -140,7 +140,7 @@ def restarted(role: str = "any") -> Callable[[Lab], object]:
         lab.patroni.wait_for_healthy(timeout=90)
         wait_until(lambda: flagged(lab), goal="pending restarts", timeout=60, every=1.0)
         command = f"patronictl restart {lab.topology.scope} --role {role} --force"
-        lab.nodes.run(_names(lab, "leader"), command, user="postgres", timeout=180)
+        lab.nodes.run(_names(lab, "leader"), command, user="postgres", login=True, timeout=180)
         lab.patroni.wait_for_healthy(timeout=90)
 
     return restart
