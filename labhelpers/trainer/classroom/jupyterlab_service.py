@@ -148,8 +148,15 @@ def await_token() -> None:
 
 def _await_answer() -> int | None:
     """Return the HTTP status of a request with the token, or None if the service ends without having answered."""
-    wait_until(lambda: _status() or not _is_active(), goal="JupyterLab", timeout=START_SECONDS, every=1)
-    return _status()
+    status: int | None = None
+
+    def has_answered_or_ended() -> bool:
+        nonlocal status
+        status = _status()
+        return status is not None or not _is_active()
+
+    wait_until(has_answered_or_ended, goal="JupyterLab", timeout=START_SECONDS, every=1)
+    return status
 
 
 def _status() -> int | None:
