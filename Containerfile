@@ -23,7 +23,8 @@ RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no
 
 # The nodes' image, from those files alone that make it. `made` tells it from another day's, whose packages may be others.
 WORKDIR /opt/patroni-workshop
-COPY labhelpers/lab/playbook/warmup.sh labhelpers/lab/playbook/inventory.yml labhelpers/lab/playbook/
+COPY labhelpers/lab/playbook/warmup.sh labhelpers/lab/playbook/inventory.yml labhelpers/lab/playbook/editions.txt \
+     labhelpers/lab/playbook/
 COPY labhelpers/lab/playbook/files/customize-image.sh labhelpers/lab/playbook/files/dpkg.cfg \
      labhelpers/lab/playbook/files/shift_owners.py labhelpers/lab/playbook/files/
 RUN mkdir /usr/share/patroni-workshop && date >/usr/share/patroni-workshop/made && \

@@ -12,6 +12,8 @@ services:
     environment:
       JUPYTER_TOKEN: ${JUPYTER_TOKEN:-}
       WORKSHOP_LANGUAGE: ${WORKSHOP_LANGUAGE:-${LANG:-}}
+      WORKSHOP_POSTGRES: ${WORKSHOP_POSTGRES:-}
+      WORKSHOP_APT_OPTIONS: ${WORKSHOP_APT_OPTIONS:-}
     privileged: true
     network_mode: bridge # whose name servers the nodes can reach, too
     stop_grace_period: 1m # a clean stop takes some 15 s

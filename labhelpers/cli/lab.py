@@ -9,18 +9,20 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.decorators import workshop_command
-from labhelpers.cli.options import any_lab_option, json_option, lab_option, yes_option
+from labhelpers.cli.options import any_lab_option, json_option, lab_option, postgres_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps, warn
 from labhelpers.common import schemas
 from labhelpers.common.errors import HostError, LabNotFoundError, did_you_mean
 from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, tr
 from labhelpers.common.paths import STATE, LabPaths
-from labhelpers.common.suggested_commands import command_hint, program
+from labhelpers.common.suggested_commands import command_hint, default_lab, program
+from labhelpers.lab.edition import OLD_POSTGRES_VERSION, Edition, lab_edition
 
 if TYPE_CHECKING:
     from labhelpers.incidents.journal import Incident
     from labhelpers.lifecycle.status import LabStatus
 
+PACKAGE_NAMES = (f"postgresql-{OLD_POSTGRES_VERSION}", "patroni", "needrestart", "prometheus", "virtual-ip")
 STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "dim"}
 
 
@@ -28,12 +30,13 @@ STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "
     tr("Build the nodes' image, so that a class can start offline."),
     examples={"warmup": tr("on each machine, the day before")},
 )
-def warmup() -> None:
+@postgres_option
+def warmup(edition: Edition | None) -> None:
     from labhelpers.lifecycle.playbook import warm_up
     from labhelpers.trainer.slides.build import reveal_files
 
     with steps() as report:
-        image = warm_up(report)
+        image = warm_up(report, edition or lab_edition(default_lab()))
     click.echo(tr("The image {image} is ready ({took}).", image=image.name, took=duration(report.seconds)))
     try:
         reveal_files()
@@ -44,18 +47,24 @@ def warmup() -> None:
 @workshop_command(
     tr("Build the lab, or bring it back with its data."),
     tr("The command returns when SSH answers on every node."),
-    examples={"up": tr("after a reboot, too"), "up --lab second": tr("another lab beside it")},
+    examples={
+        "up": tr("after a reboot, too"),
+        "up --lab second": tr("another lab beside it"),
+        "up --postgres next": tr("with the next versions"),
+    },
 )
 @lab_option
+@postgres_option
 @json_option
-def up(lab: str, as_json: bool) -> None:
-    ensure_up(lab, as_json=as_json)
+def up(lab: str, edition: Edition | None, as_json: bool) -> None:
+    ensure_up(lab, edition, as_json=as_json)
 
 
-def ensure_up(lab: str, *, as_json: bool = False) -> None:
+def ensure_up(lab: str, edition: Edition | None = None, *, as_json: bool = False) -> None:
     """Build or restart a lab, show the progress, and print the result.
 
     Args:
+        edition: The versions for a new lab. An existing lab must have them.
         as_json: Print the result as an ``UpJson`` document instead of a sentence.
 
     Raises:
@@ -65,7 +74,7 @@ def ensure_up(lab: str, *, as_json: bool = False) -> None:
     from labhelpers.lifecycle import up
 
     with steps() as report:
-        changed = up.ensure_up(lab, report, say_waiting)
+        changed = up.ensure_up(lab, report, say_waiting, edition=edition)
 
     if as_json:
         schemas.print_document(schemas.UpJson(lab=lab, changed=changed, seconds=round(report.seconds, 1)))
@@ -179,8 +188,8 @@ def labs(as_json: bool) -> None:
     "names",
     nargs=-1,
     metavar="[PACKAGE]...",
-    type=click.Choice(["postgresql-15", "patroni", "needrestart", "prometheus", "virtual-ip"]),
-    help=tr("postgresql-15, patroni, needrestart, prometheus or virtual-ip; without a name, all."),
+    type=click.Choice(PACKAGE_NAMES),
+    help=tr("One of: {names}. Without a name, all.", names=", ".join(PACKAGE_NAMES)),
 )
 def packages(lab: str, names: tuple[str, ...]) -> None:
     from labhelpers.lab.lab import open_lab
@@ -242,6 +251,7 @@ def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:
     for node in lab_status.nodes:
         nodes.add_row(node.name, node.role, node.address, f"[{STYLES[node.state]}]{state_text(node.state)}[/]")
     console.print(nodes)
+    console.print(tr("Built for {edition}.", edition=lab_status.edition), highlight=False)
     if lab_status.cluster is None:
         console.print(lab_status.refusal or tr("Patroni does not answer on any node."), soft_wrap=True, markup=False)
     for cluster in filter(None, (lab_status.cluster, *lab_status.others)):

@@ -12,6 +12,7 @@ import click
 from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.paths import LabPaths, validate_lab_name
 from labhelpers.common.suggested_commands import default_lab, selecting
+from labhelpers.lab.edition import DEFAULT_EDITION, EDITION_VARIABLE, NEXT_EDITION, find_edition
 
 FILE = click.Path(dir_okay=False, path_type=Path)
 DIRECTORY = click.Path(file_okay=False, path_type=Path)
@@ -78,6 +79,20 @@ def any_lab_option(command: Callable[..., Any]) -> Any:
     option = click.option("--lab", metavar="NAME", callback=_resolve_lab, shell_complete=complete_labs, help=help_text)
     return option(with_selected_lab)
 
+
+postgres_option = click.option(
+    "--postgres",
+    "edition",
+    metavar="VERSION",
+    envvar=EDITION_VARIABLE,
+    callback=lambda ctx, param, name: None if name is None else find_edition(name),
+    help=tr(
+        "`default` ({default}), `next` ({next}), or a major version from PostgreSQL's own APT repository. A lab keeps "
+        "the versions with which it was built.",
+        default=DEFAULT_EDITION,
+        next=NEXT_EDITION,
+    ),
+)
 
 json_option = click.option("--json", "as_json", is_flag=True, help=tr("For programs: one JSON document."))
 

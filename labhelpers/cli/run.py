@@ -13,12 +13,17 @@ import click
 
 from labhelpers.cli.decorators import workshop_command
 from labhelpers.cli.lab import ensure_up
-from labhelpers.cli.options import DIRECTORY, chapters_argument, lab_option, language_option
+from labhelpers.cli.options import DIRECTORY, chapters_argument, lab_option, language_option, postgres_option
 from labhelpers.common import i18n
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, duration, tr
 from labhelpers.common.suggested_commands import program, selecting
 from labhelpers.course.authoring.catalogue import PATHS, chapter_files, choose, foundations, own_folder, read_course
+from labhelpers.lab.edition import (
+    Edition,
+    find_edition,
+    lab_edition,
+)
 
 if TYPE_CHECKING:
     from labhelpers.course.execution.results import RunRecord
@@ -34,7 +39,7 @@ LAST = "\0last"
         "CHAPTER is a number (05); without one, the whole course is run. An automatic snapshot is taken "
         "first. The lab is then put into the state that each chapter starts from. A chapter that builds on a "
         "failed one starts from a checkpoint, or is skipped if there is none. The exit status is 0 only if "
-        "every chapter passed."
+        "every chapter passed, except those that need a newer PostgreSQL."
     ),
     examples={
         "run": tr("the whole course"),
@@ -46,6 +51,7 @@ LAST = "\0last"
     },
 )
 @lab_option
+@postgres_option
 @chapters_argument
 @click.option("--path", type=click.Choice(list(PATHS)), help=tr("The chapters that fit into so much time."))
 @language_option
@@ -78,6 +84,7 @@ LAST = "\0last"
 )
 def run(
     lab: str,
+    edition: Edition | None,
     chapters: tuple[str, ...],
     path: str | None,
     language: Language | None,
@@ -97,7 +104,8 @@ def run(
     else:
         files = choose((*PATHS[path], *chapters) if path else chapters, chapter_files())
         names = tuple(file.name for file in files)
-        request = resuming.RunRequest(lab, language or i18n.language(), names, typed(parameters), repeat)
+        edition = lab_edition(lab, edition)
+        request = resuming.RunRequest(lab, language or i18n.language(), names, typed(parameters), repeat, edition.name)
         require_known(request.parameters, [file.notebook(request.language) for file in files])
         directory = fresh_directory(output)
     os.environ["WORKSHOP_LANGUAGE"] = request.language
@@ -135,10 +143,11 @@ def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> l
     from labhelpers.trainer.batch.statistics import summarise
 
     require_root_without_terminal()
-    course = read_course()
+    edition = find_edition(request.edition)
+    course = read_course(edition=edition)
     by_name = {chapter.name: chapter for chapter in course}
     selected_chapters = [(file, by_name[file.name]) for file in choose(request.chapters, chapter_files())]
-    ensure_up(request.lab)
+    ensure_up(request.lab, edition)
     records: list[RunRecord] = []
     checkpoints = LabCheckpoints(request.lab)
     for output in request.directories(directory):

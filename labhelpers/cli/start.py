@@ -12,7 +12,7 @@ from click.core import ParameterSource
 
 from labhelpers.cli.decorators import workshop_command
 from labhelpers.cli.lab import ensure_up
-from labhelpers.cli.options import lab_option
+from labhelpers.cli.options import lab_option, postgres_option
 from labhelpers.cli.printing import warn
 from labhelpers.common import state_files
 from labhelpers.common.errors import LabError
@@ -21,7 +21,8 @@ from labhelpers.common.locks import held
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.processes import Owner
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.course.authoring.catalogue import OWN, chapter_files, notebooks_directory, own_folder
+from labhelpers.course.authoring.catalogue import chapter_files
+from labhelpers.lab.edition import Edition, lab_edition
 
 SERVER = "server.json"
 """The name of the file that identifies the process of a lab's JupyterLab."""
@@ -35,10 +36,12 @@ START_SECONDS = 120.0
     examples={
         "start": "",
         "start --no-browser": tr("on a server: print the address"),
+        "start --postgres next": tr("with the next versions"),
         "start --port 8889": tr("where 8888 is taken"),
     },
 )
 @lab_option
+@postgres_option
 @click.option("--language", type=click.Choice(LANGUAGES), help=tr("Default: the one that the browser asks for."))
 @click.option(
     "--port",
@@ -48,7 +51,7 @@ START_SECONDS = 120.0
     help=tr("JupyterLab's port on this machine."),
 )
 @click.option("--no-browser", is_flag=True, help=tr("Print the address and don't open a browser."))
-def start(lab: str, language: Language | None, port: int, no_browser: bool) -> None:
+def start(lab: str, edition: Edition | None, language: Language | None, port: int, no_browser: bool) -> None:
 
     from labhelpers.course.execution.kernels import ensure_kernels, environment
     from labhelpers.jupyter import server_extension, settings
@@ -61,11 +64,11 @@ def start(lab: str, language: Language | None, port: int, no_browser: bool) -> N
     # Beside a JupyterLab that was started by hand, a class's service gets here every few seconds. It must not restart
     # the nodes that the trainee has stopped.
     if not (server_extension.stderr_is_journal() and _running_server(directory)):
-        ensure_up(lab)
+        ensure_up(lab, edition)
     # Until JupyterLab has registered, a second `start` would find no server and run one of its own.
     starting = click.get_current_context().with_resource(ExitStack())
     starting.enter_context(held(directory / "start.lock", "start", timeout=START_SECONDS))
-    root = _prepare_notebooks()
+    root = _prepare_notebooks(lab_edition(lab))
     _restart_auto_undo(lab)
     ensure_kernels()
     settings.ensure_settings()
@@ -124,21 +127,18 @@ def _restart_auto_undo(lab: str) -> None:
         auto_undo.start(lab, LabPaths(lab).log)
 
 
-def _prepare_notebooks() -> Path:
+def _prepare_notebooks(edition: Edition) -> Path:
     """Return the folder that JupyterLab shows: the clone's, or the user's own after copying the notebooks there."""
-    from labhelpers.course.authoring.installer import deliver
+    from labhelpers.course.authoring.installer import edition_folder, install
 
-    course = notebooks_directory()
-    if OWN not in os.environ:
-        return course
-    if edited := deliver(course, own_folder()):
+    if edited := install(edition):
         message = tr(
             "There are newer versions of notebooks that you have edited. Yours stay: {names}. To get a new one, "
             "rename yours and start again.",
             names=", ".join(edited),
         )
         warn(message)
-    return own_folder()
+    return edition_folder(edition)
 
 
 def _running_server(directory: Path) -> dict[str, Any] | None:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import sys
 
 import click
 
 from labhelpers.cli.decorators import workshop_command
+from labhelpers.cli.options import postgres_option
 from labhelpers.common.i18n import LANGUAGES, tr
+from labhelpers.lab.edition import EDITION_VARIABLE, Edition
 
 
 @workshop_command(
@@ -46,13 +49,18 @@ from labhelpers.common.i18n import LANGUAGES, tr
 )
 @click.option("--language", type=click.Choice(LANGUAGES), help=tr("The notebooks for nbval and papermill."))
 @click.option("--shard", metavar="K/N", help=tr("Execute only the K-th of N sets of notebooks."))
-def test(arguments: tuple[str, ...], everything: bool, language: str | None, shard: str | None) -> None:
+@postgres_option
+def test(
+    arguments: tuple[str, ...], everything: bool, language: str | None, shard: str | None, edition: Edition | None
+) -> None:
     from labhelpers.common.errors import LabError
     from labhelpers.course.authoring.catalogue import clone_root
 
     root = clone_root()
     if not (root / "tests").is_dir():
         raise LabError(tr("{root} has no tests. They run from the course's clone: ./workshop test", root=root))
+    if edition:
+        os.environ[EDITION_VARIABLE] = edition.name
     sys.path.insert(0, str(root))  # so that no other package named `tests` is found first
     from tests.run import main
 

@@ -36,7 +36,7 @@ WORKSHOP_PREFIX = "WORKSHOP_"
 KERNEL_EXCLUDED_PREFIXES = ("PG", "ANSIBLE_", "FABRIC_", "INVOKE_", "PYTHON")
 """Prefixes of the variables that the course's kernels and terminals do not inherit.
 
-See https://www.postgresql.org/docs/17/libpq-envars.html and https://docs.python.org/3/using/cmdline.html.
+See https://www.postgresql.org/docs/current/libpq-envars.html and https://docs.python.org/3/using/cmdline.html.
 """
 
 SHELL_VARIABLES = frozenset({"BASH_ENV", "ENV", "CDPATH", "POSIXLY_CORRECT"})

@@ -90,6 +90,11 @@ class LabPaths:
         return self.root / "lab.json"
 
     @property
+    def edition(self) -> Path:
+        """The file that names the lab's versions. It is not part of ``lab.json``, which can be written again."""
+        return self.root / "edition"
+
+    @property
     def keys(self) -> Path:
         """The directory of the lab's SSH keys and secrets."""
         return self.root / "keys"

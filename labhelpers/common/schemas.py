@@ -170,6 +170,7 @@ class StatusJson(TypedDict):
 
     Attributes:
         lab: The lab's name.
+        edition: Its versions: an object of the class ``labhelpers.lab.edition.Edition``.
         subnet: The lab's network.
         nodes: Objects of the class ``labhelpers.lifecycle.status.NodeStatus``.
         cluster: The Patroni cluster; None if Patroni does not answer.
@@ -180,6 +181,7 @@ class StatusJson(TypedDict):
     """
 
     lab: str
+    edition: object
     subnet: str
     nodes: Sequence[object]
     cluster: ClusterJson | None

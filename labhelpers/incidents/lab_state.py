@@ -128,7 +128,15 @@ class LabState:
         faults, original = tuple(self._present_faults(cluster)), earlier[0] if earlier else None
         is_repository_up = all(self.free([node]) for node in self.topology.backup)
         return PredictionInput(
-            cluster, settings, self.topology.etcd, self.etcd_leader, faults, original, self.details, is_repository_up
+            cluster,
+            settings,
+            self.topology.etcd,
+            self.etcd_leader,
+            faults,
+            original,
+            self.details,
+            is_repository_up,
+            self.topology.edition.patroni_version,
         )
 
     def _present_faults(self, cluster: Cluster) -> Iterator[Fault]:

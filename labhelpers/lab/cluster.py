@@ -3,7 +3,7 @@
 **Invariant.** Health is not a property of the lab: it depends on which nodes are expected to take part. A chapter that
 runs another cluster on ``pg-3`` expects two nodes in the first one.
 
->>> cluster = Cluster("17-main", (Member("pg-1", "leader", "running", timeline=1),))
+>>> cluster = Cluster("main", (Member("pg-1", "leader", "running", timeline=1),))
 >>> health(cluster, ["pg-1", "pg-2"]).ailing
 ('pg-2',)
 """

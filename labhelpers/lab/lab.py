@@ -74,7 +74,7 @@ class Lab:
 
         Recordings, incidents, the panel and healing accept the result like any lab::
 
-            shop = lab.for_instance("17-shop", 5433)
+            shop = lab.for_instance(f"{lab.topology.postgres_version}-shop", 5433)
 
         Args:
             instance: Debian's name of the instance, ``VERSION-NAME``. The instance need not exist yet.
@@ -87,7 +87,13 @@ class Lab:
             UsageError: ``instance`` does not have that form.
         """
         if not re.fullmatch(r"[0-9]+-[a-z0-9_]+", instance):
-            raise UsageError(tr("{name!r} is not the name of an instance, such as 17-shop.", name=instance))
+            raise UsageError(
+                tr(
+                    "{name!r} is not the name of an instance, such as {example}.",
+                    name=instance,
+                    example=self.topology.instance,
+                )
+            )
         return Lab(self.topology.for_instance(instance, port))
 
     def secret(self, name: str) -> str:

@@ -6,15 +6,20 @@ mirror, where apt checks their signatures. From then on they are available witho
 
 from __future__ import annotations
 
+import os
 import subprocess
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from labhelpers.common.environment import as_child, for_python
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import write_text
+from labhelpers.common.suggested_commands import command_hint
+from labhelpers.lab.edition import OLD_DEBIAN_SUITE, OLD_POSTGRES_VERSION, Edition
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh_command import for_any_shell, new_mark
+from labhelpers.lifecycle.playbook import APT_OPTIONS
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,18 +29,19 @@ class PackageSet:
     Attributes:
         packages: Their names in Debian.
         nodes: The nodes that receive them.
-        release: The Debian release that they come from, or None for the nodes' own. Their dependencies come from the
-            nodes' own release where possible.
+        release: Returns the Debian release that they come from, or an empty string for the nodes' own. Their
+            dependencies come from the nodes' own release where possible.
     """
 
     packages: tuple[str, ...]
     nodes: tuple[str, ...] = ("pg-1", "pg-2", "pg-3")
-    release: str | None = None
+    release: Callable[[Edition], str] = lambda edition: ""
 
 
+OLD_POSTGRES = f"postgresql-{OLD_POSTGRES_VERSION}"
 PACKAGE_SETS = {
-    "postgresql-15": PackageSet(("postgresql-15",), release="bookworm"),
-    "patroni": PackageSet(("patroni",), release="forky"),
+    OLD_POSTGRES: PackageSet((OLD_POSTGRES,), release=lambda edition: OLD_DEBIAN_SUITE),
+    "patroni": PackageSet(("patroni",), release=lambda edition: edition.other_release.debian_suite),
     "needrestart": PackageSet(("needrestart",)),
     # Chapter 23
     "prometheus": PackageSet(("prometheus", "prometheus-node-exporter"), nodes=("backup",)),
@@ -52,17 +58,18 @@ set -e
 work=$(mktemp -d /var/tmp/packages.XXXXXX); trap 'rm -rf $work' EXIT; chmod 755 $work; cd $work
 mkdir -p lists/partial archives/partial
 read -r _ mirror own _ </etc/apt/sources.list
-echo "deb [check-valid-until=no] $mirror $own main" >sources
+echo "deb $mirror $own main" >sources
+cat >options
 : >pins
 if [ -n '{release}' ]; then
-  echo "deb [check-valid-until=no] $mirror {release} main" >>sources
+  echo "deb $mirror {release} main" >>sources
   printf 'Package: {packages}\\nPin: release n={release}\\nPin-Priority: 990\\n\\n' >pins
   printf 'Package: *\\nPin: release n={release}\\nPin-Priority: 50\\n' >>pins
 fi
 apt() {{
   apt-get -qq -o Dir::Etc::SourceList=$work/sources -o Dir::Etc::Preferences=$work/pins -o Dir::Cache=$work \\
     -o Dir::State::Lists=$work/lists -o Acquire::Languages=none -o Acquire::Retries=3 -o Acquire::http::Timeout=30 \\
-    "$@" >&2
+    -o Dir::Etc::SourceParts=/dev/null -c $work/options "$@" >&2
 }}
 apt update --error-on=any
 apt install --download-only {packages}
@@ -87,8 +94,11 @@ def provide(lab: Lab, name: str) -> int:
     cache_file = lab.paths.root / f"packages-{'+'.join(package_set.packages)}.tar"
     if not cache_file.exists():
         # An etcd node has none of them installed, so apt leaves nothing out.
-        script = _FETCH.format(packages=" ".join(package_set.packages), release=package_set.release or "")
-        write_text(cache_file, _run(lab, lab.topology.etcd[0], script))
+        script = _FETCH.format(
+            packages=" ".join(package_set.packages), release=package_set.release(lab.topology.edition)
+        )
+        options = os.environ.get(APT_OPTIONS, "").strip().removesuffix(";")
+        write_text(cache_file, _run(lab, lab.topology.etcd[0], script, f"{options};".encode() if options else b""))
     archive = cache_file.read_bytes()
     # apt downloads a file that it is given if its mirror has the same version, unless that is in its cache. Without a
     # network, each download times out first.
@@ -111,6 +121,15 @@ def _run(lab: Lab, node: str, script: str, stdin: bytes = b"") -> bytes:
         if result.returncode == 0:
             return result.stdout.partition(mark.encode())[2]
         reason = result.stderr.decode(errors="replace").rpartition(mark)[2].strip().partition("\n")[0]
+    if "is expired" in reason:
+        message = tr(
+            "{node} could not get the packages ({reason}). Check the clock. If the mirror is a dated copy that you "
+            "trust: {command}",
+            node=node,
+            reason=reason,
+            command=f"{APT_OPTIONS}='Acquire::Check-Valid-Until \"false\";' {command_hint('packages', lab.name)}",
+        )
+        raise LabError(message)
     message = tr(
         "{node} could not get the packages ({reason}). The first time, this needs a network: connect, then try again.",
         node=node,

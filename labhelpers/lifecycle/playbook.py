@@ -6,6 +6,7 @@ Each step of the playbook may be repeated, so that an interrupted ``up`` is comp
 from __future__ import annotations
 
 import json
+import os
 import re
 import shutil
 import socket
@@ -23,6 +24,7 @@ from labhelpers.common.i18n import language, tr
 from labhelpers.common.output_buffer import OutputStream
 from labhelpers.common.paths import STATE
 from labhelpers.common.suggested_commands import command_hint
+from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import network_is_up, require_sudo_did_not_refuse, root_argv
 from labhelpers.lab.nodes.local_commands import run_streaming
@@ -38,6 +40,9 @@ SSH_BANNER_SECONDS = 2.0
 WARMUP_SECONDS = 1800.0
 BUNDLED_STATE = Path("/usr/share/patroni-workshop")
 """The directory of the course's container image that holds the nodes' image; ``warmup.sh`` links to it."""
+APT_OPTIONS = "WORKSHOP_APT_OPTIONS"
+MIRROR_VARIABLES = (APT_OPTIONS, "WORKSHOP_PGDG_MIRROR", "WORKSHOP_PGDG_KEY")
+"""The user's settings for ``warmup.sh``, which sudo would remove from the environment."""
 EXIT_TIMEOUT_SECONDS = 20.0
 """Seconds that a command may take to exit once its standard input is closed."""
 
@@ -123,11 +128,12 @@ def ssh_answers(address: str) -> bool:
         return False
 
 
-def warm_up(report: ProgressCallback = no_progress) -> Path:
+def warm_up(report: ProgressCallback = no_progress, edition: Edition = DEFAULT_EDITION) -> Path:
     """Build the nodes' image if it does not exist.
 
     Args:
         report: Receives the progress.
+        edition: The versions in the image.
 
     Returns:
         The image's directory.
@@ -136,7 +142,7 @@ def warm_up(report: ProgressCallback = no_progress) -> Path:
         HostError: The build failed or timed out.
     """
     started = time.time()
-    output = _run_as_root([str(PLAYBOOK / "warmup.sh")], lambda: report(_image_step(started), {}))
+    output = _run_as_root([str(PLAYBOOK / "warmup.sh"), edition.name], lambda: report(_image_step(started), {}))
     match = re.search(r"^image=(\w+)", output, re.MULTILINE)
     if not match:
         raise HostError(output.strip().splitlines()[-1])
@@ -224,7 +230,7 @@ def play(playbook: str, topology: Topology, report: ProgressCallback, *, only: s
 
     argv = [ansible_playbook(), "-f", str(len(topology.nodes)), "-i", str(INVENTORY), str(PLAYBOOK / playbook)]
     argv += ["-e", f"lab={topology.lab}", "-e", f"network={topology.network}", "-e", f"state={STATE}"]
-    argv += ["--tags", only, *(["--skip-tags", without] if without else [])]
+    argv += ["-e", f"edition={topology.edition.name}", "--tags", only, *(["--skip-tags", without] if without else [])]
     output = _run_as_root(argv, lambda: report(step(), containers.states()), on_line)
     if failure := _failure(output):
         if current_task == steps["Start the nodes"]:
@@ -258,6 +264,7 @@ def _run_as_root(argv: list[str], tick: Callable[[], None], on_line: Callable[[s
         **C_LOCALE,
         "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
         "PYTHONUNBUFFERED": "1",
+        **{name: os.environ[name] for name in MIRROR_VARIABLES if name in os.environ},
     }
     assignments = (f"{name}={value}" for name, value in settings.items())
     command = root_argv(["env", *assignments, "bash", "-c", ENDS_WITH_US, "watched", *argv])

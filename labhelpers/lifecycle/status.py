@@ -15,6 +15,7 @@ from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.lab.diagnosis import Problem, health_problems, pending_restarts
+from labhelpers.lab.edition import Edition
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.cgroups import State
 from labhelpers.lab.nodes.topology import Topology
@@ -43,6 +44,7 @@ class LabStatus:
 
     Attributes:
         lab: The lab's name.
+        edition: The versions with which it was built.
         subnet: Its network, such as ``10.0.3.0/24``.
         nodes: Its nodes, in node order.
         cluster: The course's cluster, or None if no Patroni answers.
@@ -53,6 +55,7 @@ class LabStatus:
     """
 
     lab: str
+    edition: Edition
     subnet: str
     nodes: tuple[NodeStatus, ...]
     cluster: Cluster | None
@@ -77,6 +80,7 @@ class LabStatus:
         """
         return {
             "lab": self.lab,
+            "edition": asdict(self.edition),
             "subnet": self.subnet,
             "nodes": [asdict(node) for node in self.nodes],
             "cluster": _document(self.cluster) if self.cluster else None,
@@ -122,6 +126,7 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
             problems = _missing_leader(cluster, problems) + problems + pending_restarts(lab, cluster, problems, running)
     return LabStatus(
         lab=topology.lab,
+        edition=topology.edition,
         subnet=str(topology.subnet),
         nodes=tuple(NodeStatus(node.name, node.role, node.address, states[node.name]) for node in topology.nodes),
         cluster=cluster,

@@ -9,6 +9,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import report_once, set_aside
 from labhelpers.incidents import auto_undo
+from labhelpers.lab.edition import Edition, lab_edition
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import locked
 from labhelpers.lab.nodes.host import network_is_up
@@ -19,7 +20,13 @@ from labhelpers.lifecycle.snapshots.operations import resume
 from labhelpers.lifecycle.snapshots.results import is_interrupted
 
 
-def ensure_up(lab: str, report: ProgressCallback = no_progress, waiting: Callable[[], None] = lambda: None) -> bool:
+def ensure_up(
+    lab: str,
+    report: ProgressCallback = no_progress,
+    waiting: Callable[[], None] = lambda: None,
+    *,
+    edition: Edition | None = None,
+) -> bool:
     """Build a lab, or start it again with its data.
 
     This returns once systemd runs and SSH answers on every node.
@@ -27,6 +34,7 @@ def ensure_up(lab: str, report: ProgressCallback = no_progress, waiting: Callabl
     Args:
         report: Receives the progress.
         waiting: Called once if another command holds the lab's lock.
+        edition: The versions for a new lab. An existing lab must have them.
 
     Returns:
         False if the lab was already up and needed no repair.
@@ -34,19 +42,20 @@ def ensure_up(lab: str, report: ProgressCallback = no_progress, waiting: Callabl
     Raises:
         HostError: The playbook or another command on this machine failed.
         LabError: The lab has an older format.
-        UsageError: The lab's name or the inventory is not valid.
+        UsageError: The lab's name or the inventory is not valid, or the lab has other versions.
     """
     LabPaths(lab).require_current_format()
     with locked(lab, waiting):
+        edition = lab_edition(lab, edition)
         has_changed = _rewrite_damaged_config(lab, report)
-        topology = load_topology(lab)
+        topology = load_topology(lab, edition=edition)
         if LabPaths(lab).exists:
             _take_over(topology)
             has_changed = _finish_what_was_interrupted(lab, report) or has_changed
         if not is_up(topology):
             if not image_is_there():
                 play("setup.yml", topology, report, only="look")
-                warm_up(report)
+                warm_up(report, edition)
             play("setup.yml", topology, report)
             hand_over(load_topology(lab))
             has_changed = True

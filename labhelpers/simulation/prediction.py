@@ -69,6 +69,7 @@ class Prediction:
         failure: The error message, if the simulation itself failed.
         refusal: The translated reason why nothing was simulated, if the installed Patroni is not a tested one.
         unmodelled: Translated names of what the real cluster has, bears on this outcome, and was not simulated.
+        other_patroni: The version of Patroni that was simulated, if the nodes have another minor version.
     """
 
     mechanism: Mechanism
@@ -86,6 +87,7 @@ class Prediction:
     failure: str = ""
     refusal: str = ""
     unmodelled: tuple[str, ...] = ()
+    other_patroni: str = ""
 
     @property
     def measure(self) -> Measure | None:
@@ -142,10 +144,13 @@ class Prediction:
         return " ".join([sentence, *rarer, self.caveat()]).rstrip()
 
     def caveat(self) -> str:
-        """Return the sentence that names what the simulation left out; empty if there is nothing."""
-        if not self.unmodelled:
-            return ""
-        return tr("Not simulated, and may change the result: {names}.", names="; ".join(self.unmodelled))
+        """Return the sentences that say how the simulation differs from the cluster; empty if it does not."""
+        sentences = []
+        if self.other_patroni:
+            sentences.append(tr("Simulated with Patroni {version}.", version=self.other_patroni))
+        if self.unmodelled:
+            sentences.append(tr("Not simulated, and may change the result: {names}.", names="; ".join(self.unmodelled)))
+        return " ".join(sentences)
 
     def after_healing(self) -> str:
         """Return a description of the cluster after healing, assuming that the incident has had its full effect."""

@@ -11,10 +11,11 @@ from playwright.sync_api import Browser, Page, expect, sync_playwright
 from labhelpers import incidents
 from labhelpers.lab.lab import Lab
 from tests.support.cluster_lab import cluster_lab, ensure_app
+from tests.support.instance import CONFIG
 from tests.support.jupyterlab import PATIENCE_MILLISECONDS, SCREENSHOTS, JupyterLab, launch, page_of, serving
 
 PROFILE = "~postgres/.profile"
-PATRONICTL = "export PATRONICTL_CONFIG_FILE=/etc/patroni/17-main.yml"
+PATRONICTL = f"export PATRONICTL_CONFIG_FILE={CONFIG}"
 
 PAGE = pytest.StashKey[Page]()
 """The page of a module's tests: also a fixture that fails has its picture taken."""

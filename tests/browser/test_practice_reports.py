@@ -22,6 +22,7 @@ from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.settings import Settings
 from tests.support import scenes
+from tests.support.instance import TOPOLOGY
 from tests.support.jupyterlab import page_of
 from tests.support.legibility import WINDOW_SIZES, assert_legible
 
@@ -30,7 +31,7 @@ pytestmark = [pytest.mark.browser, pytest.mark.usefixtures("state")]
 
 def closed_call(node: str, fault_at: float, closed_at: float, repaired_at: float | None) -> Call:
     scenario = CASES["primary-frozen"]
-    hint, problem, repair = scenario.guidance.texts({"nodes": node, "lxc": ""})
+    hint, problem, repair = scenario.guidance.texts({"nodes": node, "lxc": ""}, TOPOLOGY)
     call = Call(
         str(scenario.page), fault_at, fault_at + 40, fault_at + 600, fault_at + 42, None, repaired_at, closed_at
     )

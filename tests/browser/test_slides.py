@@ -50,7 +50,7 @@ def overflowing(page: Page) -> list[str]:
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_nothing_overflows_a_slide(browser: Browser, decks: Decks, language: Language) -> None:
     parts_by_chapter = {}
-    for deck in decks.editions:
+    for deck in decks.translations:
         if deck.language == language:
             with reading(browser, f"{address(decks, language, deck.chapter.name)}?print-pdf", viewport=SLIDE) as page:
                 parts_by_chapter[deck.chapter.number] = overflowing(page)

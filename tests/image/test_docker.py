@@ -22,6 +22,7 @@ from playwright.sync_api import Page, expect, sync_playwright
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.catalogue import clone_root
 from tests.support.docker import CLONE, DEVCONTAINER, ROOT, Docker, child_of, engine, ensure_root, v1_hierarchies
+from tests.support.instance import CONFIG
 from tests.support.jupyterlab import CHROMIUM, FLAGS, PATIENCE_MILLISECONDS, SCREENSHOTS, choose_path, page_of
 
 SOMEBODY = 1234
@@ -121,7 +122,7 @@ def test_compose_keeps_the_link_the_lab_and_the_answers(tmp_path: Path) -> None:
             assert "token=" not in page.url
             page.reload()
             expect(page.locator(NOTEBOOK)).to_contain_text(ANSWER)
-            assert "pg-1" in docker.run(*WORKSHOP, "ssh", "pg-1", "grep ^name /etc/patroni/17-main.yml")
+            assert "pg-1" in docker.run(*WORKSHOP, "ssh", "pg-1", f"grep ^name {CONFIG}")
             shutil.copy(clone_root() / "tests/simulation/patroni.yml", MINE)
             assert "primary-frozen" in docker.run(*WORKSHOP, "simulate", "/notebooks/patroni.yml")
 

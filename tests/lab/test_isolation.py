@@ -404,6 +404,6 @@ def test_nodes_install_what_the_chapters_need_without_a_network(lab: Lab) -> Non
     lab.nodes.run(
         ["pg-1"], "apt-get update && apt-get install -y postgresql patroni python3-etcd pgbackrest", timeout=300
     )
-    assert "17" in lab.nodes["pg-1"].run("pg_lsclusters -h").stdout
+    assert lab.topology.postgres_version in lab.nodes["pg-1"].run("pg_lsclusters -h").stdout
     destroy(LAB)
     ensure_up(LAB)

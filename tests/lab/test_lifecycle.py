@@ -24,7 +24,7 @@ from labhelpers.lab.lock import is_held
 from labhelpers.lab.nodes.containers import NodesRefusedError
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lifecycle.down import destroy
-from labhelpers.lifecycle.playbook import is_up
+from labhelpers.lifecycle.playbook import is_up, no_progress, play
 from labhelpers.lifecycle.snapshots.starter import NodeStarter
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.dice import dice
@@ -245,8 +245,14 @@ def test_a_down_that_was_cut_off_is_completed_by_the_next() -> None:
 
 def test_keys_that_were_cut_off_while_they_were_made_are_made_again() -> None:
     destroy(LAB)
-    keys = LabPaths(LAB).root / "keys"
-    (keys / "host").mkdir(parents=True)
+    play("setup.yml", load_topology(LAB), no_progress, without="start")
+    paths = LabPaths(LAB)  # back to where the set-up had begun with the keys, and made no node yet
+    keys = paths.keys
+    paths.description.unlink()
+    for directory in paths.snapshots.glob("disks/*/*"):
+        shutil.rmtree(directory)
+    for key in (*keys.glob("id_*"), *keys.glob("host/*")):
+        key.unlink()
     for partial_key in (
         keys / "id_ed25519.new",
         keys / "host" / "e1.new",

@@ -13,10 +13,11 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
 from tests.support.certificates import self_signed
+from tests.support.instance import CONFIG, UNIT
 
 pytestmark = pytest.mark.live
 
-CONFIG, PEM = "/etc/patroni/17-main.yml", "/etc/patroni/test.pem"
+CONFIG, PEM = CONFIG, "/etc/patroni/test.pem"
 PROTECT = f"""\
 cp -p {CONFIG} /root/before-test.yml
 python3 - <<END
@@ -27,9 +28,9 @@ document["restapi"] |= dict(certfile="{PEM}", cafile="{PEM}", verify_client="req
 document["ctl"] = dict(certfile="{PEM}", cacert="{PEM}", insecure=True)
 open("{CONFIG}", "w").write(yaml.safe_dump(document))
 END
-systemctl restart patroni@17-main"""
-RESTORE = f"mv /root/before-test.yml {CONFIG}; rm -f {PEM}; systemctl restart patroni@17-main"
-RELOAD = "systemctl reload patroni@17-main"
+systemctl restart {UNIT}"""
+RESTORE = f"mv /root/before-test.yml {CONFIG}; rm -f {PEM}; systemctl restart {UNIT}"
+RELOAD = f"systemctl reload {UNIT}"
 REST_API_CHANGES = {
     "tls": f"sed -i 's#^restapi:#&\\n  certfile: {PEM}#' {CONFIG}",
     "client certificate and password": (
@@ -50,7 +51,7 @@ WITH_PASSWORD = "etcdctl user add root:p && etcdctl user grant-role root root &&
 TO_PROTECTED_ETCD = f"""\
 cp -p {CONFIG} /root/before-test.yml
 sed -i '/^etcd3:/a\\  protocol: https\\n  cacert: {ETCD_PEM}\\n  username: root\\n  password: p' {CONFIG}
-systemctl start patroni@17-main"""
+systemctl start {UNIT}"""
 
 
 @pytest.fixture(scope="module")
@@ -109,7 +110,7 @@ def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
     pem = lab.nodes["e1"].run(request).stdout
     for node in (*etcd_nodes, *members):
         lab.nodes[node].write(ETCD_PEM, pem, mode="644")
-    lab.nodes.run(members, "systemctl stop patroni@17-main", timeout=60)
+    lab.nodes.run(members, f"systemctl stop {UNIT}", timeout=60)
     lab.nodes["e1"].run(WITH_PASSWORD)
     lab.nodes.run(etcd_nodes, ETCD_WITH_TLS, timeout=90)
     lab.nodes.run(members, TO_PROTECTED_ETCD)
@@ -119,7 +120,7 @@ def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
         assert run_check(lab, "task.etcd-leader", answers={"task.etcd-leader": str(lab.etcd.leader())}).passed
         assert not lab_status(lab.topology).problems
     finally:
-        lab.nodes.run(members, "systemctl stop patroni@17-main", timeout=60)
+        lab.nodes.run(members, f"systemctl stop {UNIT}", timeout=60)
         lab.nodes.run(etcd_nodes, "mv /root/before-test /etc/default/etcd; systemctl restart etcd", timeout=90)
         lab.nodes["e1"].run("etcdctl --user root:p --command-timeout 30s auth disable && etcdctl user delete root")
         lab.nodes.run(members, RESTORE, timeout=60)
@@ -130,7 +131,7 @@ def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
 def test_cluster_that_pg_hba_keeps_without_a_leader_says_so(lab: Lab) -> None:
     before = lab.patroni.config()["postgresql"].get("pg_hba")
     lab.patroni.patch_config({"postgresql": {"pg_hba": ["host all all samenet scram-sha-256"]}})
-    restart = "systemctl restart patroni@17-main"
+    restart = f"systemctl restart {UNIT}"
     lab.nodes.run(lab.topology.postgres, restart, timeout=60)
 
     def is_reported() -> bool:

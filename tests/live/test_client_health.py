@@ -15,12 +15,11 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots.changes import fingerprint
 from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab
+from tests.support.instance import CONFIG, DATA, SCOPE, UNIT, VERSION
 
 pytestmark = pytest.mark.live
 
-UNIT = "patroni@17-main"
-PATRONICTL = "patronictl -c /etc/patroni/17-main.yml"
-DATA = "/var/lib/postgresql/17/main"
+PATRONICTL = f"patronictl -c {CONFIG}"
 TEST_BACKENDS = "select count(*) from pg_stat_activity where application_name = 'workshop-test-commit'"
 WRITTEN_ROWS = "select sum(n_tup_ins + n_tup_upd + n_tup_del) from pg_stat_all_tables"
 
@@ -101,8 +100,8 @@ LEADER_FAULTS = {
     "firewall drops": (firewall("drop"), "nft delete table inet test", "port-blocked", "nft"),
     "firewall rejects": (firewall("reject with tcp reset"), "nft delete table inet test", "port-blocked", "nft"),
     "pg_hba rejects": (
-        f"sed -i '1i host app app all reject' /etc/postgresql/17/main/pg_hba.conf; {psql('select pg_reload_conf()')}",
-        f"sed -i '/app all reject/d' /etc/postgresql/17/main/pg_hba.conf; {psql('select pg_reload_conf()')}",
+        f"sed -i '1i host app app all reject' /etc/postgresql/{VERSION}/main/pg_hba.conf; {psql('select pg_reload_conf()')}",
+        f"sed -i '/app all reject/d' /etc/postgresql/{VERSION}/main/pg_hba.conf; {psql('select pg_reload_conf()')}",
         "client-refused",
         "postgresql.pg_hba",
     ),
@@ -178,7 +177,7 @@ def test_pending_restart_that_patroni_does_not_know_of_is_shown(lab: Lab, replic
 
 def test_missing_leader_is_named_where_no_member_is_at_fault(lab: Lab, leader: str) -> None:
     """In maintenance mode, Patroni releases the leader key of a stopped PostgreSQL, and promotes no replica."""
-    script = f"{PATRONICTL} pause --wait; pg_ctlcluster 17 main stop -m fast"
+    script = f"{PATRONICTL} pause --wait; pg_ctlcluster {VERSION} main stop -m fast"
     with fault(lab, leader, script, f"{PATRONICTL} resume", "no-leader") as problem:
         assert problem.affects_clients and "paused" in problems(lab)
     assert incidents.heal(lab).ok
@@ -187,7 +186,7 @@ def test_missing_leader_is_named_where_no_member_is_at_fault(lab: Lab, leader: s
 @contextmanager
 def archiving(lab: Lab, leader: str) -> Iterator[None]:
     """Restart the leader with ``archive_mode`` on, and afterwards with its former settings."""
-    restart = f"{PATRONICTL} restart --force 17-main {leader}"
+    restart = f"{PATRONICTL} restart --force {SCOPE} {leader}"
     lab.nodes[leader].run(f"{alter_system('set archive_mode = on')}; {restart}")
     try:
         yield

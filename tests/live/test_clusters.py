@@ -13,33 +13,34 @@ from labhelpers.jupyter.widgets.panel.model import panel_state
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
+from tests.support.instance import CONFIG, DATA, SCOPE, UNIT, VERSION
 
 pytestmark = pytest.mark.live
 
-STANDBY = "17-dr"
+STANDBY = f"{VERSION}-dr"
 
-STOP = "systemctl stop patroni@17-main"
+STOP = f"systemctl stop {UNIT}"
 FORGET = f"ETCDCTL_API=3 etcdctl del --prefix /postgresql-common/{STANDBY}/"
 """A cluster that is known and has no leader waits for one: it would not begin again from the first."""
-MOVE = """\
+MOVE = f"""\
 set -e
-cp -a --no-clobber /etc/patroni/17-main.yml /root/17-main.yml
+cp -a --no-clobber {CONFIG} /root/{SCOPE}.yml
 python3 - <<'EOF'
 import yaml
-path = "/etc/patroni/17-main.yml"
+path = "{CONFIG}"
 written = yaml.safe_load(open(path))
-written["scope"] = "17-dr"
-written["bootstrap"]["dcs"]["standby_cluster"] = {"host": "LEADER", "port": 5432}
+written["scope"] = "{VERSION}-dr"
+written["bootstrap"]["dcs"]["standby_cluster"] = {{"host": "LEADER", "port": 5432}}
 yaml.safe_dump(written, open(path, "w"))
 EOF
-rm -rf /var/lib/postgresql/17/main/*
-systemctl start patroni@17-main
+rm -rf {DATA}/*
+systemctl start {UNIT}
 """
-MOVE_BACK = """\
+MOVE_BACK = f"""\
 set -e
-mv /root/17-main.yml /etc/patroni/17-main.yml
-rm -rf /var/lib/postgresql/17/main/*
-systemctl start patroni@17-main
+mv /root/{SCOPE}.yml {CONFIG}
+rm -rf {DATA}/*
+systemctl start {UNIT}
 """
 
 
@@ -63,17 +64,21 @@ def _restart(lab: Lab, node: str, script: str) -> None:
     lab.nodes[node].run(script, timeout=60)
 
 
-SHOP = "pg_createconfig_patroni --port=5433 17 shop && systemctl start patroni@17-shop"
-NO_SHOP = "systemctl stop patroni@17-shop; pg_dropcluster --stop 17 shop; rm /etc/patroni/17-shop.yml"
+SHOP = f"pg_createconfig_patroni --port=5433 {VERSION} shop && systemctl start patroni@{VERSION}-shop"
+NO_SHOP = (
+    f"systemctl stop patroni@{VERSION}-shop; pg_dropcluster --stop {VERSION} shop; rm /etc/patroni/{VERSION}-shop.yml"
+)
 
 
 def test_an_incident_strikes_a_second_instance_and_ends_with_it() -> None:
     lab = eyes.cluster_lab()
     assert incidents.heal(lab).ok
-    shop, node = lab.for_instance("17-shop", 5433), lab.topology.replicas(lab.patroni.wait_for_leader())[0]
+    shop, node = lab.for_instance(f"{VERSION}-shop", 5433), lab.topology.replicas(lab.patroni.wait_for_leader())[0]
 
     def postmasters() -> list[str]:
-        return lab.nodes[node].run("head -qn 1 /var/lib/postgresql/17/{main,shop}/postmaster.pid").stdout.split()
+        return (
+            lab.nodes[node].run(f"head -qn 1 /var/lib/postgresql/{VERSION}/{{main,shop}}/postmaster.pid").stdout.split()
+        )
 
     lab.nodes[node].run(SHOP)
     try:
@@ -88,7 +93,7 @@ def test_an_incident_strikes_a_second_instance_and_ends_with_it() -> None:
         assert postmasters()[0] == main and postmasters()[1] != crashed
     finally:
         lab.nodes[node].run(NO_SHOP)
-        lab.nodes[lab.topology.etcd[0]].run(FORGET.replace(STANDBY, "17-shop"))
+        lab.nodes[lab.topology.etcd[0]].run(FORGET.replace(STANDBY, f"{VERSION}-shop"))
 
 
 def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) -> None:

@@ -14,12 +14,9 @@ from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
+from tests.support.instance import BIN, CONFIG, DATA, UNIT, VERSION
 
 pytestmark = pytest.mark.live
-
-DATA = "/var/lib/postgresql/17/main"
-CONFIG = "/etc/patroni/17-main.yml"
-BIN = "/usr/lib/postgresql/17/bin"
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +52,7 @@ def test_setting_that_keeps_postgresql_from_starting_is_named_with_its_line(lab:
     lab.patroni.patch_config({"postgresql": {"parameters": {"shared_buffers": "900GB"}}})
     try:
         wait_until(partial(restart_pending, lab, node), goal="a pending restart", timeout=60)
-        lab.nodes[node].run("systemctl restart patroni@17-main", timeout=60)
+        lab.nodes[node].run(f"systemctl restart {UNIT}", timeout=60)
         problem = problem_of(lab, "start-failed")
     finally:
         lab.patroni.patch_config({"postgresql": {"parameters": {"shared_buffers": None}}})
@@ -69,11 +66,11 @@ def test_member_that_was_promoted_aside_says_both_timelines_and_is_made_again(la
     node = eyes.replica_of(lab)
     before = inode(lab, node)
     lab.nodes[node].run(
-        "systemctl stop patroni@17-main; cd /\n"
-        f"runuser -u postgres -- touch {DATA}/standby.signal\npg_ctlcluster 17 main start\n"
+        f"systemctl stop {UNIT}; cd /\n"
+        f"runuser -u postgres -- touch {DATA}/standby.signal\npg_ctlcluster {VERSION} main start\n"
         f"runuser -u postgres -- {BIN}/pg_ctl -D {DATA} -w promote\n"
         "runuser -u postgres -- psql -qc 'create table strayed (n int)' -c checkpoint\n"
-        "pg_ctlcluster 17 main stop -m fast\nsystemctl start patroni@17-main",
+        f"pg_ctlcluster {VERSION} main stop -m fast\nsystemctl start {UNIT}",
         timeout=120,
     )
     problem = problem_of(lab, "diverged")
@@ -98,9 +95,9 @@ def test_replica_that_was_written_to_by_hand_is_seen_on_the_leaders_own_timeline
     """It streams with a lag of 0. Once the leader has written more, its replay stops."""
     node = eyes.replica_of(lab)
     lab.nodes[node].run(
-        "systemctl stop patroni@17-main; cd /; pg_ctlcluster 17 main stop -m fast || true\n"
-        f"rm {DATA}/standby.signal; pg_ctlcluster 17 main start\n"
-        "runuser -u postgres -- psql -qc 'create table strayed (n int)'\nsystemctl start patroni@17-main",
+        f"systemctl stop {UNIT}; cd /; pg_ctlcluster {VERSION} main stop -m fast || true\n"
+        f"rm {DATA}/standby.signal; pg_ctlcluster {VERSION} main start\n"
+        f"runuser -u postgres -- psql -qc 'create table strayed (n int)'\nsystemctl start {UNIT}",
         timeout=120,
     )
     if is_overtaken:
@@ -118,14 +115,14 @@ def test_two_histories_with_the_same_number_are_told_apart(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader()
     node, other = lab.topology.replicas(leader)
     lab.nodes[node].run(
-        f"systemctl stop patroni@17-main; cd /; runuser -u postgres -- touch {DATA}/standby.signal\n"
-        "pg_ctlcluster 17 main start\n"
+        f"systemctl stop {UNIT}; cd /; runuser -u postgres -- touch {DATA}/standby.signal\n"
+        f"pg_ctlcluster {VERSION} main start\n"
         "runuser -u postgres -- psql -qXc 'select pg_promote()' -c 'create table strayed (n int)'\n"
-        "pg_ctlcluster 17 main stop -m fast",
+        f"pg_ctlcluster {VERSION} main stop -m fast",
         timeout=120,
     )
     lab.patroni.switchover(other)
-    lab.nodes[node].run("systemctl start patroni@17-main")
+    lab.nodes[node].run(f"systemctl start {UNIT}")
     problem = problem_of(lab, "diverged")
     assert problem.node == node and problem.diverged and "too, at" in problem.text
     assert is_made_again(lab, node)
@@ -161,8 +158,7 @@ def test_tag_that_forbids_all_to_lead_is_named_after_a_power_cut(lab: Lab) -> No
     lab.patroni.patch_config(short_lease)
     lab.nodes.run(
         nodes,
-        f"cp -a {CONFIG} {CONFIG}.kept; printf 'tags:\\n  nofailover: true\\n' >>{CONFIG}; "
-        "systemctl reload patroni@17-main",
+        f"cp -a {CONFIG} {CONFIG}.kept; printf 'tags:\\n  nofailover: true\\n' >>{CONFIG}; systemctl reload {UNIT}",
     )
     try:
         wait_until(
@@ -174,13 +170,11 @@ def test_tag_that_forbids_all_to_lead_is_named_after_a_power_cut(lab: Lab) -> No
         problem = problem_of(lab, "no-leader-nofailover")
         survivors = [node for node in nodes if node != stopped_node]
         assert "nofailover" in problem.text and all(node in problem.text for node in survivors)
-        lab.nodes.run(survivors, f"mv {CONFIG}.kept {CONFIG}; systemctl reload patroni@17-main")
+        lab.nodes.run(survivors, f"mv {CONFIG}.kept {CONFIG}; systemctl reload {UNIT}")
         assert lab.patroni.wait_for_leader(*survivors, timeout=60)
     finally:
         incidents.heal(lab, wait=False)
-        lab.nodes.run(
-            nodes, f"if [ -e {CONFIG}.kept ]; then mv {CONFIG}.kept {CONFIG}; fi; systemctl reload patroni@17-main"
-        )
+        lab.nodes.run(nodes, f"if [ -e {CONFIG}.kept ]; then mv {CONFIG}.kept {CONFIG}; fi; systemctl reload {UNIT}")
         lab.patroni.wait_for_leader(timeout=60)
         lab.patroni.patch_config({name: config.get(name) for name in short_lease})
     assert incidents.heal(lab).ok

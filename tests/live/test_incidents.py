@@ -26,6 +26,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 from tests.support import cluster_lab as eyes
 from tests.support.documents import read_document
+from tests.support.instance import DATA, UNIT
 from tests.support.this_machine import take_down_like_a_reboot
 
 PACKAGE = Path(incidents.__file__).parents[1]
@@ -81,7 +82,7 @@ def eventually(condition: Callable[[], bool], what: str, timeout: float = 20) ->
 
 
 def postmaster(lab: Lab, node: str) -> str:
-    return eyes.inside(lab, node, "head -n 1 /var/lib/postgresql/17/main/postmaster.pid").stdout.strip()
+    return eyes.inside(lab, node, f"head -n 1 {DATA}/postmaster.pid").stdout.strip()
 
 
 def processes(lab: Lab, node: str, name: str) -> list[str]:
@@ -191,7 +192,7 @@ def test_hung_postgres_is_suspended_and_goes_on(lab: Lab, kind: str) -> None:
 
 def test_killed_patroni_that_systemd_starts_again_keeps_the_leader_key(lab: Lab) -> None:
     before = led_by(lab)
-    leader, drop_in = before[0], "/run/systemd/system/patroni@17-main.service.d"
+    leader, drop_in = before[0], f"/run/systemd/system/{UNIT}.service.d"
     restart = f"mkdir -p {drop_in} && printf '[Service]\\nRestart=always\\n' >{drop_in}/restart.conf"
     eyes.inside(lab, leader, f"{restart} && systemctl daemon-reload")
     try:
@@ -340,7 +341,7 @@ def test_slow_link_is_shaped(lab: Lab, kind: str) -> None:
     came_out_as_predicted(lab, incident, before)
 
 
-WAL_DISK = "df -m --output=fstype,size /var/lib/postgresql/17/main/pg_wal | tail -n 1"
+WAL_DISK = f"df -m --output=fstype,size {DATA}/pg_wal | tail -n 1"
 
 
 @pytest.mark.parametrize("kind", ["small-disk"])
@@ -403,7 +404,7 @@ def test_residue_left_on_purpose_is_found_and_healed(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
     replica = lab.topology.replicas(leader)[0]
     eyes.command("lxc-freeze", "-P", path, "-n", "e3")
-    eyes.inside(lab, replica, "systemctl stop patroni@17-main")
+    eyes.inside(lab, replica, f"systemctl stop {UNIT}")
     eyes.command("nft", "add", "table", "bridge", lab.topology.group.replace("-", "_"))
     eyes.command("ip", "link", "set", lab.topology.node("backup").interface, "down")
     residue_kinds = {residue.kind for residue in incidents.leftovers(lab)}

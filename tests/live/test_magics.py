@@ -21,6 +21,7 @@ from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import scratch_lab_name
 from tests.support import cluster_lab
+from tests.support.instance import CONFIG, UNIT
 
 pytestmark = pytest.mark.live
 
@@ -310,7 +311,7 @@ def test_a_chapter_done_already_is_told_and_its_lab_is_open(notebook: Notebook, 
 
 
 def test_a_failed_check_hints_in_three_steps(notebook: Notebook, lab: Lab) -> None:
-    lab.nodes["pg-2"].run("systemctl disable patroni@17-main")
+    lab.nodes["pg-2"].run(f"systemctl disable {UNIT}")
     try:
         output = notebook.run("%check 04.enabled")
         assert output.error is not None and output.error[0] == "CheckFailedError"
@@ -318,7 +319,7 @@ def test_a_failed_check_hints_in_three_steps(notebook: Notebook, lab: Lab) -> No
         assert "start is for now" in notebook.run("%hint 04.enabled").text
         assert "systemctl enable" in notebook.run("%hint 04.enabled").text
     finally:
-        lab.nodes["pg-2"].run("systemctl enable patroni@17-main")
+        lab.nodes["pg-2"].run(f"systemctl enable {UNIT}")
     assert notebook.run("%check 04.enabled").error is None
 
 
@@ -356,22 +357,22 @@ def test_a_failed_check_hints_in_three_steps(notebook: Notebook, lab: Lab) -> No
         ),
         (
             "pg-2",
-            "sed -i.was 's/rep-pass/other/' /etc/patroni/17-main.yml",
-            "mv /etc/patroni/17-main.yml.was /etc/patroni/17-main.yml",
+            f"sed -i.was 's/rep-pass/other/' {CONFIG}",
+            f"mv {CONFIG}.was {CONFIG}",
             "04.replication",
             "role-password",
         ),
         (
             "pg-2",
-            "systemctl stop patroni@17-main",
-            "systemctl start patroni@17-main",
+            f"systemctl stop {UNIT}",
+            f"systemctl start {UNIT}",
             "04.cluster",
             "patroni-stopped",
         ),
         (
             "pg-3",
-            "systemctl stop patroni@17-main",
-            "systemctl start patroni@17-main",
+            f"systemctl stop {UNIT}",
+            f"systemctl start {UNIT}",
             "04.enabled",
             "patroni-stopped",
         ),

@@ -9,10 +9,11 @@ import pytest
 
 from labhelpers.lab.lab import Lab
 from tests.support.cluster_lab import cluster_lab
+from tests.support.instance import CONFIG
 
 pytestmark = [pytest.mark.live]
 
-EDIT = "patronictl -c /etc/patroni/17-main.yml edit-config -s ttl=31 -s a=1 -s b=2 -s c=3"
+EDIT = f"patronictl -c {CONFIG} edit-config -s ttl=31 -s a=1 -s b=2 -s c=3"
 QUERY = "psql -c 'select generate_series(1, 100)'"
 
 

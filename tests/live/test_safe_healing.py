@@ -15,12 +15,10 @@ from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
+from tests.support.instance import BIN, CONFIG, DATA, UNIT
 
 pytestmark = pytest.mark.live
 
-DATA = "/var/lib/postgresql/17/main"
-CONFIG = "/etc/patroni/17-main.yml"
-UNIT = "patroni@17-main"
 WRONG_PASSWORD = "s/rep-pass/rep-pas/"
 
 
@@ -161,9 +159,9 @@ def test_diverged_member_is_rebuilt_only_if_it_can_be_copied_and_its_old_data_is
     assert healed.ok and eyes.sql(lab, node, has_table) == "0", healed
     [kept] = re.findall(rf"kept in ({DATA}\.diverged-[\d-]+)", str(healed))
     # On the leader's own timeline, the member has streamed the leader's WAL over its last checkpoint record.
-    lab.nodes[node].run(f"cd /; /usr/lib/postgresql/17/bin/pg_resetwal -f {kept}", user="postgres")
+    lab.nodes[node].run(f"cd /; {BIN}/pg_resetwal -f {kept}", user="postgres")
     in_old_data = lab.nodes[node].run(
-        f'cd /; rm -f {kept}/standby.signal; echo "{has_table}" | /usr/lib/postgresql/17/bin/postgres --single '
+        f'cd /; rm -f {kept}/standby.signal; echo "{has_table}" | {BIN}/postgres --single '
         f"-D {kept} -c config_file=/dev/null postgres && rm -r {kept}",
         user="postgres",
     )

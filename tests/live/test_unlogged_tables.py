@@ -11,6 +11,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.unlogged_tables import warn_of_unlogged_tables
 from tests.support.cluster_lab import cluster_lab
+from tests.support.instance import VERSION
 
 pytestmark = pytest.mark.live
 
@@ -84,13 +85,13 @@ def test_a_frozen_node_is_reported(lab: Lab, capsys: pytest.CaptureFixture[str])
 
 def test_a_second_cluster_is_searched_too(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     node = lab.topology.replicas(lab.patroni.wait_for_leader())[0]
-    lab.nodes[node].run("pg_createconfig_patroni --port=5433 17 shop && systemctl start patroni@17-shop")
+    lab.nodes[node].run(f"pg_createconfig_patroni --port=5433 {VERSION} shop && systemctl start patroni@{VERSION}-shop")
     try:
-        lab.for_instance("17-shop", 5433).patroni.wait_for_healthy(node, timeout=90)
+        lab.for_instance(f"{VERSION}-shop", 5433).patroni.wait_for_healthy(node, timeout=90)
         lab.nodes[node].run("psql -Xp 5433 -c 'create unlogged table carts as select 1'", user="postgres")
         warn_of_unlogged_tables(lab)
     finally:
-        lab.nodes[node].run("systemctl stop patroni@17-shop; pg_dropcluster --stop 17 shop")
-        lab.nodes[node].run("rm /etc/patroni/17-shop.yml")
-        lab.nodes[lab.topology.etcd[0]].run("ETCDCTL_API=3 etcdctl del --prefix /postgresql-common/17-shop/")
-    assert ": public.carts (postgres, 17-shop). " in capsys.readouterr().err
+        lab.nodes[node].run(f"systemctl stop patroni@{VERSION}-shop; pg_dropcluster --stop {VERSION} shop")
+        lab.nodes[node].run(f"rm /etc/patroni/{VERSION}-shop.yml")
+        lab.nodes[lab.topology.etcd[0]].run(f"ETCDCTL_API=3 etcdctl del --prefix /postgresql-common/{VERSION}-shop/")
+    assert f": public.carts (postgres, {VERSION}-shop). " in capsys.readouterr().err

@@ -33,6 +33,7 @@ from tests.support.book_links import broken
 from tests.support.book_page import PHONE, reading
 from tests.support.course_lab import CourseLab, course_foundations
 from tests.support.expected_outputs import unmet_expectations
+from tests.support.instance import EDITION
 from tests.support.jupyterlab import launch, settled
 from tests.support.labs import session_lab
 from tests.support.leaked_secrets import leaks, leaks_in_git, secrets_of
@@ -180,7 +181,7 @@ def test_no_secret_of_the_lab_is_in_a_notebook_a_log_or_git(course: Course, tmp_
 
 @pytest.fixture(scope="module")
 def book(course: Course, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_book([course.output], tmp_path_factory.mktemp("reading") / "book").directory
+    return build_book([course.output], tmp_path_factory.mktemp("reading") / "book", edition=EDITION).directory
 
 
 def test_the_book_of_this_run_is_whole_and_fetches_nothing(book: Path) -> None:

@@ -10,6 +10,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.runbooks.cluster_state import Baseline
 from tests.runbooks.execute import Runbook
+from tests.support.instance import DATA, SCOPE, UNIT
 
 pytestmark = pytest.mark.live
 
@@ -50,7 +51,7 @@ def test_restore_etcd(lab: Lab, baseline: Baseline, lost_members: list[str], rec
     lab.nodes.run(["e2", "e3"], "base64 -d | gunzip > /root/etcd-snapshot.db", input=snapshot)
     # The snapshot becomes outdated, as a real one is.
     lab.patroni.patch_config({"maximum_lag_on_failover": 2_000_000})
-    copy = "/var/lib/postgresql/17/main/patroni.dynamic.json"
+    copy = f"{DATA}/patroni.dynamic.json"
     lab.nodes["pg-2"].run(f"until grep 2000000 {copy}; do sleep 0.2; done")
     lab.nodes.run(lost_members, LOSE_DATA)
     _wait_for_demotion(lab)
@@ -70,7 +71,7 @@ def test_etcd_is_restored_when_postgresql_outlives_patroni(lab: Lab, baseline: B
     """Killing Patroni stands in for a race: a Patroni that is stopped while it starts PostgreSQL leaves it running."""
     lab.nodes.run(["etcd"], LOSE_DATA)
     _wait_for_demotion(lab)
-    lab.nodes["pg-2"].run("systemctl kill --kill-whom=main --signal=KILL patroni@17-main")
+    lab.nodes["pg-2"].run(f"systemctl kill --kill-whom=main --signal=KILL {UNIT}")
     Runbook(lab, "restore-etcd").run(
         "Preconditions", "Stop Patroni and etcd", "Option 1: recreate etcd empty", "Start Patroni", "Verification"
     )
@@ -80,11 +81,11 @@ def test_etcd_is_restored_when_postgresql_outlives_patroni(lab: Lab, baseline: B
 def test_old_procedure_for_an_empty_etcd_loses_commits(lab: Lab, baseline: Baseline) -> None:
     """A draft of chapter 22 recreated etcd as it was, and restarted Patroni on pg-1, pg-2 and pg-3."""
     lab.nodes["e1"].run(
-        """export ETCDCTL_ENDPOINTS=e1:2379,e2:2379,e3:2379
+        f"""export ETCDCTL_ENDPOINTS=e1:2379,e2:2379,e3:2379
         for election in 1 2 3 4 5; do
-          etcdctl move-leader $(etcdctl endpoint status | awk -F ', ' '$5 == "false" {print $2; exit}')
+          etcdctl move-leader $(etcdctl endpoint status | awk -F ', ' '$5 == "false" {{print $2; exit}}')
         done
-        etcdctl put /postgresql-common/17-main/test 1 && etcdctl del /postgresql-common/17-main/test
+        etcdctl put /postgresql-common/{SCOPE}/test 1 && etcdctl del /postgresql-common/{SCOPE}/test
         now=$(date +%s)
         for node in pg-2 pg-3; do
           until curl -s $node:8008/patroni | jq -e ".dcs_last_seen > $now + 1"; do sleep 0.5; done
@@ -93,9 +94,9 @@ def test_old_procedure_for_an_empty_etcd_loses_commits(lab: Lab, baseline: Basel
     lab.nodes.run(["etcd"], LOSE_DATA)
     lab.nodes.run(["etcd"], "sed -i \"s/STATE='existing'/STATE='new'/\" /etc/default/etcd && systemctl start etcd")
     _wait_for_demotion(lab)
-    lab.nodes["pg-1"].run("systemctl restart patroni@17-main")
+    lab.nodes["pg-1"].run(f"systemctl restart {UNIT}")
     lab.patroni.wait_for_leader("pg-1")  # it takes seconds, in which a person logs in to the next node
-    lab.nodes.run(["pg-2", "pg-3"], "systemctl restart patroni@17-main")
+    lab.nodes.run(["pg-2", "pg-3"], f"systemctl restart {UNIT}")
     lost = baseline.client.lost()
     print(f"The old procedure lost {len(lost)} acknowledged commits.")
     assert lost

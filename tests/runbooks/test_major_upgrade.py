@@ -1,6 +1,6 @@
 """The major upgrade and its rollback lose no commit, not even for the logical slot's consumer, and keep the settings.
 
-The unfriendly cluster is built once more, on PostgreSQL 15, as the second instance ``15-shop`` of chapter 19.
+The unfriendly cluster is built once more, on the old version, as the second instance of chapter 19.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from contextlib import closing
 
 import pytest
 
+from labhelpers.lab.edition import OLD_POSTGRES_VERSION
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.packages import DIRECTORY, provide
 from tests.runbooks import unfriendly_cluster
@@ -25,6 +26,7 @@ from tests.runbooks.cluster_state import (
 )
 from tests.runbooks.execute import Runbook
 from tests.runbooks.writing_client import WritingClient
+from tests.support.instance import BIN, VERSION
 
 pytestmark = pytest.mark.live
 
@@ -60,15 +62,15 @@ DYNAMIC_CONFIGURATION = {
         ],
     },
 }
-"""Not in ``bootstrap.dcs``, so that version 17 gets it only if the runbook carries it over."""
+"""Not in ``bootstrap.dcs``, so that the new version gets it only if the runbook carries it over."""
 
 INSTALL = f"""
 set -e
-DEBIAN_FRONTEND=noninteractive apt-get install -y -q {DIRECTORY}/postgresql-15/*.deb
-pg_createconfig_patroni --force --port={PORT} 15 shop
-sed -i '/^# *rewind:/,/password:/ s/^#//' /etc/patroni/15-shop.yml
+DEBIAN_FRONTEND=noninteractive apt-get install -y -q {DIRECTORY}/postgresql-{OLD_POSTGRES_VERSION}/*.deb
+pg_createconfig_patroni --force --port={PORT} {OLD_POSTGRES_VERSION} shop
+sed -i '/^# *rewind:/,/password:/ s/^#//' /etc/patroni/{OLD_POSTGRES_VERSION}-shop.yml
 """
-STANZA = f"\n[shop]\npg1-path=/var/lib/postgresql/15/shop\npg1-port={PORT}\n"
+STANZA = f"\n[shop]\npg1-path=/var/lib/postgresql/{OLD_POSTGRES_VERSION}/shop\npg1-port={PORT}\n"
 SCHEMA = r"""
 create user replicator replication password 'rep-pass';
 create user rewind password 'rewind-pass';
@@ -84,15 +86,15 @@ insert into orders select generate_series(1, 1000);
 """
 CREATE_LEADER = f"""
 set -e
-pg_createcluster 15 shop -p {PORT} --locale C.UTF-8 --start-conf manual
-pg_ctlcluster 15 shop start < /dev/null
+pg_createcluster {OLD_POSTGRES_VERSION} shop -p {PORT} --locale C.UTF-8 --start-conf manual
+pg_ctlcluster {OLD_POSTGRES_VERSION} shop start < /dev/null
 psql -Xq -p {PORT} -v ON_ERROR_STOP=1 -v password="$APP_PASSWORD" <<< "$SCHEMA"
-pg_ctlcluster 15 shop stop
-echo "$CONFIGURATION" > ~/15/shop/patroni.dynamic.json
+pg_ctlcluster {OLD_POSTGRES_VERSION} shop stop
+echo "$CONFIGURATION" > ~/{OLD_POSTGRES_VERSION}/shop/patroni.dynamic.json
 pgbackrest --stanza shop --no-online stanza-create
 """
 START_CONSUMER = f"""
-systemd-run --unit consumer --uid postgres /usr/lib/postgresql/17/bin/pg_recvlogical -p {PORT} -d app \
+systemd-run --unit consumer --uid postgres {BIN}/pg_recvlogical -p {PORT} -d app \
   --slot {LOGICAL_SLOT} --start --file {CONSUMED} --fsync-interval 1 --status-interval 1
 """
 INDEX_FILE = "select pg_relation_filenode('orders_customer_key')"
@@ -102,8 +104,8 @@ OUTDATED_EXTENSIONS = "select name from pg_available_extensions where installed_
 
 @pytest.fixture
 def old(lab: Lab) -> Iterator[Baseline]:
-    """The unfriendly cluster on version 15, with a client that writes and a consumer that reads the slot."""
-    provide(lab, "postgresql-15")
+    """The unfriendly cluster on the old version, with a client that writes and a consumer that reads the slot."""
+    provide(lab, f"postgresql-{OLD_POSTGRES_VERSION}")
     lab.nodes.run(["postgres"], INSTALL, timeout=300)
     lab.nodes.run(["postgres", "backup"], "cat >> /etc/pgbackrest.conf", input=STANZA)
     variables = {
@@ -112,10 +114,10 @@ def old(lab: Lab) -> Iterator[Baseline]:
         "CONFIGURATION": json.dumps(DYNAMIC_CONFIGURATION),
     }
     lab.nodes["pg-2"].run(CREATE_LEADER, user="postgres", login=True, env=variables)
-    with closing(lab.for_instance("15-shop", PORT)) as shop:
-        lab.nodes["pg-2"].run("systemctl enable --now patroni@15-shop")
+    with closing(lab.for_instance(f"{OLD_POSTGRES_VERSION}-shop", PORT)) as shop:
+        lab.nodes["pg-2"].run(f"systemctl enable --now patroni@{OLD_POSTGRES_VERSION}-shop")
         shop.patroni.wait_for_leader("pg-2")
-        lab.nodes.run(["pg-1", "pg-3"], "systemctl enable --now patroni@15-shop")
+        lab.nodes.run(["pg-1", "pg-3"], f"systemctl enable --now patroni@{OLD_POSTGRES_VERSION}-shop")
         # A replica copied after the slot's creation lacks its WAL, and Patroni would restart it again and again.
         shop.patroni.wait_for_healthy("pg-1", "pg-2", "pg-3", timeout=90)
         unfriendly_cluster.add_table_and_slot(shop)
@@ -155,11 +157,11 @@ def _backed_up_versions(lab: Lab) -> list[str]:
 
 def test_major_upgrade(lab: Lab, old: Baseline) -> None:
     index_file = psql(old.lab, "pg-2", INDEX_FILE)
-    assert psql(old.lab, "pg-2", "show server_version_num").startswith("15")
+    assert psql(old.lab, "pg-2", "show server_version_num").startswith(str(OLD_POSTGRES_VERSION))
     runbook = _upgrade_until_checked(lab)
 
-    with closing(lab.for_instance("17-shop", PORT)) as new:
-        assert psql(new, "pg-2", "show server_version_num").startswith("17")
+    with closing(lab.for_instance(f"{VERSION}-shop", PORT)) as new:
+        assert psql(new, "pg-2", "show server_version_num").startswith(VERSION)
         assert psql(new, "pg-2", "select rolcanlogin from pg_roles where rolname = 'app'") == "f"
         assert psql(new, "pg-2", INDEX_FILE) != index_file  # pg_upgrade keeps this number, and REINDEX changes it
         assert psql(new, "pg-2", COLLATION_IS_CURRENT) == "t"
@@ -176,13 +178,13 @@ def test_major_upgrade(lab: Lab, old: Baseline) -> None:
         }
         old.lab = new
         old.assert_same_configuration("pg-2", changed=CONTAIN_THE_VERSION | in_one_version_only)
-    assert _backed_up_versions(lab) == ["15", "17"]
+    assert _backed_up_versions(lab) == [str(OLD_POSTGRES_VERSION), VERSION]
 
 
 def test_major_upgrade_is_rolled_back(lab: Lab, old: Baseline) -> None:
     _upgrade_until_checked(lab).run("Rollback")
     old.lab.patroni.wait_for_healthy()
-    assert psql(old.lab, "pg-3", "show server_version_num").startswith("15")
+    assert psql(old.lab, "pg-3", "show server_version_num").startswith(str(OLD_POSTGRES_VERSION))
     _assert_no_commit_lost(old.lab, "pg-3", old.client)
     old.assert_same_configuration("pg-3")
-    assert _backed_up_versions(lab) == ["15", "15"]
+    assert _backed_up_versions(lab) == [str(OLD_POSTGRES_VERSION), str(OLD_POSTGRES_VERSION)]

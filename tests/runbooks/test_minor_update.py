@@ -13,6 +13,7 @@ import pytest
 from labhelpers.lab.lab import Lab
 from tests.runbooks.cluster_state import Baseline, psql
 from tests.runbooks.execute import Runbook
+from tests.support.instance import BIN
 
 pytestmark = pytest.mark.live
 
@@ -20,7 +21,7 @@ pytestmark = pytest.mark.live
 def _members_running_files_installed_since(lab: Lab, since: float) -> set[str]:
     query = f"""
         select change between to_timestamp({since}) and pg_postmaster_start_time()
-        from pg_stat_file('/usr/lib/postgresql/17/bin/postgres')
+        from pg_stat_file('{BIN}/postgres')
     """
     return {node for node in lab.topology.postgres if psql(lab, node, query) == "t"}
 

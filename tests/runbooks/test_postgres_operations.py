@@ -9,6 +9,7 @@ import pytest
 from labhelpers.lab.lab import Lab
 from tests.runbooks.cluster_state import Baseline, psql
 from tests.runbooks.execute import Runbook
+from tests.support.instance import DATA
 
 pytestmark = pytest.mark.live
 
@@ -22,7 +23,7 @@ def test_switchover(lab: Lab, baseline: Baseline) -> None:
 
 
 def test_replace_replica(lab: Lab, baseline: Baseline) -> None:
-    old_file = "/var/lib/postgresql/17/main/only_in_the_old_copy"
+    old_file = f"{DATA}/only_in_the_old_copy"
     lab.nodes["pg-1"].run(f"touch {old_file}", user="postgres")
     runbook = Runbook(lab, "replace-replica")
     runbook.run("Preconditions", "Steps", "Verification")

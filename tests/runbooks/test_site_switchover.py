@@ -18,6 +18,7 @@ from labhelpers.lab.lab import Lab
 from tests.runbooks.cluster_state import LOGICAL_SLOT, SLOTS, Baseline, changes, primary_state, psql, row_numbers
 from tests.runbooks.execute import Runbook
 from tests.runbooks.writing_client import TABLE, WritingClient
+from tests.support.instance import DATA, SCOPE, VERSION
 
 pytestmark = pytest.mark.live
 
@@ -44,11 +45,11 @@ def _build_lyon(lab: Lab) -> None:
     lab.patroni.wait_for_leader("pg-2")
     node, path, unit = lab.nodes["pg-3"], lab.topology.patroni_config, lab.topology.patroni_unit
     config = yaml.safe_load(node.run(f"cat {path}").stdout)
-    config["scope"] = "17-lyon"
+    config["scope"] = f"{VERSION}-lyon"
     config["bootstrap"]["dcs"] = lab.patroni.config() | {"standby_cluster": STANDBY_CLUSTER}
     lab.patroni.patch_config({"slots": {"lyon": {"type": "physical"}}})
-    node.run(f"systemctl stop {unit} && rm -rf /var/lib/postgresql/17/main/*")
-    lab.nodes["e1"].run("etcdctl del /postgresql-common/17-main/members/pg-3")  # instead of waiting for it to expire
+    node.run(f"systemctl stop {unit} && rm -rf {DATA}/*")
+    lab.nodes["e1"].run(f"etcdctl del /postgresql-common/{SCOPE}/members/pg-3")  # instead of waiting for it to expire
     _wait_for_slots(lab, {"pg-2": {LOGICAL_SLOT, "lyon"}})
     node.run(f"cat > {path} && systemctl start {unit}", input=yaml.safe_dump(config))
 
@@ -63,7 +64,9 @@ def _build_lyon(lab: Lab) -> None:
 
 
 def _lyon_config(lab: Lab) -> Any:
-    return yaml.safe_load(lab.nodes["pg-3"].run("patronictl show-config 17-lyon", user="postgres", login=True).stdout)
+    return yaml.safe_load(
+        lab.nodes["pg-3"].run(f"patronictl show-config {VERSION}-lyon", user="postgres", login=True).stdout
+    )
 
 
 def _consume(lab: Lab, primary: str) -> set[int]:

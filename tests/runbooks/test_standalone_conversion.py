@@ -1,6 +1,6 @@
 """The runbook converts a standalone server and keeps its settings and its slot, whereas Debian's template does not.
 
-The server is the instance ``17/shop`` on ``pg-2``. It has the unfriendly cluster's parameters, an idle logical slot,
+The server is the instance ``shop`` on ``pg-2``. It has the unfriendly cluster's parameters, an idle logical slot,
 archiving and its own ``pg_hba.conf`` rules.
 """
 
@@ -19,6 +19,7 @@ from tests.runbooks.cluster_state import LOGICAL_SLOT, changes, peek_logical_slo
 from tests.runbooks.execute import Runbook
 from tests.runbooks.unfriendly_cluster import PARAMETERS
 from tests.runbooks.writing_client import TABLE, WritingClient
+from tests.support.instance import VERSION
 
 pytestmark = pytest.mark.live
 
@@ -27,11 +28,11 @@ SHOP_PARAMETERS = PARAMETERS | {"archive_mode": "on", "archive_command": f"cp %p
 APP_RULE = "host app app samenet scram-sha-256"
 CREATE_SHOP = f"""
 set -e
-pg_createcluster 17 shop -p 5433 -o listen_addresses='*'
-echo "$SETTINGS" > /etc/postgresql/17/shop/conf.d/shop.conf
-printf '%s\\n' '{APP_RULE}' 'host all all all reject' >> /etc/postgresql/17/shop/pg_hba.conf
+pg_createcluster {VERSION} shop -p 5433 -o listen_addresses='*'
+echo "$SETTINGS" > /etc/postgresql/{VERSION}/shop/conf.d/shop.conf
+printf '%s\\n' '{APP_RULE}' 'host all all all reject' >> /etc/postgresql/{VERSION}/shop/pg_hba.conf
 install -d -o postgres -g postgres {ARCHIVE}
-systemctl start postgresql@17-shop
+systemctl start postgresql@{VERSION}-shop
 sudo -iu postgres psql -qp 5433 -v ON_ERROR_STOP=1 <<SQL
 create role app login password '$APP_PASSWORD';
 create database app owner app;
@@ -62,7 +63,7 @@ def shop(lab: Lab) -> Iterator[Lab]:
     lab.nodes.run(["pg-1", "pg-2"], "sed -i 's/loop_wait: 10/loop_wait: 2/' /etc/patroni/config.yml.in")
     settings = "".join(f"{name} = '{value}'\n" for name, value in SHOP_PARAMETERS.items())
     lab.nodes["pg-2"].run(CREATE_SHOP, env={"SETTINGS": settings, "APP_PASSWORD": lab.secret("app")})
-    with closing(lab.for_instance("17-shop", 5433)) as shop:
+    with closing(lab.for_instance(f"{VERSION}-shop", 5433)) as shop:
         yield shop
 
 
@@ -90,7 +91,7 @@ def _pending_restart(shop: Lab) -> set[str]:
 
 def _started_at_boot(shop: Lab) -> set[str]:
     units = shop.nodes["pg-2"].run("systemctl show -P Wants multi-user.target postgresql.service").stdout.split()
-    return {unit.partition("@")[0] for unit in units if unit.endswith("@17-shop.service")}
+    return {unit.partition("@")[0] for unit in units if unit.endswith(f"@{VERSION}-shop.service")}
 
 
 def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
@@ -100,7 +101,7 @@ def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
     def start_time() -> str:
         return psql(shop, "pg-2", "select pg_postmaster_start_time()")
 
-    shop.nodes["pg-1"].run("pg_createcluster 17 shop -p 5433")  # a leftover, with another system identifier
+    shop.nodes["pg-1"].run(f"pg_createcluster {VERSION} shop -p 5433")  # a leftover, with another system identifier
     before, started, since = primary_state(shop, "pg-2"), start_time(), time.time()
     runbook = Runbook(lab, "convert-standalone")
 
@@ -116,10 +117,11 @@ def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
     runbook.run("Restart PostgreSQL", "Verification")
     _assert_intact(shop, client, before, CHANGED_AT_ONCE | CHANGED_BY_THE_RESTART)
     assert not _pending_restart(shop)
-    assert not shop.nodes["pg-2"].try_run("systemctl is-active postgresql@17-shop").ok
+    assert not shop.nodes["pg-2"].try_run(f"systemctl is-active postgresql@{VERSION}-shop").ok
     assert not changes(before, primary_state(shop, "pg-1")).keys() & {*SHOP_PARAMETERS, f"slot {LOGICAL_SLOT}"}
     shop.nodes["pg-1"].run(
-        f"grep -x '{APP_RULE}' /etc/postgresql/17/shop/pg_hba.conf && test -d /var/lib/postgresql/17/shop.old/base"
+        f"grep -x '{APP_RULE}' /etc/postgresql/{VERSION}/shop/pg_hba.conf && "
+        f"test -d /var/lib/postgresql/{VERSION}/shop.old/base"
     )
     print_downtime("the restart", since)
 
@@ -128,7 +130,9 @@ def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
     _assert_intact(shop, client, before)
     assert psql(shop, "pg-2", "select slot_name from pg_replication_slots") == LOGICAL_SLOT
     assert _started_at_boot(shop) == {"postgresql"}
-    assert not shop.nodes["e1"].run("etcdctl get --prefix --keys-only /postgresql-common/17-shop/").stdout.strip()
+    assert (
+        not shop.nodes["e1"].run(f"etcdctl get --prefix --keys-only /postgresql-common/{VERSION}-shop/").stdout.strip()
+    )
     print_downtime("the rollback", since)
 
 
@@ -138,12 +142,12 @@ def test_old_procedure_for_a_conversion_resets_settings_and_drops_the_slot(shop:
     psql(shop, "pg-2", "create user replicator replication password 'rep-pass'")
     shop.nodes["pg-2"].run(
         f"""set -e
-        pg_createconfig_patroni 17 shop
-        sed -i '/^      pg_hba:/a\\      - {APP_RULE}' /etc/patroni/17-shop.yml
-        systemctl start patroni@17-shop
+        pg_createconfig_patroni {VERSION} shop
+        sed -i '/^      pg_hba:/a\\      - {APP_RULE}' /etc/patroni/{VERSION}-shop.yml
+        systemctl start patroni@{VERSION}-shop
         until curl -sf -o /dev/null pg-2:8009/primary; do sleep 0.5; done
-        while test -d /var/lib/postgresql/17/shop/pg_replslot/{LOGICAL_SLOT}; do sleep 0.5; done
-        patronictl -c /etc/patroni/17-shop.yml restart 17-shop pg-2 --force"""
+        while test -d /var/lib/postgresql/{VERSION}/shop/pg_replslot/{LOGICAL_SLOT}; do sleep 0.5; done
+        patronictl -c /etc/patroni/{VERSION}-shop.yml restart {VERSION}-shop pg-2 --force"""
     )
     client.wait_for_commits()
     differences = changes(before, primary_state(shop, "pg-2"))

@@ -14,6 +14,7 @@ from labhelpers.lab.lab import Lab
 from tests.runbooks.cluster_state import LOGICAL_SLOT, psql
 from tests.runbooks.writing_client import TABLE, WritingClient
 from tests.support.cluster_lab import ensure_rewind
+from tests.support.instance import SCOPE
 
 PARAMETERS = {
     "max_connections": 150,
@@ -36,7 +37,7 @@ def build(lab: Lab) -> None:
     ensure_rewind(lab)
     for node in ("pg-1", "pg-3", "pg-2"):
         lab.nodes[node].run(f"until curl -s {node}:8008/patroni | grep max_connections; do sleep 0.2; done")
-        lab.nodes[node].run(f"patronictl restart 17-main {node} --force", user="postgres", login=True)
+        lab.nodes[node].run(f"patronictl restart {SCOPE} {node} --force", user="postgres", login=True)
     lab.patroni.wait_for_healthy()
     add_table_and_slot(lab)
 

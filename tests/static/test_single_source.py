@@ -10,17 +10,19 @@ from pathlib import Path
 import pytest
 
 from labhelpers.common.i18n import LANGUAGES
-from labhelpers.course.authoring.catalogue import chapter_files, read_course
+from labhelpers.course.authoring.catalogue import chapter_files, clone_root, read_course
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.course.authoring.template import render, topology_of
 from labhelpers.course.authoring.terminal import derived_block, written_block
 from labhelpers.lab.edition import DEFAULT_EDITION, NEXT_EDITION
-from labhelpers.lab.nodes.topology import INVENTORY
 
 SOURCES = [file.source for file in chapter_files()]
 VERSION = r"(?<![\w.])(1[5-9]|2\d)"
-SPELLED_OUT = re.compile(
+INSTANCE_NAME = re.compile(
     rf"{VERSION}([-/ ](main|shop|lyon)\b|\.x\b)|(postgresql[-/@]|client-|pgsql[-/]|docs/|archive/main/){VERSION}\b"
+)
+SPELLED_OUT = re.compile(
+    rf"{INSTANCE_NAME.pattern}"
     r"|\b(trixie|forky)\b|Debian 1\d|patroni_\d"
     r"|patroni@\$\{\{ instance|/etc/patroni/\$\{\{ instance \}\}\.yml"
     r"|\$\{\{ version \}\}-main|postgresql/\$\{\{ version \}\}/(main|bin)"
@@ -104,10 +106,9 @@ def test_repeated_commands_are_found() -> None:
     assert needless_blocks("```{terminal} e1\nls\n```\n\n```{code-cell} ipython3\n%%on e1\nls\n```\n") == ["ls\n"]
 
 
-def test_default_edition_is_that_of_the_inventory() -> None:
-    inventory = INVENTORY.read_text(encoding="utf-8")
-    assert f'postgres_version: "{DEFAULT_EDITION.postgres_version}"\n' in inventory
-    assert f"debian_suite: {DEFAULT_EDITION.debian_suite}\n" in inventory
+def test_no_module_spells_out_a_version() -> None:
+    files = [path for suffix in ("py", "sh", "yml", "po") for path in clone_root().glob(f"labhelpers/**/*.{suffix}")]
+    assert [found for path in files for found in matches(INSTANCE_NAME, path)] == []
 
 
 def test_next_edition_has_its_own_names_in_each_notebook() -> None:

@@ -11,6 +11,7 @@ from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.up import ensure_up
+from tests.support.instance import CONFIG, DATA, SCOPE, UNIT, VERSION
 from tests.support.labs import session_lab
 
 FREEZING = tuple(name for name, kind in CATALOGUE.items() if kind.freezes)
@@ -33,18 +34,18 @@ EOF
 systemctl enable -q etcd
 systemctl start etcd
 """
-_POSTGRES = """\
+_POSTGRES = f"""\
 export DEBIAN_FRONTEND=noninteractive
 apt-get install -y -q postgresql patroni python3-etcd >/dev/null
-systemctl disable -q --now postgresql postgresql@17-main
+systemctl disable -q --now postgresql postgresql@{SCOPE}
 printf 'etcd3:\\n  hosts: e1:2379, e2:2379, e3:2379\\n' >/etc/patroni/dcs.yml
-pg_createconfig_patroni 17 main
+pg_createconfig_patroni {VERSION} main
 """
-_PRIMARY = """\
-systemctl start postgresql@17-main
+_PRIMARY = f"""\
+systemctl start postgresql@{SCOPE}
 sudo -u postgres psql -c "create user replicator replication password 'rep-pass'"
-systemctl stop postgresql@17-main
-systemctl enable -q --now patroni@17-main
+systemctl stop postgresql@{SCOPE}
+systemctl enable -q --now {UNIT}
 """
 _REWIND_ROLE = """\
 psql -Atc "select 1 from pg_roles where rolname = 'rewind'" | grep -q 1 ||
@@ -59,7 +60,7 @@ def cluster_lab(name: str | None = None) -> Lab:
     name = name or session_lab("test-live")
     ensure_up(name)
     lab = open_lab(name)
-    if lab.nodes["pg-1"].try_run("systemctl is-enabled -q patroni@17-main").ok:
+    if lab.nodes["pg-1"].try_run(f"systemctl is-enabled -q {UNIT}").ok:
         return lab
     topology = lab.topology
     members = ",".join(f"{node}=http://{topology.node(node).address}:2380" for node in topology.etcd)
@@ -69,9 +70,7 @@ def cluster_lab(name: str | None = None) -> Lab:
     first, *others = topology.postgres
     lab.nodes[first].run(_PRIMARY, timeout=120)
     lab.patroni.wait_for_leader(first, timeout=90)
-    lab.nodes.run(
-        others, "rm -rf /var/lib/postgresql/17/main/*; systemctl enable -q --now patroni@17-main", timeout=120
-    )
+    lab.nodes.run(others, f"rm -rf {DATA}/*; systemctl enable -q --now {UNIT}", timeout=120)
     lab.patroni.wait_for_healthy(timeout=120)
     return lab
 
@@ -198,7 +197,7 @@ def sql(lab: Lab, node: str, query: str) -> str:
 
 
 def patronictl(lab: Lab, node: str) -> str:
-    return inside(lab, node, "timeout 15 patronictl -c /etc/patroni/17-main.yml list").stdout
+    return inside(lab, node, f"timeout 15 patronictl -c {CONFIG} list").stdout
 
 
 def our_rules(lab: Lab) -> str:
@@ -208,14 +207,14 @@ def our_rules(lab: Lab) -> str:
     return "".join(command("nft", "list", "table", *table).stdout for table in tables)
 
 
-_WRONG_INSIDE = """\
-for unit in etcd patroni@17-main; do
+_WRONG_INSIDE = f"""\
+for unit in etcd {UNIT}; do
   systemctl is-enabled -q $unit 2>/dev/null || continue
   systemctl is-active -q $unit || echo "$unit is not active"
 done
 ps -eo stat=,comm= | grep '^T' | grep -E 'patroni|postgres|etcd|systemd'
 [ -d /etc/patroni ] || exit 0
-sql() { timeout 5 sudo -u postgres psql -XAtqc "$1" 2>&1; }
+sql() {{ timeout 5 sudo -u postgres psql -XAtqc "$1" 2>&1; }}
 if [ "$(sql 'select pg_is_in_recovery()')" = f ]; then exit 0; fi
 [ "$(sql 'select pg_is_wal_replay_paused()')" = f ] || echo "its replay is paused, or nobody can tell"
 [ "$(sql 'select status from pg_stat_wal_receiver')" = streaming ] || echo "it does not stream"

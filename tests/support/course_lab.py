@@ -9,6 +9,7 @@ from pathlib import Path
 
 from labhelpers.common.i18n import Language
 from labhelpers.course.authoring.catalogue import PATHS, ChapterFile, foundations, read_course
+from labhelpers.course.authoring.installer import edition_folder
 from labhelpers.course.execution import start_states
 from labhelpers.course.execution.executor import CellStarted, execute_notebook
 from labhelpers.course.execution.kernels import ensure_kernels
@@ -16,6 +17,7 @@ from labhelpers.course.execution.results import ChapterRecord
 from labhelpers.lab.lab import open_lab
 from labhelpers.lab.nodes.topology import scratch_lab_name
 from labhelpers.lifecycle.up import ensure_up
+from tests.support.instance import EDITION
 from tests.support.labs import claim
 
 
@@ -74,7 +76,7 @@ class CourseLab:
         log = output / f"{file.name}.log"
         log.unlink(missing_ok=True)
         record = execute_notebook(
-            file.notebook(language),
+            edition_folder(EDITION) / language / f"{file.name}.ipynb",
             output / f"{file.name}.ipynb",
             lab=self.name,
             language=language,

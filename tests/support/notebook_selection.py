@@ -11,6 +11,8 @@ import pytest
 
 from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course.authoring.catalogue import ChapterFile, chapter_files
+from labhelpers.course.chapters.loader import load_chapter
+from tests.support.instance import EDITION
 
 T = TypeVar("T")
 
@@ -36,4 +38,5 @@ def shard_of(chapters: Sequence[T], number: int, count: int) -> Sequence[T]:
 
 
 def selected_chapters(config: pytest.Config) -> Sequence[ChapterFile]:
-    return shard_of(chapter_files(), *config.getoption("shard"))
+    files = shard_of(chapter_files(), *config.getoption("shard"))
+    return [file for file in files if not load_chapter(file.number).why_unavailable(EDITION)]

@@ -9,15 +9,16 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from labhelpers.lab.lab import Lab
+from tests.support.instance import SCOPE, VERSION
 
 Portrait = dict[str, str]
 """The contents of each captured item, by node and item."""
 
-LOOK = r"""
-find /etc /var/lib/postgresql -path /var/lib/postgresql/17 -prune -o -type f -print0 | xargs -0 sha256sum |
-  awk '{ print $2, $1 }'
+LOOK = rf"""
+find /etc /var/lib/postgresql -path /var/lib/postgresql/{VERSION} -prune -o -type f -print0 | xargs -0 sha256sum |
+  awk '{{ print $2, $1 }}'
 find /etc -type l -printf '%p %l\n'
-dpkg-query -W -f '${Package} ${Version}\n'
+dpkg-query -W -f '${{Package}} ${{Version}}\n'
 [ ! -e /var/run/postgresql/.s.PGSQL.5432 ] || sudo -u postgres psql -XAtF ' ' <<'SQL'
 select 'role', rolname, rolsuper, rolreplication, rolcanlogin from pg_roles;
 select 'database', datname, pg_get_userbyid(datdba) from pg_database;
@@ -25,7 +26,7 @@ SQL
 """
 MADE_ANEW = ("/etc/ssl/", "/etc/ssh/", "/etc/shadow", "/etc/machine-id", "/etc/ld.so.cache", "/.ssh/")
 """Files with keys, times or random numbers: only that they exist is compared."""
-PATRONIS_OWN = ("/etc/postgresql/17/main/", "/var/lib/postgresql/17-main.pgpass")
+PATRONIS_OWN = (f"/etc/postgresql/{VERSION}/main/", f"/var/lib/postgresql/{SCOPE}.pgpass")
 """Patroni writes these, and differently on a node that has been a replica. Its settings are compared instead."""
 
 

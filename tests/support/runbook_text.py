@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from labhelpers.common.i18n import Language
 from labhelpers.course.authoring.catalogue import read_course
+from tests.support.instance import EDITION
 
 HEADING_OR_BLOCK = re.compile(
     r"^(?P<level>#{3,4}) (?P<heading>[^\n]+)$|^(?P<caption>[^\n]+)\n\n```bash\n(?P<script>.*?)^```$", re.M | re.S
@@ -30,7 +31,7 @@ def runbook_texts(language: Language) -> dict[str, str]:
     """Return the Markdown of each runbook by its name, such as ``switchover``."""
     return {
         cell.id.removeprefix("runbook-"): cell.text
-        for chapter in read_course()
+        for chapter in read_course(edition=EDITION)
         for cell in chapter.cells_in(language)
         if cell.is_runbook
     }

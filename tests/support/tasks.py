@@ -14,6 +14,7 @@ from labhelpers.course.authoring.tasks import tasks_of
 from labhelpers.course.checks import find_check
 from labhelpers.course.toolkit.check import TASK, Check
 from labhelpers.course.toolkit.tasks import QuestionCheck
+from tests.support.instance import EDITION
 
 BY_CHANCE = "task.pg-1-follows"
 """A thawed leader does not always diverge, as chapter 07 says."""
@@ -22,7 +23,7 @@ BY_CHANCE = "task.pg-1-follows"
 def check_of(chapter: str, source: str) -> Check:
     """Return the check of a ``%task`` or ``%%solution`` cell in a chapter's notebook."""
     [file] = choose([chapter], chapter_files())
-    return find_check(tasks_of(read_chapter(file.source), "en")[int(source.split()[1]) - 1].check)
+    return find_check(tasks_of(read_chapter(file.source, EDITION), "en")[int(source.split()[1]) - 1].check)
 
 
 def complaint(chapter: str, source: str, outputs: Sequence[Mapping[str, Any]]) -> str:

@@ -5,8 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from labhelpers.course.toolkit.challenge import Challenge, Script
-
-UNIT = "patroni@17-main"
+from tests.support.instance import CONFIG, DATA, SCOPE, UNIT
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +53,7 @@ NOT_ARCHIVED = _sql(
 )
 FAILSAFE = _says("leader", "patronictl show-config", "*'failsafe_mode: true'*")
 REFUSES_LEADER = _says("leader", "curl -s -o /dev/null -w '%{http_code}' -X POST http://$node:8008/failsafe", "401")
-OLD_PROCESS = Script("node", "find /usr/bin/patroni -cnewer /run/postgresql/17-main.pg_stat_tmp | grep .")
+OLD_PROCESS = Script("node", f"find /usr/bin/patroni -cnewer /run/postgresql/{SCOPE}.pg_stat_tmp | grep .")
 NO_COPY = _sql("pg-3", "select count(*) from pg_replication_slots where slot_name = 'parcels'", "0")
 A_TARGET = _says("leader", "patronictl show-config", "*recovery_target_time*$year*")
 
@@ -66,9 +65,9 @@ def _through(port: int, times: int = 1) -> str:
     return f"for _ in $(seq {times}); do {login} {query}; done | sort -u"
 
 
-_REWIND_LOGIN = """\
-read_config() { python3 -c "import yaml
-print(yaml.safe_load(open('/etc/patroni/17-main.yml'))['postgresql']['authentication']['rewind']['$1'])"; }
+_REWIND_LOGIN = f"""\
+read_config() {{ python3 -c "import yaml
+print(yaml.safe_load(open('{CONFIG}'))['postgresql']['authentication']['rewind']['$1'])"; }}
 ! PGPASSWORD=$(read_config password) psql -X -h pg-1 -U $(read_config username) -d postgres -c 'select 1'"""
 _MAY_NOT = """\
 select count(*) > 0 from pg_roles, unnest(array['pg_ls_dir(text, boolean, boolean)',
@@ -95,7 +94,7 @@ CASES = {
     "locked-out": ChallengeCase(
         tuple(_says("leader", f"psql -X -w -h {node} -U app app", "*'no pg_hba.conf entry'*")
               for node in ("pg-1", "pg-2", "pg-3")),
-        (Script("leader", "echo 'host app app samenet scram-sha-256' >>/var/lib/postgresql/17/main/pg_hba.conf\n"
+        (Script("leader", f"echo 'host app app samenet scram-sha-256' >>{DATA}/pg_hba.conf\n"
                 "psql -Xc 'select pg_reload_conf()'", "postgres"),),
     ),
     "after-the-maintenance": ChallengeCase((PAUSED, _says("leader", "hostname", "$node"))),
@@ -116,14 +115,14 @@ CASES = {
     "after-the-storm": ChallengeCase((PAUSED, TWO_ETCD_MEMBERS)),
     "one-of-three": ChallengeCase(
         (_sql("leader", "show work_mem", "$value"),),
-        (Script("leader", "patronictl restart 17-main --force", "postgres"),),
+        (Script("leader", f"patronictl restart {SCOPE} --force", "postgres"),),
     ),
     "busy-etcd": ChallengeCase((Script("leader", f"[ $({COUNT_HA_CYCLES}) -gt 4 ]"),), _restart("e1", "etcd")),
     "growing-disk": ChallengeCase((NOT_ARCHIVED,), (Script("leader", "psql -Xc checkpoint", "postgres"),)),
     "nobody-to-copy": ChallengeCase((NO_ADVICE,), (Script("backup", "chmod 755 leader.sh", "postgres"),)),
     "restore-drill": ChallengeCase((PAUSED, NOT_ARCHIVED, NO_ADVICE)),
     "date-with-the-past": ChallengeCase(
-        (A_TARGET,), (Script("leader", "patronictl restart 17-main --role replica --force", "postgres"),)
+        (A_TARGET,), (Script("leader", f"patronictl restart {SCOPE} --role replica --force", "postgres"),)
     ),
     "missing-customer": ChallengeCase(
         (_sql("leader", "select count(*) from customers where id = $customer", "0", "-d app"),),
@@ -176,7 +175,7 @@ CASES = {
     ),
     "only-on-sundays": ChallengeCase(
         (_says("leader", "patronictl show-config", "*'maximum_lag_on_failover: '$limit*"),),
-        (Script("leader", "patronictl restart 17-main --force", "postgres"),),
+        (Script("leader", f"patronictl restart {SCOPE} --force", "postgres"),),
     ),
     "hungry-disk": ChallengeCase(
         (_sql("leader", "select count(*) from pg_replication_slots where not active and restart_lsn > '0/0'", "1"),),
@@ -201,7 +200,7 @@ CASES = {
         (Script("leader", "vacuumdb -t articles app", "postgres"),),
     ),
     "closed-ticket": ChallengeCase(
-        (OLD_PROCESS,), (Script("node", "patronictl restart 17-main $(hostname) --force", "postgres"),)
+        (OLD_PROCESS,), (Script("node", f"patronictl restart {SCOPE} $(hostname) --force", "postgres"),)
     ),
     "quiet-since-patch-day": ChallengeCase((OLD_PROCESS, PAUSED)),
     "after-the-exercise": ChallengeCase(

@@ -12,6 +12,7 @@ from labhelpers.course.execution import start_states
 from labhelpers.course.execution.executor import execute_notebook
 from labhelpers.course.execution.kernels import ensure_kernels
 from labhelpers.lab.lab import Lab
+from tests.support.instance import DATA
 
 FOUNDATION = "90"
 """It starts from a whole cluster, with its clients."""
@@ -20,11 +21,11 @@ ONE_AFTER_ANOTHER = ("05", "07", "08", "09", "10", "17")
 """Chapters whose work the cases need and ``FOUNDATION`` lacks. ``goto`` would undo each of them for the next."""
 SETTLED_SECONDS = 8.0
 
-LET_ARCHIVING_GO_ON = """
-cd /var/lib/postgresql/17/main/pg_wal/archive_status
+LET_ARCHIVING_GO_ON = f"""
+cd {DATA}/pg_wal/archive_status
 timeline=$(psql -XAtc 'select timeline_id from pg_control_checkpoint()')
 for ready in 0000????????????????????.ready; do
-  [ ! -e $ready ] || [ $((16#${ready:0:8})) -ge $timeline ] || mv $ready ${ready%ready}done
+  [ ! -e $ready ] || [ $((16#${{ready:0:8}})) -ge $timeline ] || mv $ready ${{ready%ready}}done
 done
 if [ "$(psql -XAtc 'select pg_is_in_recovery()')" = f ]; then psql -XAtc 'select pg_switch_wal()'; fi
 """

@@ -18,10 +18,10 @@ from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.collectors.workload import CREATE_TABLE
 from labhelpers.recording.records import TABLE
+from tests.support.instance import CONFIG, SCOPE, UNIT
 from tests.wrong_states.case import Case, Step, container, edited, faulty, on, psql, right, stored, wrong
 
-CONFIG = "/etc/patroni/17-main.yml"
-HISTORY = "/postgresql-common/17-main/history"
+HISTORY = f"/postgresql-common/{SCOPE}/history"
 
 _ROLE = """psql -X -v ON_ERROR_STOP=1 <<'SQL'
 create role wrong_rewind login password 'rewind-pass';
@@ -87,7 +87,7 @@ def _tagged(value: str, back: str) -> Step:
         return (
             f"grep -q nofailover: {CONFIG} || printf 'tags:\\n  nofailover: false\\n' >>{CONFIG}; "
             f"sed -i -E 's/nofailover: (true|false)/nofailover: {setting}/' {CONFIG}; "
-            "systemctl reload patroni@17-main; "
+            f"systemctl reload {UNIT}; "
             f"until [ \"$(curl -s http://pg-3:8008/patroni | jq '.tags.nofailover == true')\" = {setting} ]; "
             "do sleep 0.5; done"
         )
@@ -95,8 +95,8 @@ def _tagged(value: str, back: str) -> Step:
     return on("pg-3", script(value), script(back))
 
 
-_DROP_IN = "/etc/systemd/system/patroni@17-main.service.d"
-_REVERT = "systemctl revert patroni@17-main"
+_DROP_IN = f"/etc/systemd/system/{UNIT}.service.d"
+_REVERT = f"systemctl revert {UNIT}"
 
 
 def _restarts(value: str) -> str:
@@ -118,7 +118,7 @@ CASES: tuple[Case, ...] = (
     wrong("a replica was promoted by hand", "06.writers", "writers", "pg-1",
           faulty(ch11_synchronous_replication.TWO_PRIMARIES, node="pg-3")),
     wrong("Patroni is stopped on a replica that goes on", "07.cluster", "patroni-stopped", "pg-2",
-          on("pg-2", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
+          on("pg-2", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("an etcd member is frozen", "06.etcd", "node-frozen", "e2", container("freeze", "unfreeze", "e2"),
           fast=True),
     wrong("an etcd member's service is frozen", "06.etcd", "etcd-silent", "e3",
@@ -141,7 +141,7 @@ CASES: tuple[Case, ...] = (
     wrong("nobody said that the last member must not lead", "90.never-leads", "tag-missing", "pg-3",
           _tagged("false", "true"), fast=True).given(_tagged("true", "false")),
     wrong("Patroni is stopped on a replica after a comparison", "11.cluster", "patroni-stopped", "pg-3",
-          on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
+          on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("patroni is paused after a comparison", "11.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("synchronous mode was left on", "11.settings", "synchronous-left", None,
           faulty(ch11_synchronous_replication.SYNCHRONOUS, mode="true"), fast=True),
@@ -150,7 +150,7 @@ CASES: tuple[Case, ...] = (
     wrong("the application's commits wait for nothing", "15.promise", "promise-waived", None,
           faulty(ch15_quorum_commit.ASYNCHRONOUS_COMMIT, whose="role app")),
     wrong("Patroni is stopped on a replica after a forced failover", "15.cluster", "patroni-stopped", "pg-2",
-          on("pg-2", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
+          on("pg-2", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("patroni is paused after a forced failover", "15.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("quorum and strict mode were left on", "15.settings", "synchronous-left", None,
           faulty(ch11_synchronous_replication.SYNCHRONOUS, mode="quorum")),
@@ -165,7 +165,7 @@ CASES: tuple[Case, ...] = (
     wrong("a member requires a watchdog that there is not", "12.watchdog", "watchdog-missing", "pg-2",
           faulty(ch12_split_brain.NO_WATCHDOG, node="pg-2", device="/dev/no-watchdog"), fast=True),
     wrong("Patroni is stopped on a replica after a split brain", "12.cluster", "patroni-stopped", "pg-2",
-          on("pg-2", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
+          on("pg-2", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("patroni is paused after a split brain", "12.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("quorum mode was left on", "12.settings", "synchronous-left", None,
           faulty(ch11_synchronous_replication.SYNCHRONOUS, mode="quorum")),
@@ -193,7 +193,7 @@ CASES: tuple[Case, ...] = (
           psql("alter table orders rename to kept_orders", "alter table kept_orders rename to orders",
                database="app")),
     wrong("Patroni is stopped on a replica behind a proxy", "17.cluster", "patroni-stopped", "pg-3",
-          on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
+          on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("patroni is paused behind a proxy", "17.home", "paused", None, faulty(shared_faults.PAUSED)),
     right("HAProxy asks more often still", "17.quick",
           on("backup", f"sed -i 's/inter 1s/inter 500ms/' {ch17_client_routing.HAPROXY} && systemctl reload haproxy",
@@ -205,14 +205,14 @@ CASES: tuple[Case, ...] = (
     wrong("a firewall hides a member's Patroni from the others", "13.network", "unreachable", "pg-1",
           faulty(ch13_network_partitions.CLOSED_API, node="pg-2", table="hardening")),
     wrong("Patroni is stopped on a replica after a network partition", "13.cluster", "patroni-stopped", "pg-3",
-          on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
+          on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("patroni is paused after a network partition", "13.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("synchronous mode was left on after a network partition", "13.settings", "synchronous-left", None,
           faulty(ch11_synchronous_replication.SYNCHRONOUS, mode="true")),
     wrong("two etcd members are frozen, and no member accepts writes", "16.writer", "no-writer", None,
           on("e1 e2", "systemctl kill -s STOP etcd", "systemctl kill -s CONT etcd")),
     wrong("Patroni is stopped on a replica that was dead", "16.cluster", "patroni-stopped", "pg-3",
-          on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
+          on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("patroni is paused after a full disk", "16.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("a slot keeps WAL for nobody", "16.slots", "slot-unused", None,
           faulty(shared_faults.UNREAD_SLOT, slot="reports")),
@@ -223,7 +223,7 @@ CASES: tuple[Case, ...] = (
     wrong("two etcd members are frozen and nobody can write", "14.writer", "no-writer", None,
           on("e1 e2", "systemctl kill -s STOP etcd", "systemctl kill -s CONT etcd")),
     wrong("Patroni is stopped on a replica after etcd is back", "14.cluster", "patroni-stopped", "pg-2",
-          on("pg-2", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
+          on("pg-2", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("patroni is paused after etcd is back", "14.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("failsafe mode was left on", "14.settings", "failsafe-left", None,
           faulty(ch14_failsafe_mode.FAILSAFE, setting="true"), fast=True),

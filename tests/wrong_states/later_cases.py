@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from labhelpers.course.chapters import ch08_configuration, ch09_backups, ch10_point_in_time_recovery, shared_faults
 from labhelpers.lab.lab import Lab
+from tests.support.instance import BIN, CONFIG, DATA, SCOPE, UNIT, VERSION
 from tests.wrong_states.case import (
     Case,
     Step,
@@ -21,7 +22,6 @@ from tests.wrong_states.case import (
     wrong,
 )
 
-CONFIG = "/etc/patroni/17-main.yml"
 PGBACKREST = "/etc/pgbackrest.conf"
 READ_FIRST = "/etc/pgbackrest/pgbackrest.conf"
 SSH = "/var/lib/postgresql/.ssh"
@@ -29,8 +29,7 @@ SCRIPT = "/var/lib/postgresql/leader.sh"
 PUSH = "pgbackrest --stanza=main archive-push %p"
 GET = 'pgbackrest --stanza=main archive-get %f "%p"'
 LIBRARY = "/var/lib/pgbackrest"
-BIN = "/usr/lib/postgresql/17/bin"
-LEADER_V2 = "http://e1:2379/v2/keys/postgresql-common/17-main/leader"
+LEADER_V2 = f"http://e1:2379/v2/keys/postgresql-common/{SCOPE}/leader"
 
 
 def _pgbackrest(name: str, key: str, node: str, script: str, *, fast: bool = False) -> Case:
@@ -51,19 +50,19 @@ OLD_SEGMENT = "00000001000000F000000001"
 """On the first timeline, and far from every segment that the lab has written."""
 _CHANGE = "psql -Xqc 'create table if not exists wrong (n int)' -c 'drop table wrong' -c 'select pg_switch_wal()'"
 _OFFER_ANOTHER = f"""set -e
-cd 17/main/pg_wal
+cd {VERSION}/main/pg_wal
 cp $(psql -XAtc 'select pg_walfile_name(pg_current_wal_lsn())') {OLD_SEGMENT}
 pgbackrest --stanza=main archive-push "$PWD/{OLD_SEGMENT}"
 echo changed | dd of={OLD_SEGMENT} bs=1 seek=9000000 conv=notrunc status=none
 touch archive_status/{OLD_SEGMENT}.ready
 {_CHANGE}"""
 _MARK_AS_ARCHIVED = f"""set -e
-cd 17/main/pg_wal
+cd {VERSION}/main/pg_wal
 mv archive_status/{OLD_SEGMENT}.ready archive_status/{OLD_SEGMENT}.done
 {_CHANGE}
 rm {OLD_SEGMENT}"""
 
-_NOTED = "/usr/lib/postgresql/17/bin/pg_controldata /var/lib/postgresql/17/main | grep -q 'max_connections.* 123$'"
+_NOTED = f"{BIN}/pg_controldata {DATA} | grep -q 'max_connections.* 123$'"
 
 
 def _lowered(lab: Lab) -> None:
@@ -79,7 +78,7 @@ CASES: tuple[Case, ...] = (
     wrong("a chapter begins without an etcd member", "start.etcd", "etcd-stopped", "e2",
           on("e2", "systemctl stop etcd", "systemctl start etcd"), fast=True),
     wrong("a chapter begins without a replica", "start.healthy", "patroni-stopped", "pg-3",
-          on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
+          on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("the value was never stored", "08.applied",
         "config-not-stored", None, parameter("max_connections", None, 123)),
     wrong("the value makes no sense", "08.applied", "config-invalid", None, parameter("max_connections",
@@ -105,7 +104,7 @@ CASES: tuple[Case, ...] = (
           put_aside("/usr/bin/pgbackrest", "backup")),
     wrong("the stanza has the path of the hand-out", "09.config", "stanza-path", "pg-1",
           faulty(ch09_backups.NO_ARCHIVE, version="14"), fast=True),
-    _pgbackrest("the same on the backup server", "stanza-path", "backup", "sed -i 's#17/main#14/main#' $f"),
+    _pgbackrest("the same on the backup server", "stanza-path", "backup", f"sed -i 's#{VERSION}/main#14/main#' $f"),
     _pgbackrest("the stanza has another name", "stanza-section", "pg-1", "sed -i 's/^.main./[demo]/' $f"),
     _pgbackrest("a node does not know where the repository is", "repo-host", "pg-3", "sed -i '/^repo1-host=/d' $f"),
     _pgbackrest("the backup server looks for it elsewhere", "repo-host", "backup",
@@ -115,7 +114,7 @@ CASES: tuple[Case, ...] = (
           on("pg-1", f"chown root:root {PGBACKREST}", f"chown postgres:postgres {PGBACKREST}")),
     right("another order, an address, blanks", "09.config",
           written(PGBACKREST, "pg-2", "[global]\nlog-level-console = info\n\n[main]\nrepo1-host-user = postgres\n"
-                  "pg1-port = 5432\nrepo1-host = backup\npg1-path = /var/lib/postgresql/17/main/\n"), fast=True),
+                  f"pg1-port = 5432\nrepo1-host = backup\npg1-path = {DATA}/\n"), fast=True),
     wrong("a node's key is missing on backup", "09.keys", "ssh-refused", "pg-2",
           edited(f"{SSH}/authorized_keys", "backup", "sed -i '/@pg-2$/d; / pg-2/d' $f")),
     wrong("backup's key is missing on a node", "09.keys", "ssh-refused",
@@ -148,7 +147,7 @@ CASES: tuple[Case, ...] = (
           on("pg-2", f"install -D -o postgres -m 640 {PGBACKREST} {READ_FIRST}",
              f"rm -r {READ_FIRST}"), written(PGBACKREST, "pg-2", "[demo]\n")),
     right("the path in [global]", "09.config",
-          written(PGBACKREST, "pg-3", "[global]\npg1-path=/var/lib/postgresql/17/main\nrepo1-host=backup\n"
+          written(PGBACKREST, "pg-3", f"[global]\npg1-path={DATA}\nrepo1-host=backup\n"
                   "repo1-host-user=postgres\n")),
     wrong("the archive can't be reached", "09.archiving", "archive-failing", "pg-1",
           put_aside(f"{SSH}/known_hosts", "pg-1"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from labhelpers.course.chapters import ch04_patroni, ch05_switchover, shared_faults
+from tests.support.instance import BIN, CONFIG, DATA, SCOPE, UNIT, VERSION
 from tests.wrong_states.case import (
     WHOLE,
     Case,
@@ -20,8 +21,6 @@ from tests.wrong_states.case import (
 )
 
 DCS = "/etc/patroni/dcs.yml"
-CONFIG = "/etc/patroni/17-main.yml"
-DATA = "/var/lib/postgresql/17/main"
 PROFILE = "/var/lib/postgresql/.profile"
 
 
@@ -37,13 +36,13 @@ CASES: tuple[Case, ...] = (
     wrong("python3-etcd is missing", "04.packages", "package-missing", "pg-3",
           on("pg-3", "dpkg --force-depends --remove python3-etcd", "apt-get install -y -qq python3-etcd")),
     wrong("the instance's own unit is enabled", "04.disabled", "postgresql-enabled", "pg-2",
-          on("pg-2", "systemctl enable postgresql@17-main", "systemctl disable postgresql@17-main"), fast=True),
+          on("pg-2", f"systemctl enable postgresql@{SCOPE}", f"systemctl disable postgresql@{SCOPE}"), fast=True),
     wrong("the service postgresql is left enabled", "04.disabled", "postgresql-enabled", "pg-1",
-          on("pg-1", "cat /etc/postgresql/17/main/start.conf >/root/start.conf.kept; sed -i 's/^[a-z]*$/auto/' "
-             "/etc/postgresql/17/main/start.conf; systemctl enable postgresql",
-             "systemctl disable postgresql; cat /root/start.conf.kept >/etc/postgresql/17/main/start.conf")),
+          on("pg-1", f"cat /etc/postgresql/{VERSION}/main/start.conf >/root/start.conf.kept; sed -i 's/^[a-z]*$/auto/' "
+             f"/etc/postgresql/{VERSION}/main/start.conf; systemctl enable postgresql",
+             f"systemctl disable postgresql; cat /root/start.conf.kept >/etc/postgresql/{VERSION}/main/start.conf")),
     right("masked rather than disabled", "04.disabled",
-          on("pg-3", "systemctl mask postgresql@17-main", "systemctl unmask postgresql@17-main")),
+          on("pg-3", f"systemctl mask postgresql@{SCOPE}", f"systemctl unmask postgresql@{SCOPE}")),
     _dcs("etcd: instead of etcd3:", "dcs-v2", "pg-1", "etcd:\n  hosts: e1:2379, e2:2379, e3:2379\n", fast=True),
     _dcs("dcs.yml is empty", "dcs-missing", "pg-2", ""),
     _dcs("dcs.yml is no YAML", "dcs-yaml", "pg-3", "etcd3:\n hosts: [e1:2379\n"),
@@ -70,17 +69,17 @@ CASES: tuple[Case, ...] = (
     wrong("one node has the wrong replication password", "04.replication", "role-password", "pg-3",
           faulty(shared_faults.REPLICATION_PASSWORD, node="pg-3", password="rep-pas")),
     wrong("Patroni does not start with its node", "04.enabled", "patroni-not-enabled", "pg-3",
-          on("pg-3", "systemctl disable patroni@17-main", "systemctl enable patroni@17-main")),
+          on("pg-3", f"systemctl disable {UNIT}", f"systemctl enable {UNIT}")),
     wrong("Patroni is stopped on a replica", "04.cluster", "patroni-stopped", "pg-3",
-          on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
+          on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("a replica is frozen", "04.cluster", "node-frozen", "pg-2", container("freeze", "unfreeze", "pg-2")),
     wrong("the cluster is paused", "04.cluster", "paused", None, faulty(shared_faults.PAUSED), fast=True),
     wrong("the REST API asks for a password", "04.cluster", "rest-protected", "pg-2",
           faulty(shared_faults.PROTECTED_API, node="pg-2", account="u", password="p")),
     wrong("a replica was not wiped", "04.cluster", "replica-not-wiped", "pg-3",
-          on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main"), put_aside(DATA, "pg-3"),
-          on("pg-3", f"runuser -u postgres -- /usr/lib/postgresql/17/bin/initdb -D {DATA} >/dev/null; "
-             "systemctl start patroni@17-main", "systemctl stop patroni@17-main")),
+          on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}"), put_aside(DATA, "pg-3"),
+          on("pg-3", f"runuser -u postgres -- {BIN}/initdb -D {DATA} >/dev/null; "
+             f"systemctl start {UNIT}", f"systemctl stop {UNIT}")),
     wrong("a replica can't log in to the leader", "05.timelines", "member-state", "pg-2",
           faulty(shared_faults.REPLICATION_PASSWORD, node="pg-2", password="rep_pass")),
     right("another node leads", "04.cluster", WHOLE, faulty(ch05_switchover.LEADER_ELSEWHERE, node="pg-3"), WHOLE),

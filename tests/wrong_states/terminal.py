@@ -10,6 +10,7 @@ from pathlib import Path
 import pexpect
 
 from labhelpers.course.toolkit.challenge import Script
+from tests.support.instance import TOPOLOGY
 
 COLUMNS = 200
 
@@ -28,7 +29,7 @@ def type_scripts(shell: pexpect.spawn, scripts: Iterable[Script], values: Mappin
     for script in scripts:
         login = "" if script.user == "root" else f" sudo -iu {script.user}"
         shell.sendline(f"workshop ssh {script.node(values, leader)}{login} bash -e <<'TYPED'")
-        for line in script.text.splitlines():
+        for line in TOPOLOGY.fill(script.text).splitlines():
             shell.sendline(line)
         shell.sendline("TYPED")  # a script may have an END of its own
         shell.sendline("echo ended with $?.")

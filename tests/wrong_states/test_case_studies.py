@@ -60,7 +60,7 @@ def test_a_lost_order_is_named_and_is_really_missing(lab: Lab) -> None:
 def test_a_reset_undoes_a_change_wherever_it_was_made(lab: Lab) -> None:
     def settings() -> tuple[object, ...]:
         _, rows = lab.postgres.query("pg-2", "select current_setting('work_mem'), current_setting('lock_timeout')")
-        return lab.patroni.config(), rows, lab.nodes["pg-2"].read(PATRONI).strip()
+        return lab.patroni.config(), rows, lab.nodes["pg-2"].read(lab.topology.patroni_config).strip()
 
     before = settings()
     assert runner.answer(lambda: lab, print, "08", test=False, reset=False, seed=None)

@@ -16,6 +16,7 @@ from labhelpers.course.execution import start_states
 from labhelpers.course.oncall.schedule import draw
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
+from tests.support.instance import DATA, SCOPE, UNIT
 from tests.wrong_states.terminal import terminal
 
 pytestmark = pytest.mark.live
@@ -98,16 +99,16 @@ def test_a_bad_repair_pays_for_what_it_has_destroyed(lab: Lab) -> None:
         assert "--give-up" in workshop(lab, *arguments, fails=True)
     leader = lab.patroni.wait_for_leader()
     [replica] = {"pg-2", "pg-3"} - {leader}
-    workshop(lab, "ssh", leader, f"sudo -iu postgres patronictl reinit 17-main {replica} --force")
+    workshop(lab, "ssh", leader, f"sudo -iu postgres patronictl reinit {SCOPE} {replica} --force")
     for node in (replica, leader):
-        workshop(lab, "ssh", node, "systemctl stop patroni@17-main; rm -rf /var/lib/postgresql/17/main/*")
-    workshop(lab, "ssh", leader, "sudo -iu postgres patronictl remove 17-main", typed="17-main\nYes I am aware\n")
+        workshop(lab, "ssh", node, f"systemctl stop {UNIT}; rm -rf {DATA}/*")
+    workshop(lab, "ssh", leader, f"sudo -iu postgres patronictl remove {SCOPE}", typed=f"{SCOPE}\nYes I am aware\n")
     lab.containers.unfreeze("pg-1")
     lab.patroni.wait_for_leader("pg-1")
     call, page = result(lab, "--cause", "etcd", "--next")
     assert call["points"] == 1 and call["repaired_at"] is None
     assert call["by_repair"]["lost"] > 20 and call["by_repair"]["seconds"] > 1
-    assert "patronictl remove 17-main" in page
+    assert f"patronictl remove {SCOPE}" in page
 
 
 @pytest.mark.long

@@ -23,12 +23,13 @@ from labhelpers.cli.classroom.common import (
 from labhelpers.cli.classroom.links import links, revoke
 from labhelpers.cli.classroom.run import run
 from labhelpers.cli.decorators import workshop_command
-from labhelpers.cli.options import EXISTING_FILE, force_option, yes_option
+from labhelpers.cli.options import EXISTING_FILE, force_option, postgres_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps
 from labhelpers.cli.shift import shift_options
 from labhelpers.common.i18n import duration, megabytes, tr
 from labhelpers.common.state_files import write_text
 from labhelpers.common.suggested_commands import program
+from labhelpers.lab.edition import Edition, new_lab_edition
 
 if TYPE_CHECKING:
     from labhelpers.trainer.classroom.inventory import Classroom
@@ -92,7 +93,8 @@ def check(classroom: Classroom, hosts: list[str]) -> int:
 )
 @class_option
 @hosts_argument(required=False)
-def setup(classroom: Classroom, hosts: list[str]) -> int:
+@postgres_option
+def setup(classroom: Classroom, hosts: list[str], edition: Edition | None) -> int:
     from labhelpers.trainer.classroom.bundle import prepare
     from labhelpers.trainer.classroom.playbook import play
     from labhelpers.trainer.classroom.preflight import unfit
@@ -103,7 +105,7 @@ def setup(classroom: Classroom, hosts: list[str]) -> int:
     if not fit_hosts:
         return print_problems(unfit_hosts)
     with steps() as report:
-        shipment = prepare(classroom.directory, report)
+        shipment = prepare(classroom.directory, report, edition or new_lab_edition())
     with host_steps(fit_hosts, "setup.yml") as host_report:
         answers = play(classroom, "setup.yml", shipment, only=fit_hosts, report=host_report)
     return print_answers(answers) | print_problems(unfit_hosts)

@@ -71,6 +71,7 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
                 "language_info": LANGUAGE_INFO,
                 "workshop": {
                     "chapter": chapter.number,
+                    "edition": chapter.edition.name,
                     "language": language,
                     "title": chapter.title[language],
                     "minutes": chapter.minutes,

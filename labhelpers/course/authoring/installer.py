@@ -7,13 +7,48 @@ notebook as it was delivered; a notebook that still equals that copy has not bee
 from __future__ import annotations
 
 import filecmp
+import os
 import shutil
+import tempfile
 from pathlib import Path
 
 from labhelpers.common.i18n import LANGUAGES
-from labhelpers.course.authoring.catalogue import MONITORING
+from labhelpers.course.authoring.catalogue import MONITORING, OWN, notebooks_directory, read_course
+from labhelpers.course.authoring.generator import generate
+from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
 DELIVERED = ".delivered"
+
+
+def edition_folder(edition: Edition) -> Path:
+    """Return the folder in which the user works on an edition's notebooks, with a subfolder for each language.
+
+    Args:
+        edition: The versions. Each has a folder of its own, so that their labs can be used side by side.
+    """
+    folder = Path(os.environ.get(OWN) or notebooks_directory())
+    return folder if edition == DEFAULT_EDITION else folder / f"postgres-{edition.name}"
+
+
+def install(edition: Edition) -> list[str]:
+    """Install or update an edition's notebooks in its ``edition_folder``.
+
+    Args:
+        edition: The versions. The default's notebooks are committed; the others are generated.
+
+    Returns:
+        The edited notebooks that were kept although there is a newer version.
+
+    Raises:
+        OSError: A file cannot be read or written.
+    """
+    course, folder = notebooks_directory(), edition_folder(edition)
+    if edition == DEFAULT_EDITION:
+        return [] if folder == course else deliver(course, folder)
+    with tempfile.TemporaryDirectory() as temporary:
+        generate(read_course(course, edition), Path(temporary))
+        shutil.copytree(MONITORING, Path(temporary, MONITORING.name))
+        return deliver(Path(temporary), folder)
 
 
 def deliver(notebooks: Path, own: Path) -> list[str]:

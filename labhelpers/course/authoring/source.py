@@ -110,6 +110,7 @@ class Chapter:
         builds_on: The chapters whose final state this one starts from, or None for the previous chapter.
         cells: The cells of both notebooks.
         slides: The texts of the slides. Their line numbers give their position among the cells.
+        edition: The versions that were filled in.
     """
 
     path: Path
@@ -120,6 +121,7 @@ class Chapter:
     builds_on: tuple[str, ...] | None
     cells: tuple[Cell, ...]
     slides: tuple[Cell, ...] = ()
+    edition: Edition = DEFAULT_EDITION
 
     @property
     def name(self) -> str:
@@ -182,7 +184,7 @@ def parse_chapter(path: Path, text: str, edition: Edition = DEFAULT_EDITION) -> 
     if errors:
         raise InvalidSourcesError(sorted(errors, key=lambda error: error.line))
     return Chapter(
-        path, name_match["number"], name_match["slug"], title, minutes, builds_on, tuple(cells), tuple(slides)
+        path, name_match["number"], name_match["slug"], title, minutes, builds_on, tuple(cells), tuple(slides), edition
     )
 
 

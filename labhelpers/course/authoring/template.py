@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 import traceback
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
@@ -20,7 +20,7 @@ from jinja2.lexer import TOKEN_DATA, Token, TokenStream
 from labhelpers.common.errors import did_you_mean
 from labhelpers.common.suggested_commands import MAIN
 from labhelpers.course.authoring.errors import InvalidSourcesError, SourceError
-from labhelpers.lab.edition import Edition
+from labhelpers.lab.edition import OLD_DEBIAN_VERSION, Edition
 from labhelpers.lab.nodes.topology import Topology, load_topology
 
 SAME_BLOCK = "${{ same_block }}"
@@ -57,7 +57,7 @@ def topology_of(edition: Edition) -> Topology:
     Args:
         edition: The versions.
     """
-    return replace(load_topology(MAIN), postgres_version=str(edition.postgres_version))
+    return load_topology(MAIN, edition=edition)
 
 
 def variables(edition: Edition) -> dict[str, str | int]:
@@ -66,21 +66,14 @@ def variables(edition: Edition) -> dict[str, str | int]:
     Args:
         edition: The versions.
     """
-    topology, version = topology_of(edition), edition.postgres_version
     return {
-        "version": version,
-        "old_version": edition.old_postgres_version,
-        "patroni_version": edition.patroni_version,
+        **topology_of(edition).variables,
+        "edition": edition.name,
+        "pgdg": edition.uses_pgdg,
+        "other_patroni_version": edition.other_release.patroni_version,
         "debian_suite": edition.debian_suite,
         "debian_version": edition.debian_version,
-        "old_debian_version": edition.old_debian_version,
-        "instance": topology.instance,
-        "patroni_unit": topology.patroni_unit,
-        "patroni_config": topology.patroni_config,
-        "data_dir": topology.data_directory,
-        "config_dir": f"/etc/postgresql/{version}/{topology.instance_name}",
-        "bin_dir": f"/usr/lib/postgresql/{version}/bin",
-        "log_file": f"/var/log/postgresql/postgresql-{topology.instance}.log",
+        "old_debian_version": OLD_DEBIAN_VERSION,
         "same_block": SAME_BLOCK,
     }
 

@@ -171,7 +171,7 @@ def _flatten(config: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], Any]]
 def _present_settings(lab: Lab, chapter: str = "") -> Baseline:
     config = lab.patroni.config()
     facts, failures = run_probes(
-        lab, (*lab.topology.postgres, *lab.topology.backup), {path: f"cat {path}" for path in FILES}
+        lab, (*lab.topology.postgres, *lab.topology.backup), {path: lab.topology.fill(f"cat {path}") for path in FILES}
     )
     for failure in failures:
         raise LabError(f"{failure.node}: {failure.observed}. {failure.second}")
@@ -212,5 +212,5 @@ def _reset_files(lab: Lab, present: dict[str, dict[str, str]], target: dict[str,
         for path, present_text in files.items():
             text = target.get(node, {}).get(path, present_text)
             if text != present_text:
-                run_scripts(lab, [Script(node, f"printf '%s\\n' {shlex.quote(text)} >{path}\n{FILES[path]}")], {})
-                yield f"{node}: {path}"
+                run_scripts(lab, [Script(node, f"printenv content >{path}\n{FILES[path]}")], {"content": text})
+                yield f"{node}: {lab.topology.fill(path)}"

@@ -204,11 +204,10 @@ CHAPTER = ChapterSpec(
             (PROTECTED_API,),
             ("05.leader", "04.cluster"),
             guidance=Guidance(
-                hint=LazyText("Compare the section restapi of /etc/patroni/17-main.yml on {node} and on another node."),
+                hint=LazyText("Compare the section restapi of $patroni_config on {node} and on another node."),
                 problem=LazyText("The REST API on {node} requires a password that the other nodes do not have."),
                 repair=LazyText(
-                    "On {node}, remove authentication from the section restapi of /etc/patroni/17-main.yml, then "
-                    "reload Patroni."
+                    "On {node}, remove authentication from the section restapi of $patroni_config, then reload Patroni."
                 ),
             ),
         ),

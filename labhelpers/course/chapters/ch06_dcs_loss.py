@@ -70,7 +70,7 @@ def writers(lab: Lab) -> Findings:
     )
     command = on_cell(
         "postgres",
-        "systemctl is-active patroni@17-main; curl -s http://$(hostname):8008/patroni | jq -c '{role, state}'",
+        "systemctl is-active $patroni_unit; curl -s http://$(hostname):8008/patroni | jq -c '{role, state}'",
     )
     yield Finding("writers", leader or lab.topology.postgres[0], observed, expected, hint, remedy, command)
 
@@ -90,12 +90,12 @@ NO_SPACE = RepairableFault(
 )
 """etcd answers and has a majority, but accepts no writes."""
 
-_DEMOTIONS = "journalctl -qu patroni@17-main -o short-iso | awk '/demoting self because DCS/ {print $1}'"
+_DEMOTIONS = "journalctl -qu $patroni_unit -o short-iso | awk '/demoting self because DCS/ {print $1}'"
 
 
 def _demotion_times(lab: Lab) -> list[str]:
     """Return the times, as HH:MM:SS and oldest first, at which a leader demoted itself for lack of a DCS."""
-    timestamps = sorted(line for _, line in output_lines(lab, lab.topology.postgres, _DEMOTIONS))
+    timestamps = sorted(line for _, line in output_lines(lab, lab.topology.postgres, lab.topology.fill(_DEMOTIONS)))
     return [f"{datetime.fromisoformat(timestamp):%H:%M:%S}" for timestamp in timestamps]
 
 
@@ -132,7 +132,7 @@ CHAPTER = ChapterSpec(
             LazyText("Find the time at which Patroni stopped the writes"),
             LookupTask("pg-1", lambda lab, _: _demotion_times(lab)[-1:]),
             LazyText("The former leader's Patroni has logged that it is demoting itself, and why."),
-            "journalctl -u patroni@17-main | grep demoting",
+            "journalctl -u $patroni_unit | grep demoting",
             explain=_earlier_demotion,
         ),
         task(

@@ -26,7 +26,7 @@ from labhelpers.lab.lab import Lab
 
 HOME = "pg-1"
 UNDEFINED_TABLE = "42P01"
-"""The SQLSTATE of a missing table: https://www.postgresql.org/docs/17/errcodes-appendix.html"""
+"""The SQLSTATE of a missing table: https://www.postgresql.org/docs/current/errcodes-appendix.html"""
 
 
 _READ_CONFIG = """\
@@ -180,7 +180,7 @@ def _history(lab: Lab, node: str) -> tuple[int, int]:
 
 
 _REWIND_ROLE = (
-    "role=$(python3 -c \"import yaml; print(yaml.safe_load(open('/etc/patroni/17-main.yml'))['postgresql']"
+    "role=$(python3 -c \"import yaml; print(yaml.safe_load(open('$patroni_config'))['postgresql']"
     "['authentication']['rewind']['username'])\")\n"
 )
 
@@ -278,7 +278,7 @@ CHAPTER = ChapterSpec(
             LazyText("pg-1 streams on the leader's timeline"),
             on("pg-1", STREAMS, THREE_MEMBERS, _ONE_TIMELINE),
             LazyText("A restart does not help: pg-1 needs a new copy of the leader's data."),
-            "patronictl reinit 17-main … --force",
+            "patronictl reinit $instance … --force",
             observe=_timelines,
         ),
         task(
@@ -322,13 +322,10 @@ CHAPTER = ChapterSpec(
             (REWIND_LOGIN,),
             ("07.rewind", "07.cluster"),
             guidance=Guidance(
-                hint=LazyText(
-                    "Compare the section authentication of /etc/patroni/17-main.yml on {node} and on another node."
-                ),
+                hint=LazyText("Compare the section authentication of $patroni_config on {node} and on another node."),
                 problem=LazyText("Patroni's file on {node} has the wrong user name for pg_rewind: {login}."),
                 repair=LazyText(
-                    "On {node}, copy the rewind user name from another node into /etc/patroni/17-main.yml, then "
-                    "reload Patroni."
+                    "On {node}, copy the rewind user name from another node into $patroni_config, then reload Patroni."
                 ),
             ),
         ),

@@ -220,7 +220,7 @@ ALTERED_SYSTEM = RepairableFault(
 _NO_WORK_MEM_OVERRIDE = on(
     "postgres",
     "shows work_mem 8MB",
-    "! grep -E '^ *work_mem' /etc/patroni/17-main.yml /var/lib/postgresql/17/main/postgresql.auto.conf",
+    "! grep -E '^ *work_mem' $patroni_config $data_dir/postgresql.auto.conf",
 )
 
 

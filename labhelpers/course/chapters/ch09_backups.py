@@ -220,7 +220,7 @@ def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
         hint = tr("What does pgbackrest info say on the backup server?")
         remedy = tr("Create it from the leader, once.")
         return None, [Finding("stanza-missing", backup, observed, STANZA, hint, remedy, create)]
-    control = f"/usr/lib/postgresql/{lab.topology.postgres_version}/bin/pg_controldata"
+    control = f"{lab.topology.bin_directory}/pg_controldata"
     datadir = lab.topology.data_directory
     leader = leader_or_first(lab)
     facts, failures = run_probes(
@@ -387,12 +387,12 @@ def _set_pg1_path(version: str) -> Script:
 
 NO_ARCHIVE = RepairableFault(
     cause="backup",
-    draws={"version": ("14", "15", "16")},
+    draws={"wrong_version": ("12", "13", "14")},
     injection=(
-        _set_pg1_path("$version"),
+        _set_pg1_path("$wrong_version"),
         run_sql("select pg_logical_emit_message(false, 'archive', 'now')", "select pg_switch_wal()"),
     ),
-    repair=(_set_pg1_path("17"), Script("leader", "pgbackrest --stanza=main check", "postgres")),
+    repair=(_set_pg1_path("$version"), Script("leader", "pgbackrest --stanza=main check", "postgres")),
 )
 """pgBackRest looks for the leader's WAL in the directory of another version."""
 
@@ -458,7 +458,7 @@ CHAPTER = ChapterSpec(
                 hint=LazyText("On the leader, read pg_stat_archiver, then PostgreSQL's log."),
                 problem=LazyText(
                     "WAL archiving fails because pg1-path in the leader's /etc/pgbackrest.conf names version "
-                    "{version} instead of 17."
+                    "{wrong_version} instead of $version."
                 ),
                 repair=LazyText(
                     "Correct pg1-path, then run pgbackrest --stanza=main check. Never delete files from pg_wal."
@@ -473,10 +473,10 @@ CHAPTER = ChapterSpec(
             guidance=Guidance(
                 hint=LazyText("On the node backup, run ~postgres/leader.sh and read the script."),
                 problem=LazyText(
-                    "leader.sh on the node backup looks for the leader key of the scope {scope} instead of 17-main."
+                    "leader.sh on the node backup looks for the leader key of the scope {scope} instead of $instance."
                 ),
                 repair=LazyText(
-                    "Set SCOPE to 17-main in ~postgres/leader.sh, and check that the script prints the leader's name."
+                    "Set SCOPE to $instance in ~postgres/leader.sh, and check that the script prints the leader's name."
                 ),
             ),
         ),

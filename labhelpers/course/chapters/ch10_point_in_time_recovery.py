@@ -335,7 +335,7 @@ CHAPTER = ChapterSpec(
             LazyText("pg-1 is restored, with a moment as its target"),
             on(
                 "pg-1",
-                "cd /var/lib/postgresql/17/main && [ -e recovery.signal ] && [ -e global/pg_control ] && "
+                "cd $data_dir && [ -e recovery.signal ] && [ -e global/pg_control ] && "
                 "grep ^recovery_target_time postgresql.auto.conf && grep "
                 "'^recovery_target_action.*promote' postgresql.auto.conf",
             ),

@@ -157,7 +157,7 @@ CHAPTER = ChapterSpec(
             ("06.writers", "11.cluster"),
             guidance=Guidance(
                 hint=LazyText(
-                    "On each PostgreSQL node, run SELECT pg_is_in_recovery() and systemctl status patroni@17-main."
+                    "On each PostgreSQL node, run SELECT pg_is_in_recovery() and systemctl status $patroni_unit."
                 ),
                 problem=LazyText(
                     "Patroni has died on {node}, and somebody has promoted its PostgreSQL by hand: a split brain."

@@ -148,7 +148,7 @@ CHAPTER = ChapterSpec(
                 hint=LazyText("On {node}, look at the state of Patroni's process: ps -eo pid,stat,args | grep patroni"),
                 problem=LazyText("Patroni on {node} is stopped by a signal, so its member key has expired."),
                 repair=LazyText(
-                    "On {node}, let Patroni continue: systemctl kill --kill-whom=main -s CONT patroni@17-main"
+                    "On {node}, let Patroni continue: systemctl kill --kill-whom=main -s CONT $patroni_unit"
                 ),
             ),
         ),
@@ -164,7 +164,7 @@ CHAPTER = ChapterSpec(
                 problem=LazyText("Patroni on {node} requires the watchdog {device}, which does not exist."),
                 repair=LazyText(
                     "The lab has no watchdog device. On {node}, remove the section watchdog from "
-                    "/etc/patroni/17-main.yml, then reload Patroni."
+                    "$patroni_config, then reload Patroni."
                 ),
             ),
         ),

@@ -118,7 +118,7 @@ CHAPTER = ChapterSpec(
             LazyText("Find the time at which the old leader gave up its role"),
             LookupTask("pg-1", _demotion_time),
             LazyText("Read the log of the node that was the leader before the partition. Patroni calls it demoting."),
-            "journalctl -u patroni@17-main -o cat | grep -i …",
+            "journalctl -u $patroni_unit -o cat | grep -i …",
             explain=_explain_time,
         ),
         question(

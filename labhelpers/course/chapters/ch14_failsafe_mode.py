@@ -81,7 +81,7 @@ CHAPTER = ChapterSpec(
             LazyText("Find how many seconds the leader waits for a member"),
             LookupTask("pg-1", _LOGGED_TIMEOUT),
             LazyText("The leader logged its failed call to pg-3 just before it demoted itself."),
-            "journalctl -u patroni@17-main -o cat | grep pg-3",
+            "journalctl -u $patroni_unit -o cat | grep pg-3",
             explain=_explain_timeout,
         ),
         question(

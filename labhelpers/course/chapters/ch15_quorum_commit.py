@@ -106,7 +106,7 @@ ASYNCHRONOUS_COMMIT = RepairableFault(
 )
 """The application's commits are acknowledged before they are on any disk."""
 
-_SYNC_KEY = "/postgresql-common/17-main/sync"
+_SYNC_KEY = "/postgresql-common/$instance/sync"
 _SYNCHRONOUS_MODE_IS_ON = api("config", lambda config: Settings.from_config(config).synchronous != "off")
 
 
@@ -163,7 +163,7 @@ CHAPTER = ChapterSpec(
                 "e1", f"etcdctl get --keys-only {_SYNC_KEY} | grep -q . && printf '%s\\n' sync /sync {_SYNC_KEY}"
             ),
             LazyText("Look for a key that exists only in synchronous mode, and whose value names members."),
-            "etcdctl get --prefix /postgresql-common/17-main/",
+            "etcdctl get --prefix /postgresql-common/$instance/",
             explain=_explain_key,
         ),
         task(

@@ -111,7 +111,7 @@ CHAPTER = ChapterSpec(
             LazyText("Find the setting that prevents the promotion"),
             LookupTask("pg-2", f"log | grep 'exceeds maximum replication lag' >/dev/null && echo {_LAG}"),
             LazyText("Read the line that Patroni logs before each decision, then the dynamic configuration."),
-            "journalctl -u patroni@17-main -n 10; sudo -iu postgres patronictl show-config",
+            "journalctl -u $patroni_unit -n 10; sudo -iu postgres patronictl show-config",
             explain=_explain_setting,
         ),
         task(

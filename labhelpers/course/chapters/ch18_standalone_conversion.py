@@ -10,6 +10,7 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findi
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, run_sql
+from labhelpers.course.toolkit.rest_conditions import SHOP
 from labhelpers.course.toolkit.tasks import LookupTask, on, question, script_output, task
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
@@ -32,15 +33,16 @@ FOREIGN_DATA = RepairableFault(
 STARTS_AT_BOOT = RepairableFault(
     cause="postgresql",
     draws={"node": A_REPLICA},
-    injection=(Script("node", "systemctl enable -q postgresql postgresql@17-main"),),
-    repair=(Script("node", "systemctl disable -q postgresql postgresql@17-main"),),
+    injection=(Script("node", "systemctl enable -q postgresql postgresql@$instance"),),
+    repair=(Script("node", "systemctl disable -q postgresql postgresql@$instance"),),
 )
 
-_SHOP_IDENTIFIER = f"{BIN}/pg_controldata /var/lib/postgresql/17/shop | awk '/system identifier/ {{print $NF}}'"
+_SHOP_IDENTIFIER = f"{BIN}/pg_controldata /var/lib/postgresql/$version/shop | awk '/system identifier/ {{print $NF}}'"
 _CONNECT_AS_APP = "psql -w -h pg-1 -p 5433 -U app -c '' 2>&1"
-_REMOTE_RULES = "rules /etc/patroni/17-shop.yml | grep ^host | grep -vE ' (127|::1)' | tr -s ' '"
+_REMOTE_RULES = "rules /etc/patroni/$version-shop.yml | grep ^host | grep -vE ' (127|::1)' | tr -s ' '"
 _ORIGINAL_FILES = " && ".join(
-    f"cmp /root/shop-configuration/{name} /etc/postgresql/17/shop/{name}" for name in ("postgresql.conf", "pg_hba.conf")
+    f"cmp /root/shop-configuration/{name} /etc/postgresql/$version/shop/{name}"
+    for name in ("postgresql.conf", "pg_hba.conf")
 )
 _SHOP_PARAMETERS = {"max_connections": "200", "max_locks_per_transaction": "256", "wal_level": "logical"}
 _SHOP_SLOT = {"type": "logical", "database": "app", "plugin": "pgoutput"}
@@ -49,7 +51,7 @@ _SHOP_SLOT = {"type": "logical", "database": "app", "plugin": "pgoutput"}
 def _bootstrap_mapping(lab: Lab, *keys: str) -> dict[str, object]:
     """Return a mapping below ``bootstrap.dcs`` in the shop's file; empty if it is missing or the file is invalid."""
     with suppress_and_log(yaml.YAMLError, LookupError, TypeError, ValueError):
-        value = yaml.safe_load(script_output(lab, "pg-1", "cat /etc/patroni/17-shop.yml"))
+        value = yaml.safe_load(script_output(lab, "pg-1", "cat /etc/patroni/$version-shop.yml"))
         for key in ("bootstrap", "dcs", *keys):
             value = value[key]
         return dict(value)
@@ -84,13 +86,17 @@ def _describe_rule_and_slot(lab: Lab) -> str:
 
 
 def _explain_identifier(lab: Lab, answer: str) -> str | None:
-    if answer == lab.etcd.get(patroni_key("17-shop", "initialize")):
+    if answer == lab.etcd.get(patroni_key(lab.topology.fill(SHOP), "initialize")):
         return tr("this is the identifier in the DCS, which comes from the empty instance")
     return None
 
 
 def _has_forgotten_shop(lab: Lab, node: str) -> bool:
-    return lab.etcd.contents(node).keys().isdisjoint(patroni_key("17-shop", name) for name in ("initialize", "config"))
+    return (
+        lab.etcd.contents(node)
+        .keys()
+        .isdisjoint(patroni_key(lab.topology.fill(SHOP), name) for name in ("initialize", "config"))
+    )
 
 
 CHAPTER = ChapterSpec(
@@ -111,17 +117,17 @@ CHAPTER = ChapterSpec(
             "shop-open",
             LazyText("The shop runs with its original configuration"),
             on("pg-1", _ORIGINAL_FILES, f"{_CONNECT_AS_APP} | grep 'no password supplied'"),
-            LazyText("Compare /etc/postgresql/17/shop with the copy in /root/shop-configuration."),
-            "diff -r; cp -a; systemctl restart postgresql@17-shop",
+            LazyText("Compare /etc/postgresql/$version/shop with the copy in /root/shop-configuration."),
+            "diff -r; cp -a; systemctl restart postgresql@$version-shop",
             observe=lambda _: tr("the shop is down, refuses app, or has other configuration files than before"),
         ),
         task(
             "shop-forgotten",
-            LazyText("Nothing prevents a new bootstrap of 17-shop"),
+            LazyText("Nothing prevents a new bootstrap of the shop's cluster"),
             on("e1", _has_forgotten_shop),
-            LazyText("A cluster is more than its data directories. Look at what the DCS holds about 17-shop."),
+            LazyText("A cluster is more than its data directories. Look at what the DCS holds about $version-shop."),
             "patronictl remove",
-            observe=lambda _: tr("Patroni would still wait for a leader of 17-shop"),
+            observe=lambda _: tr("Patroni would still wait for a leader of the shop's cluster"),
         ),
         task(
             "shop-limits",
@@ -147,13 +153,11 @@ CHAPTER = ChapterSpec(
             (FOREIGN_DATA,),
             ("18.cluster",),
             guidance=Guidance(
-                hint=LazyText("On {node}, read why Patroni exits: journalctl -u patroni@17-main -n 20"),
+                hint=LazyText("On {node}, read why Patroni exits: journalctl -u $patroni_unit -n 20"),
                 problem=LazyText(
                     "The data directory on {node} belongs to a new instance, with another system identifier."
                 ),
-                repair=LazyText(
-                    "On {node}, move /var/lib/postgresql/17/main away and start Patroni, which then copies the leader."
-                ),
+                repair=LazyText("On {node}, move $data_dir away and start Patroni, which then copies the leader."),
             ),
         ),
         Challenge(
@@ -166,10 +170,10 @@ CHAPTER = ChapterSpec(
             ("04.disabled", "18.cluster"),
             guidance=Guidance(
                 hint=LazyText(
-                    "On {node}, see which units start at boot: systemctl is-enabled postgresql postgresql@17-main"
+                    "On {node}, see which units start at boot: systemctl is-enabled postgresql postgresql@$instance"
                 ),
                 problem=LazyText("Debian's own PostgreSQL units are enabled on {node}."),
-                repair=LazyText("On {node}, disable both: systemctl disable postgresql postgresql@17-main"),
+                repair=LazyText("On {node}, disable both: systemctl disable postgresql postgresql@$instance"),
             ),
         ),
     ),

@@ -8,8 +8,9 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.observations import listing
-from labhelpers.course.toolkit.rest_conditions import LEADS, api, in_shop
+from labhelpers.course.toolkit.rest_conditions import LEADS, SHOP, api, in_shop
 from labhelpers.course.toolkit.tasks import on, task
+from labhelpers.lab.edition import OLD_POSTGRES_VERSION
 from labhelpers.lab.lab import Lab
 
 _SEQUENCES_BEHIND = r"""
@@ -73,15 +74,15 @@ NO_STATISTICS = RepairableFault(
     repair=(run_sql("analyze", database="app"),),
 )  # fmt: skip
 
-_RUNS_17 = api("patroni", lambda status: status["server_version"] >= 170000)
+_IS_UPGRADED = api("patroni", lambda status: status["server_version"] // 10000 > OLD_POSTGRES_VERSION)
 
 
 def _second_node_is_not_primary(lab: Lab, _: str) -> bool:
-    return not any(in_shop(api("primary"), version)(lab, "pg-2") for version in (15, 17))
+    return not any(in_shop(api("primary"), shop)(lab, "pg-2") for shop in ("$old_version-shop", SHOP))
 
 
 def _second_node_keeps_old_data(lab: Lab, _: str) -> bool:
-    return not on("pg-2", "test -f /var/lib/postgresql/15/shop/global/pg_control")(lab)
+    return not on("pg-2", "test -f /var/lib/postgresql/$old_version/shop/global/pg_control")(lab)
 
 
 def _shop_sql(query: str) -> str:
@@ -105,10 +106,11 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy"),
     checks=(sequences, statistics, cluster_findings.alias("19.cluster")),
     leaves_no_trace=True,
+    min_postgres_version=OLD_POSTGRES_VERSION + 1,
     tasks=(
         task(
             "shop-cut-off",
-            LazyText("The application is locked out of version 15, and the subscriber has caught up"),
+            LazyText("The application is locked out of the old version, and the subscriber has caught up"),
             on(
                 "pg-1",
                 f'holds "select not rolcanlogin and ({_APP_SESSIONS}) = 0 and ({_SUBSCRIBER_LAG}) <= 0 '
@@ -135,10 +137,10 @@ CHAPTER = ChapterSpec(
         ),
         task(
             "shop-upgraded",
-            LazyText("The shop's only leader runs version 17, and pg-2 keeps version 15"),
-            on("pg-1", in_shop(LEADS), in_shop(_RUNS_17), _second_node_is_not_primary, _second_node_keeps_old_data),
+            LazyText("The shop's only leader runs the new version, and pg-2 keeps the old one"),
+            on("pg-1", in_shop(LEADS), in_shop(_IS_UPGRADED), _second_node_is_not_primary, _second_node_keeps_old_data),
             LazyText("A member that is stopped cannot take over."),
-            "systemctl disable --now patroni@15-shop; upgrade; shop join 17",
+            "systemctl disable --now patroni@$old_version-shop; upgrade; shop join $version",
             observe=listing(
                 LazyText("the shop runs on: {values}"),
                 "pg-1 pg-2",

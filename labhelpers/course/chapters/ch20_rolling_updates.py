@@ -34,16 +34,24 @@ def running(lab: Lab) -> Findings:
 NOT_RESTARTED = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA},
-    injection=(Script("node", "dpkg --force-confold -i /var/cache/apt/archives/patroni_4.0*.deb"),),
+    injection=(Script("node", "dpkg --force-confold -i /var/cache/apt/archives/patroni_$patroni_version*.deb"),),
     repair=(Script("node", f"systemctl restart {UNIT}"),),
 )
 
 _RUNNING_VERSION = api("patroni", lambda status: [status["patroni"]["version"]])
-_RUNS_NEW_PATRONI = api("patroni", lambda status: status["patroni"]["version"] >= "4.1")
-_RUNS_OLD_PATRONI = api("patroni", lambda status: status["patroni"]["version"] < "4.1")
 _INSTALLED_AT = "to_timestamp($(stat -c %Y /var/lib/dpkg/info/patroni.list))"
 _POSTGRES_KEPT_RUNNING = f'holds "select pg_postmaster_start_time() < {_INSTALLED_AT}"'
 _VERSIONS = listing(LazyText("the running versions of Patroni: {values}"), "postgres", _RUNNING_VERSION)
+
+
+def _runs_course_patroni(lab: Lab, node: str) -> bool:
+    prefix = f"{lab.topology.edition.patroni_version}."
+    return any(version.startswith(prefix) for version in _RUNNING_VERSION(lab, node) or ())
+
+
+def _runs_new_patroni(lab: Lab, node: str) -> bool:
+    prefix = f"{lab.topology.edition.patroni_version}."
+    return any(not version.startswith(prefix) for version in _RUNNING_VERSION(lab, node) or ())
 
 
 def _explain_version(lab: Lab, answer: str) -> str | None:
@@ -53,8 +61,8 @@ def _explain_version(lab: Lab, answer: str) -> str | None:
 
 
 def _observe_restarts(lab: Lab) -> str:
-    is_downgraded = not on("postgres", _RUNS_OLD_PATRONI)(lab)
-    if is_downgraded and (restarted_nodes := on("postgres", _POSTGRES_KEPT_RUNNING)(lab)):
+    is_restored = not on("postgres", _runs_course_patroni)(lab)
+    if is_restored and (restarted_nodes := on("postgres", _POSTGRES_KEPT_RUNNING)(lab)):
         return tr("PostgreSQL has stopped since the installation, on {nodes}", nodes=", ".join(restarted_nodes))
     return _VERSIONS(lab)
 
@@ -76,9 +84,9 @@ CHAPTER = ChapterSpec(
         task(
             "members-updated",
             LazyText("All members run the new Patroni"),
-            on("postgres", _RUNS_NEW_PATRONI, leads_or_streams),
+            on("postgres", _runs_new_patroni, leads_or_streams),
             LazyText("Clients do not notice the restart of a replica, and the leader can be made a replica."),
-            "systemctl daemon-reload; systemctl restart patroni@17-main; patronictl switchover",
+            "systemctl daemon-reload; systemctl restart $patroni_unit; patronictl switchover",
             observe=_VERSIONS,
         ),
         task(
@@ -86,13 +94,13 @@ CHAPTER = ChapterSpec(
             LazyText("The course's Patroni runs again, and PostgreSQL was not restarted"),
             on(
                 "postgres",
-                _RUNS_OLD_PATRONI,
+                _runs_course_patroni,
                 f'[ -z "$({_OUTDATED.format(unit=UNIT)})" ]',
                 _POSTGRES_KEPT_RUNNING,
                 leads_or_streams,
             ),
             LazyText("Every member must have entered maintenance mode before its Patroni stops."),
-            "patronictl pause --wait; dpkg; systemctl restart patroni@17-main",
+            "patronictl pause --wait; dpkg; systemctl restart $patroni_unit",
             observe=_observe_restarts,
         ),
     ),
@@ -111,8 +119,7 @@ CHAPTER = ChapterSpec(
                 ),
                 problem=LazyText("Patroni on {node} was not restarted after its package was installed."),
                 repair=LazyText(
-                    "On {node}, run systemctl restart patroni@17-main. patronictl restart would restart only "
-                    "PostgreSQL."
+                    "On {node}, run systemctl restart $patroni_unit. patronictl restart would restart only PostgreSQL."
                 ),
             ),
         ),

@@ -83,7 +83,7 @@ CHAPTER = ChapterSpec(
             LazyText("Lyon is ready for the application and for a rewind"),
             on("pg-3", "admits app app && admits rewind postgres"),
             LazyText("Compare the pg_hba rules of both clusters for the roles app and rewind."),
-            "patronictl edit-config 17-lyon",
+            "patronictl edit-config $version-lyon",
             observe=listing(LazyText("Lyon refuses the connections of these roles: {values}"), "pg-3", _REFUSED_ROLES),
         ),
         task(
@@ -94,7 +94,7 @@ CHAPTER = ChapterSpec(
                 "Declare the slot lyon in Paris. Demote Lyon, wait until both sites are at the same WAL position, "
                 "promote Paris, and remove the slot paris."
             ),
-            "patronictl edit-config 17-lyon; patronictl edit-config 17-main",
+            "patronictl edit-config $version-lyon; patronictl edit-config $instance",
             observe=_observe_failback,
         ),
         task(

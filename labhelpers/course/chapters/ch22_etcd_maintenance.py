@@ -56,7 +56,7 @@ def _seconds_without_dcs(status: Mapping[str, Any]) -> float:
 _SEES_LEADER = api("patroni", lambda status: not status.get("cluster_unlocked") and _seconds_without_dcs(status) < 10)
 _SEES_CONFIGURATION = api("config")
 """In an empty DCS, the leader writes the configuration one HA loop cycle after it has taken the leader key (ha.py)."""
-_USES_HTTPS = "grep -E '^ +protocol: .?https' /etc/patroni/17-main.yml"
+_USES_HTTPS = "grep -E '^ +protocol: .?https' $patroni_config"
 
 
 def _leads_or_follows(lab: Lab, node: str) -> object:
@@ -93,7 +93,7 @@ CHAPTER = ChapterSpec(
             LazyText("A leader and two streaming replicas"),
             on("postgres", _leads_or_follows, _SEES_CONFIGURATION),
             LazyText("Compare the WAL positions, and start Patroni on the most advanced member first, alone."),
-            "systemctl start patroni@17-main; curl NODE:8008/primary",
+            "systemctl start $patroni_unit; curl NODE:8008/primary",
             observe=MEMBER_ROLES,
         ),
         shared_tasks.PAUSED,
@@ -102,7 +102,7 @@ CHAPTER = ChapterSpec(
             LazyText("Patroni reaches etcd with TLS and a password"),
             on("postgres", _USES_HTTPS, THREE_MEMBERS, api("patroni", lambda status: _seconds_without_dcs(status) < 8)),
             LazyText("The section etcd3 needs username, password, protocol and cacert. Then restart Patroni."),
-            "systemctl restart patroni@17-main; journalctl -u patroni@17-main",
+            "systemctl restart $patroni_unit; journalctl -u $patroni_unit",
             observe=listing(
                 LazyText("seconds since Patroni last reached etcd: {values}"),
                 "postgres",

@@ -50,14 +50,14 @@ def certificates(lab: Lab) -> Findings:
         lab,
         lab.topology.postgres,
         presented=f"{_HANDSHAKE} | {_FINGERPRINT}",
-        stored=f'{TOOLS}cd {DATA} && {_FINGERPRINT} -in "$(sql "show ssl_cert_file")"',
+        stored=lab.topology.fill(f'{TOOLS}cd {DATA} && {_FINGERPRINT} -in "$(sql "show ssl_cert_file")"'),
     )
     for node, fact in facts.items():
         if fact.ok("presented") and fact["presented"] != fact["stored"]:
             observed = tr("PostgreSQL presents another certificate than the one in ssl_cert_file")
             hint = tr("Has PostgreSQL been reloaded, and what did it log then?")
             remedy = tr("Make sure that postgres can read the certificate and its key, then reload Patroni.")
-            cell = on_cell(node, "grep -i -B 1 'SSL configuration' /var/log/postgresql/postgresql-17-main.log")
+            cell = on_cell(node, lab.topology.fill("grep -i -B 1 'SSL configuration' $log_file"))
             yield Finding("old-certificate", node, observed, tr("the certificate in the file"), hint, remedy, cell)
 
 
@@ -125,7 +125,7 @@ cmp {_DRAFT} {PATRONI} && [ "${{started#@}}" -ge "$(stat -c %Y {PATRONI})" ] &&
 _HAS_NEW_PASSWORD = f"""\
 login() {{ PGPASSWORD=$2 psql -w "host=$(hostname) user=$1 replication=true" -c IDENTIFY_SYSTEM; }}
 ! login replicator rep-pass &&
-  {{ {_IS_PRIMARY} || ! grep ':rep-pass$' /var/lib/postgresql/17-main.pgpass; }} &&
+  {{ {_IS_PRIMARY} || ! grep ':rep-pass$' /var/lib/postgresql/$instance.pgpass; }} &&
   login $(python3 -c 'import sys, yaml
 role = yaml.safe_load(sys.stdin)["postgresql"]["authentication"]["replication"]
 print(role["username"], role["password"])' <{PATRONI})"""
@@ -141,7 +141,7 @@ CHAPTER = ChapterSpec(
             LazyText("Changes need the password and an allowed address"),
             on("postgres", _is_protected, f"grep -q api-pass {PATRONI}"),
             LazyText("The allow-list needs all three members, and the gateway that ip route shows."),
-            "restapi: authentication, allowlist; systemctl reload patroni@17-main",
+            "restapi: authentication, allowlist; systemctl reload $patroni_unit",
             observe=_observe_protection,
         ),
         task(
@@ -149,14 +149,14 @@ CHAPTER = ChapterSpec(
             LazyText("Every member verifies the leader's certificate"),
             on("postgres", _VERIFIES_LEADER, leads_or_streams),
             LazyText("Where does the user in primary_conninfo come from? The leader's file needs the change too."),
-            "postgresql.authentication.replication: sslmode, sslrootcert; systemctl reload patroni@17-main",
+            "postgresql.authentication.replication: sslmode, sslrootcert; systemctl reload $patroni_unit",
         ),
         task(
             "own-file",
             LazyText("pg-3 runs with the corrected file, and is protected"),
             on("pg-3", STREAMS, _is_protected, _RUNS_DRAFT),
             LazyText("For the third mistake, compare the keys under restapi with those on pg-2, letter by letter."),
-            "patroni --validate-config --ignore-listen-port; cp; systemctl restart patroni@17-main",
+            "patroni --validate-config --ignore-listen-port; cp; systemctl restart $patroni_unit",
             observe=_observe_protection,
         ),
         task(
@@ -164,7 +164,7 @@ CHAPTER = ChapterSpec(
             LazyText("The old replication password is useless, and the replicas stream"),
             on("postgres", _HAS_NEW_PASSWORD, leads_or_streams),
             LazyText("A role has one password, but a cluster can have two replication roles."),
-            "create role replicator_2; systemctl reload patroni@17-main; alter role replicator nologin",
+            "create role replicator_2; systemctl reload $patroni_unit; alter role replicator nologin",
         ),
     ),
     challenges=(

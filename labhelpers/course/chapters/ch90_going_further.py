@@ -53,7 +53,7 @@ CHAPTER = ChapterSpec(
             LazyText("pg-3 runs, and is excluded from load balancing"),
             on("pg-3", api("health", lambda status: status["tags"]["noloadbalance"])),
             LazyText("Look for the tag that makes the health check /replica fail."),
-            "noloadbalance; systemctl reload patroni@17-main",
+            "noloadbalance; systemctl reload $patroni_unit",
             observe=listing(
                 LazyText("pg-3 is down or still in load balancing; its tags in effect: {values}"), "pg-3", _TAGS
             ),

@@ -1,4 +1,7 @@
-"""The faults that the challenges of several chapters use, and the paths that their scripts share."""
+"""The faults that the challenges of several chapters use, and the paths that their scripts share.
+
+The paths depend on the lab's versions: ``Topology.fill`` puts them in when a script runs.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +16,10 @@ from labhelpers.course.toolkit.challenge import (
 )
 
 ETCD = "/etc/default/etcd"
-PATRONI = "/etc/patroni/17-main.yml"
-UNIT = "patroni@17-main"
-DATA = "/var/lib/postgresql/17/main"
-BIN = "/usr/lib/postgresql/17/bin"
+PATRONI = "$patroni_config"
+UNIT = "$patroni_unit"
+DATA = "$data_dir"
+BIN = "$bin_dir"
 ETCD_MEMBERS = ("e1", "e2", "e3")
 
 
@@ -119,7 +122,7 @@ sed -i "s/'SCOPE'/'$wanted'/" leader.sh""",
 
 ANOTHER_SCOPE = RepairableFault(
     cause="backup",
-    draws={"scope": ("14-main", "15-main", "main", "17-test")},
+    draws={"scope": ("13-main", "14-main", "main", "test")},
     injection=(_leader_script('"$scope"'),),
-    repair=(_leader_script("17-main"),),
+    repair=(_leader_script("$instance"),),
 )

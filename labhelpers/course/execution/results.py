@@ -118,8 +118,11 @@ class RunRecord:
 
     @property
     def passed(self) -> bool:
-        """True if every requested chapter passed, and there was at least one."""
-        return self.is_complete and all(chapter.outcome == "passed" for chapter in self.chapters)
+        """True if every requested chapter passed or was skipped, and at least one passed.
+
+        Unless another has failed, a chapter is skipped only because it needs a newer PostgreSQL.
+        """
+        return self.is_complete and {chapter.outcome for chapter in self.chapters} - {"skipped"} == {"passed"}
 
     @property
     def is_complete(self) -> bool:

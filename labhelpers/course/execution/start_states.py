@@ -140,7 +140,7 @@ def is_at_start(lab: Lab, chapter: str) -> bool:
     Raises:
         UsageError: There is no such chapter.
     """
-    course = all_chapter_code()
+    course = all_chapter_code(edition=lab.topology.edition)
     chapter_code = _find_chapter(chapter, course)
     return chapter_code.needs_nothing or _is_at(lab, required_chapters(chapter_code.number, course))
 
@@ -172,7 +172,7 @@ def other_start(lab: Lab, chapter: str) -> str | None:
     Returns:
         The sentence for the reader, or None if the chapter continues from where the previous one left the lab.
     """
-    course = all_chapter_code()
+    course = all_chapter_code(edition=lab.topology.edition)
     chapter_code = _find_chapter(chapter, course)
     chain = required_chapters(chapter_code.number, course)
     omitted = build_cells.left_out(chapter_code.number, course)
@@ -203,7 +203,7 @@ def remember(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progress
     Returns:
         The snapshot, or None if there is nothing to keep or an incident is active.
     """
-    course = all_chapter_code()
+    course = all_chapter_code(edition=lab.topology.edition)
     chapter_code = _find_chapter(chapter, course)
     chain = required_chapters(chapter_code.number, course)
     extended_chain = (*chain, chapter_code)
@@ -253,7 +253,7 @@ def goto_start(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progre
         UsageError: There is no such chapter.
         LabError: The state cannot be built or restored.
     """
-    course = all_chapter_code()
+    course = all_chapter_code(edition=lab.topology.edition)
     chapter_code = _find_chapter(chapter, course)
     if chapter_code.needs_nothing:
         with locked(lab.name, say_waiting):

@@ -131,7 +131,7 @@ class ShiftRunner:
         """Run one call from the fault to its points, and return the time at which it was due."""
         fault_at = self._shift.now
         values = self._inject(scenario)
-        hints = scenario.guidance.texts(values)
+        hints = scenario.guidance.texts(values, self._lab.topology)
         feedback = Feedback(hints, self._findings(scenario), self._config(scenario), exam=self._shift.exam)
         at_page = self._count_losses() or Count()
         with changing(self._lab.paths) as shift:
@@ -188,7 +188,7 @@ class ShiftRunner:
             feedback.update(call, findings, config)
             if earlier_shift.hurry or shift.now > call.due_at or (earlier_shift.calls[-1].answer and not findings):
                 call.closed_at, call.case, call.causes = shift.now, scenario.name, scenario.causes
-                _, call.found, call.good_repair = scenario.guidance.texts(values)
+                _, call.found, call.good_repair = scenario.guidance.texts(values, self._lab.topology)
                 call.missing = describe(findings[0]) if findings else ""
         return call.closed_at is not None
 

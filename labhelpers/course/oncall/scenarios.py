@@ -67,12 +67,12 @@ _LIST_PATRONIS = LazyText("On each PostgreSQL node, look at Patroni's process: p
 _DEAD_PATRONI = Guidance(
     _LIST_PATRONIS,
     LazyText("Patroni has died on the leader {nodes}, and has left its PostgreSQL running."),
-    LazyText("On {nodes}, run systemctl start patroni@17-main. Patroni demotes the node if another has taken over."),
+    LazyText("On {nodes}, run systemctl start $patroni_unit. Patroni demotes the node if another has taken over."),
 )
 _FROZEN_PATRONI = Guidance(
     _LIST_PATRONIS,
     LazyText("Patroni is stopped by a signal on the old leader {nodes}, whose PostgreSQL still accepts writes."),
-    LazyText("On {nodes}, run systemctl kill --kill-whom=main -s CONT patroni@17-main. Patroni then demotes the node."),
+    LazyText("On {nodes}, run systemctl kill --kill-whom=main -s CONT $patroni_unit. Patroni then demotes the node."),
 )
 
 _INCIDENTS = (

@@ -26,7 +26,7 @@ class Script:
 
     Attributes:
         where: A node's name, ``leader``, or the name of the drawn value that holds the node.
-        text: The script's source.
+        text: The script's source, which may have the variables of ``Topology.fill``.
         user: The user who runs it.
     """
 
@@ -122,7 +122,7 @@ class Guidance:
     problem: LazyText
     repair: LazyText
 
-    def texts(self, values: Mapping[str, str]) -> tuple[str, ...]:
+    def texts(self, values: Mapping[str, str], topology: Topology) -> tuple[str, ...]:
         """Fill in the three texts.
 
         Args:
@@ -131,7 +131,7 @@ class Guidance:
         Returns:
             The hint, the problem and the repair, in the current language.
         """
-        return tuple(text.translate(**values) for text in (self.hint, self.problem, self.repair))
+        return tuple(topology.fill(text.translate(**values)) for text in (self.hint, self.problem, self.repair))
 
 
 @dataclass(frozen=True, slots=True)
@@ -216,5 +216,5 @@ def run_scripts(lab: Lab, scripts: Iterable[Script], values: Mapping[str, str]) 
     variables = {"PGHOST": "/var/run/postgresql", **values}
     for script in scripts:
         node = script.node(values, lab.patroni.known_leader())
-        text = f"set -e -o pipefail\n{script.text}"
+        text = f"set -e -o pipefail\n{lab.topology.fill(script.text)}"
         lab.nodes[node].run(text, user=script.user, login=True, env=variables, timeout=SCRIPT_TIMEOUT_SECONDS)

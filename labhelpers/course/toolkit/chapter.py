@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from labhelpers.common.i18n import tr
 from labhelpers.course.toolkit.case_study import CaseStudy
 from labhelpers.course.toolkit.challenge import Challenge
 from labhelpers.course.toolkit.check import Check
+from labhelpers.lab.edition import Edition
 
 
 @dataclass(slots=True)
@@ -23,6 +25,7 @@ class ChapterSpec:
         tasks: The ``task.`` checks of the chapter's task cards, in the order of the cards.
         challenges: The challenges that the chapter offers at its end. Their names must not reveal the cause.
         case_study: The case study that the chapter offers at its end.
+        min_postgres_version: The oldest major version of PostgreSQL on which the chapter can run.
     """
 
     number: str
@@ -33,6 +36,23 @@ class ChapterSpec:
     tasks: tuple[Check, ...] = ()
     challenges: tuple[Challenge, ...] = ()
     case_study: CaseStudy | None = None
+    min_postgres_version: int = 0
 
     def __post_init__(self) -> None:
         self.challenges = tuple(replace(challenge, chapter=self.number) for challenge in self.challenges)
+
+    def why_unavailable(self, edition: Edition) -> str | None:
+        """Return the sentence that says why the chapter cannot run on an edition, or None if it can.
+
+        Args:
+            edition: The lab's versions.
+        """
+        if edition.postgres_version >= self.min_postgres_version:
+            return None
+        return tr(
+            "Chapter {number} needs PostgreSQL {minimum} or later, and this lab has {version}. Skip it, or build "
+            "another lab with --lab NAME.",
+            number=self.number,
+            minimum=self.min_postgres_version,
+            version=edition.postgres_version,
+        )

@@ -19,6 +19,9 @@ Condition = Callable[[Lab, str], object]
 Lookup = Callable[[Lab, str], Iterable[object] | None]
 """A function that asks the named node for the right answers to a question."""
 
+SHOP = "$version-shop"
+"""The second cluster of chapters 18 and 19, for ``Topology.fill``."""
+
 _NO_VALUE = (PatroniUnreachableError, ValueError, LookupError, TypeError, AttributeError)
 """The errors that mean: the node gives no JSON answer, or the answer lacks the value or has it with another type."""
 
@@ -69,20 +72,20 @@ def has_hba_rule(pattern: str) -> Condition:
     return api("config", lambda config: any(re.match(pattern, rule) for rule in config["postgresql"]["pg_hba"]))
 
 
-def in_shop(condition: Condition, version: int = 17) -> Condition:
+def in_shop(condition: Condition, instance: str = SHOP) -> Condition:
     """Apply a condition to the second cluster of chapters 18 and 19, whose PostgreSQL listens on port 5433.
 
     Args:
         condition: The condition, which then addresses that cluster's Patroni.
-        version: PostgreSQL's major version, which is part of the cluster's name.
+        instance: The cluster's name, for ``Topology.fill``.
 
     Returns:
         A condition that is false if the Patroni that answers runs another cluster.
     """
-    scope = f"{version}-shop"
-    runs_shop = api("patroni", lambda status: status["patroni"]["scope"] == scope)
 
     def holds(lab: Lab, node: str) -> object:
+        scope = lab.topology.fill(instance)
+        runs_shop = api("patroni", lambda status: status["patroni"]["scope"] == scope)
         shop = lab.for_instance(scope, 5433)
         return runs_shop(shop, node) and condition(shop, node)
 

@@ -1,7 +1,7 @@
 """Builders for questions, and for tasks whose result does not last until the chapter's end, such as a frozen node.
 
 Their names begin with ``task.``, and any chapter may use them. They judge the result, never the method. Each has two
-hints: where to look, and the ``tool`` to use.
+hints: where to look, and the ``tool`` to use. Scripts and hints may have the variables of ``Topology.fill``.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ rules() { python3 -c 'import sys, yaml
 for rule in yaml.safe_load(sys.stdin)["bootstrap"]["dcs"]["postgresql"]["pg_hba"]: print(rule)' <"$1"; }
 active() { systemctl is-active -q "$1"; }
 ended() { [[ $(systemctl is-active "$1") =~ ^(inactive|failed)$ ]]; }
-log() { journalctl -qu "${1:-patroni@17-main}" -o cat; }
+log() { journalctl -qu "${1:-$patroni_unit}" -o cat; }
 """
 """Shell functions that the scripts of tasks may call. The scripts run as root."""
 
@@ -102,7 +102,7 @@ def script_output(lab: Lab, node: str, script: str) -> str:
         node: The node that runs the script.
         script: Shell commands, which may call the functions of ``TOOLS``.
     """
-    return lab.nodes[node].try_run(TOOLS + script, timeout=PROBE_SECONDS).stdout.strip()
+    return lab.nodes[node].try_run(lab.topology.fill(TOOLS + script), timeout=PROBE_SECONDS).stdout.strip()
 
 
 def _describe_states(lab: Lab, nodes: list[str]) -> str:
@@ -113,7 +113,7 @@ def _describe_states(lab: Lab, nodes: list[str]) -> str:
 
 def _nodes_where(lab: Lab, nodes: list[str], condition: str | Condition) -> list[str]:
     if isinstance(condition, str):
-        facts, _ = run_probes(lab, nodes, {"test": TOOLS + condition})
+        facts, _ = run_probes(lab, nodes, {"test": lab.topology.fill(TOOLS + condition)})
         return [node for node, fact in facts.items() if fact.ok("test")]
     passing = []
     for node in nodes:
@@ -149,7 +149,7 @@ def task(
             observed = observe(lab)
         else:
             observed = goal.describe(lab, failing) if isinstance(goal, _DescribedGoal) else tr("not done yet")
-        yield _unfinished_finding(observed, title, hint, tool_for_lab)
+        yield _unfinished_finding(lab, observed, title, hint, tool_for_lab)
 
     return Check(f"{TASK}.{name}", title, body)
 
@@ -241,20 +241,23 @@ def question(
 
     def judge(lab: Lab, answer: str = "") -> Iterator[Finding]:
         if not answer:
-            yield _unfinished_finding(tr("no answer yet"), title, hint, tool)
+            yield _unfinished_finding(lab, tr("no answer yet"), title, hint, tool)
             return
         if objection:
             if reason := objection(answer):
-                yield replace(_unfinished_finding(reason, title, hint, tool), key=WRONG_ANSWER)
+                yield replace(_unfinished_finding(lab, reason, title, hint, tool), key=WRONG_ANSWER)
             return
         match = match_answer(answer, lookup.answers(lab), {node.name: node.address for node in lab.topology.nodes})
         if not match.is_right:
             reason = explain(lab, match.value) if explain and not match.is_ambiguous else None
             refusal = tr("it is not {answer}", answer=shortened(match.value, LONGEST_QUOTED_ANSWER))
-            yield replace(_unfinished_finding(reason or match.problem or refusal, title, hint, tool), key=WRONG_ANSWER)
+            yield replace(
+                _unfinished_finding(lab, reason or match.problem or refusal, title, hint, tool), key=WRONG_ANSWER
+            )
 
     return QuestionCheck(f"{TASK}.{name}", title, judge, lookup, judge)
 
 
-def _unfinished_finding(observed: str, title: LazyText, hint: LazyText, tool: str) -> Finding:
-    return Finding("task-open", "", observed, str(title), str(hint), tr("Use: {tool}", tool=tool))
+def _unfinished_finding(lab: Lab, observed: str, title: LazyText, hint: LazyText, tool: str) -> Finding:
+    fill = lab.topology.fill
+    return Finding("task-open", "", observed, str(title), fill(str(hint)), tr("Use: {tool}", tool=fill(tool)))

@@ -70,6 +70,8 @@ def _read(query: SimQuery, answer: str | None) -> Prediction | None:
     if answer is None:
         return None
     prediction = decode(query.with_names(answer), Prediction)
+    if query.nodes_patroni and not patroni_version().startswith(f"{query.nodes_patroni}."):
+        prediction = replace(prediction, other_patroni=patroni_version())
     return replace(prediction, unmodelled=describe(query.unmodelled, prediction))
 
 

@@ -25,11 +25,13 @@ class SimQuery:
         text: The cluster, the faults and the initial state as JSON.
         names: The real names of ``node0``, ``node1``, … in the text.
         unmodelled: What the real cluster has and the text leaves out, with real node names.
+        nodes_patroni: The minor version of Patroni on the nodes; empty if it is unknown.
     """
 
     text: str
     names: tuple[str, ...]
     unmodelled: tuple[Unmodelled, ...] = ()
+    nodes_patroni: str = ""
 
     @classmethod
     def of(cls, cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: InitialState) -> SimQuery:

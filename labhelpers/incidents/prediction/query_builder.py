@@ -46,6 +46,7 @@ class PredictionInput:
         earlier: The cluster before the first of those faults.
         details: What the members' nodes report beyond the REST API, by node.
         is_repository_up: Whether the backup server runs and has no incident.
+        nodes_patroni: The minor version of Patroni on the nodes; empty if it is unknown.
     """
 
     cluster: Cluster
@@ -56,6 +57,7 @@ class PredictionInput:
     earlier: Cluster | None = None
     details: Mapping[str, MemberDetails] = field(default_factory=dict)
     is_repository_up: bool = True
+    nodes_patroni: str = ""
 
     def ask(self, fault: Fault) -> SimQuery | None:
         """Return the query that predicts the effect of a further fault.
@@ -98,7 +100,9 @@ class PredictionInput:
             senders=() if has_changed else self._senders(),
         )
         unmodelled = tuple(self._unmodelled(fault, cluster))
-        return replace(SimQuery.of(cluster, faults, initial_state), unmodelled=unmodelled)
+        return replace(
+            SimQuery.of(cluster, faults, initial_state), unmodelled=unmodelled, nodes_patroni=self.nodes_patroni
+        )
 
     def _unmodelled(self, fault: Fault, simulated: simulation.SimulatedCluster) -> Iterator[Unmodelled]:
         """Yield what the simulation leaves out, except for what the faults cover or make irrelevant."""

@@ -143,6 +143,8 @@ class CourseMagics(WorkshopMagics):
         if lab is None:
             NotebookCanvas().draw_success(f"{name} · {tr('needs no lab: all results are simulated')}")
             return
+        if reason := load_chapter(number).why_unavailable(lab.topology.edition):
+            raise LabError(reason)
         self.names["lab"] = lab
         auto_undo.ensure(lab, os.getpid())
         if interruption := unfinished_text(lab.name):

@@ -24,6 +24,7 @@ from labhelpers.jupyter.magics.base import NotebookSession, WorkshopMagics, is_t
 from labhelpers.jupyter.magics.task_card import TaskView
 from labhelpers.jupyter.widgets.display import MUTED, STATUS, NotebookCanvas, card, draw_widget, escape
 from labhelpers.lab import progress
+from labhelpers.lab.nodes.topology import load_topology
 
 if TYPE_CHECKING:
     from labhelpers.jupyter.magics.task_card import TaskCard
@@ -142,7 +143,7 @@ class ExerciseMagics(WorkshopMagics):
                 tr("No chapter is open in this notebook. Run its first cell, %chapter, then this one again.")
             )
         [file] = choose([self.session.chapter], chapter_files())
-        for task in tasks_of(read_chapter(file.source), language()):
+        for task in tasks_of(read_chapter(file.source, load_topology().edition), language()):
             if str(task.number) == word:
                 return find_check(task.check), task
         raise UsageError(tr("Chapter {chapter} has no task {number}.", chapter=file.number, number=word))

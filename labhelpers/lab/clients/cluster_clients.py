@@ -13,7 +13,7 @@ class PatroniCluster:
 
     Example::
 
-        standby = lab.cluster("17-dr")
+        standby = lab.cluster("dr")
         standby.leader_key().holder  # 'pg-3'
         standby.health().ok  # True
 

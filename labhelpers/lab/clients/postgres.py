@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 CLIENT_ROLE = "app"
 CLIENT_DATABASE = "app"
 CONNECT_TIMEOUT = 2
-"""Seconds; libpq allows no shorter limit (https://www.postgresql.org/docs/17/libpq-connect.html)."""
+"""Seconds; libpq allows no shorter limit (https://www.postgresql.org/docs/current/libpq-connect.html)."""
 
 GRACE_SECONDS = 3.0
 """The time that a server gets to report that its ``statement_timeout`` has ended a statement."""

@@ -124,7 +124,7 @@ class Service:
 
     Example::
 
-        patroni_service(lab.topology, "pg-1", "17-main").ask("GET", "patroni", timeout=2).json()["role"]
+        patroni_service(lab.topology, "pg-1", scope).ask("GET", "patroni", timeout=2).json()["role"]
 
     Args:
         usual: The endpoint as the course sets it up.

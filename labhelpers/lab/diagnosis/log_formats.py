@@ -1,6 +1,6 @@
 """Splits the logs of PostgreSQL and Patroni into messages with their times, whatever their format.
 
-The formats: https://www.postgresql.org/docs/17/runtime-config-logging.html, and ``log`` in
+The formats: https://www.postgresql.org/docs/current/runtime-config-logging.html, and ``log`` in
 https://patroni.readthedocs.io/en/latest/yaml_configuration.html#log
 """
 

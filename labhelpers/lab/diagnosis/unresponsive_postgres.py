@@ -19,7 +19,7 @@ CONNECT_SECONDS = 1.0
 ANSWER_SECONDS = 2.0
 ENCRYPTION_REQUEST = b"\0\0\0\x08\x04\xd2\x16\x30"
 """GSSENCRequest. A server answers it with one byte, whoever asks, and does not log a client that then leaves:
-https://www.postgresql.org/docs/17/protocol-flow.html"""
+https://www.postgresql.org/docs/current/protocol-flow.html"""
 
 
 def connection_error(address: tuple[str, int]) -> OSError | None:

@@ -24,6 +24,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.paths import LONGEST_LAB_NAME, STATE, LabPaths, validate_lab_name
 from labhelpers.common.state_files import StateFileDamagedError, read, report_once
 from labhelpers.common.suggested_commands import MAIN, command_hint, default_lab
+from labhelpers.lab.edition import DEFAULT_EDITION, OLD_POSTGRES_VERSION, Edition, lab_edition
 
 Role = Literal["etcd", "postgres", "backup"]
 ROLES: tuple[Role, ...] = get_args(Role)
@@ -32,7 +33,6 @@ GROUPS: dict[Role, str] = {"etcd": "etcd", "postgres": "postgres", "backup": "ba
 
 _HOST = re.compile(r"\{\{\s*network\s*\}\}\.([0-9]+)")
 _NODE_NAME = re.compile("[a-z][a-z0-9-]{0,8}")  # Linux takes an interface's name of 15 characters, six are the prefix
-_VERSION = re.compile(r"[0-9]+(\.[0-9]+)?")
 _BAD_ADDRESS = LazyText("the address of {name} must be '{{{{ network }}}}.N', N from {lowest} to {highest}")
 _ADDRESS_TAKEN = LazyText("{name} has the address of {other} (.{number})")
 _CONFIG_DAMAGED = LazyText("{path} is damaged ({why}). Nodes and data are unharmed. Write it again: {up}")
@@ -94,6 +94,7 @@ class Topology:
         client_address: The IPv4 address of the lab's client.
         instance_name: Debian's name of that instance, without the version.
         port: The port of that instance.
+        edition: The versions with which the lab was built.
     """
 
     lab: str
@@ -104,12 +105,13 @@ class Topology:
     client_address: str
     instance_name: str = "main"
     port: int = POSTGRES_PORT
+    edition: Edition = DEFAULT_EDITION
 
     def for_instance(self, instance: str, port: int) -> Topology:
         """Return the same nodes with another PostgreSQL instance in place of the course's.
 
         Args:
-            instance: Debian's name of the instance, such as ``15-shop``.
+            instance: Debian's name of the instance, ``VERSION-NAME``.
             port: The port of its PostgreSQL.
 
         Returns:
@@ -140,7 +142,7 @@ class Topology:
 
     @property
     def instance(self) -> str:
-        """Debian's name of the PostgreSQL instance, such as ``17-main``, which also names Patroni's unit and file."""
+        """Debian's name of the PostgreSQL instance, ``VERSION-main``, which also names Patroni's unit and file."""
         return f"{self.postgres_version}-{self.instance_name}"
 
     @property
@@ -165,6 +167,41 @@ class Topology:
         A node may run another cluster under the same systemd unit.
         """
         return self.instance
+
+    @property
+    def bin_directory(self) -> str:
+        """The path of PostgreSQL's programs on a PostgreSQL node."""
+        return f"/usr/lib/postgresql/{self.postgres_version}/bin"
+
+    @property
+    def variables(self) -> dict[str, str | int]:
+        """The names and paths that depend on the versions, for the chapters' sources and for ``fill``."""
+        version = self.postgres_version
+        return {
+            "version": int(version),
+            "old_version": OLD_POSTGRES_VERSION,
+            "patroni_version": self.edition.patroni_version,
+            "postgres_package": f"postgresql-{version}" if self.edition.uses_pgdg else "postgresql",
+            "instance": self.instance,
+            "patroni_unit": self.patroni_unit,
+            "patroni_config": self.patroni_config,
+            "data_dir": self.data_directory,
+            "config_dir": f"/etc/postgresql/{version}/{self.instance_name}",
+            "bin_dir": self.bin_directory,
+            "log_file": f"/var/log/postgresql/postgresql-{self.instance}.log",
+        }
+
+    def fill(self, text: str) -> str:
+        """Replace ``$patroni_unit`` and the other ``variables`` in a text that was declared before the lab was known.
+
+        Args:
+            text: A script or a message.
+
+        Returns:
+            The text with this lab's values. Any other ``$name`` is left for the shell.
+        """
+        variables = self.variables
+        return re.sub(r"\$(\w+)", lambda match: str(variables.get(match[1], match[0])), text)
 
     @property
     def lxc_path(self) -> Path:
@@ -256,12 +293,10 @@ class Variables:
 
     Attributes:
         network: The first three numbers of the main lab's network.
-        postgres_version: The major version of PostgreSQL.
         client_host: The last number of the client's address.
     """
 
     network: str
-    postgres_version: str
     client_host: int
 
 
@@ -360,11 +395,9 @@ def _variables(path: Path, raw_variables: dict[str, Any]) -> Variables:
         return value
 
     network = tr("the first three numbers of an IPv4 network, such as 10.0.3")
-    version = tr('a version, such as "17"')
     host = tr("a number from {lowest} to {highest}", lowest=HOSTS[0], highest=HOSTS[-1])
     return Variables(
         network=checked("network", network, _is_network),
-        postgres_version=checked("postgres_version", version, lambda text: bool(_VERSION.fullmatch(text))),
         client_host=int(checked("client_host", host, _is_host)),
     )
 
@@ -441,7 +474,7 @@ def _line_of(path: Path, key: str) -> int | None:
     return next((number for number, line in enumerate(lines, 1) if line.strip().startswith(f"{key}:")), None)
 
 
-def load_topology(lab: str | None = None, inventory: Path = INVENTORY) -> Topology:
+def load_topology(lab: str | None = None, inventory: Path = INVENTORY, edition: Edition | None = None) -> Topology:
     """Return a lab's topology as it was built or, if the lab does not exist, as it would be built.
 
     If ``lab.json`` is damaged, that is reported and the topology is computed too: the next build gives the same result.
@@ -449,6 +482,7 @@ def load_topology(lab: str | None = None, inventory: Path = INVENTORY) -> Topolo
     Args:
         lab: The lab's name; by default that of the default lab.
         inventory: The Ansible inventory that lists the nodes.
+        edition: The versions; by default the lab's own.
 
     Returns:
         The topology, for the course's PostgreSQL instance.
@@ -465,13 +499,14 @@ def load_topology(lab: str | None = None, inventory: Path = INVENTORY) -> Topolo
             network, bridge = config.network, config.bridge
     except LabConfigDamagedError as problem:
         report_once(problem)
-    prefix = interface_prefix(network)
+    prefix, edition = interface_prefix(network), edition or lab_edition(lab)
     return Topology(
         lab=lab,
         network=network,
         bridge=bridge,
         nodes=tuple(NodeSpec(name, role, f"{network}.{host}", f"{prefix}-{name}") for name, role, host in hosts),
-        postgres_version=variables.postgres_version,
+        postgres_version=str(edition.postgres_version),
+        edition=edition,
         client_address=f"{network}.{variables.client_host}",
     )
 

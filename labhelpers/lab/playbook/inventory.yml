@@ -6,12 +6,10 @@ all:
     lab: main                    # the lab's name: a lower-case letter, then letters, digits, hyphens; 11 at most
     network: 10.0.3              # the first three numbers of the lab's /24; the machine itself is .1
     client_host: 250             # the host number of the client whose link to the leader can be cut
-    debian_suite: trixie
-    # Another version needs an APT source that has it. The chapters take theirs from labhelpers/lab/edition.py; the
-    # checks and tests still spell it out (grep -rnw 17 labhelpers/course tests benchmarks).
-    postgres_version: "17"
+    # The versions: a name from editions.txt, such as -e edition=next. A lab keeps those with which it was created.
+    edition: "{{ lookup('file', state ~ '/labs/' ~ lab ~ '/edition', errors='ignore') or 'default' }}"
     apt_mirror: ""               # Debian's mirror; empty: the one that this machine uses, where it is a Debian
-    apt_source: ""               # one more line of sources.list for the nodes, such as PGDG's
+    apt_source: ""               # one more line of sources.list for the nodes
     state: /var/lib/patroni-workshop
     # What follows from the above, as labhelpers/lab/nodes/topology.py has it too, and all of it as the scripts read it.
     prefix: "{{ 'w%02x%02x' | format(network.split('.')[1] | int, network.split('.')[2] | int) }}"
@@ -20,8 +18,7 @@ all:
     settings: >-
       LAB={{ lab | quote }} NETWORK={{ network | quote }} BRIDGE={{ bridge }} PREFIX={{ prefix }}
       STATE={{ state | quote }} LXC_PATH={{ lxc_path | quote }} NODES={{ groups['nodes'] | join(' ') | quote }}
-      DEBIAN_SUITE={{ debian_suite | quote }} POSTGRES_VERSION={{ postgres_version | quote }}
-      APT_MIRROR={{ apt_mirror | quote }} APT_SOURCE={{ apt_source | quote }}
+      EDITION={{ edition | quote }} APT_MIRROR={{ apt_mirror | quote }} APT_SOURCE={{ apt_source | quote }}
       {% for node in groups['nodes'] %}ADDRESS_{{ node | replace('-', '_') }}={{ hostvars[node].address }} {% endfor %}
   children:
     nodes:

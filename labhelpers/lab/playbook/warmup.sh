@@ -1,6 +1,8 @@
 #!/bin/bash
 # Builds the nodes' image once for this machine, so that a class can then build its labs in seconds and with no network.
-#   sudo ./warmup.sh
+#   sudo ./warmup.sh [EDITION]      a name from editions.txt
+# For a mirror: WORKSHOP_APT_OPTIONS (in apt.conf's syntax), WORKSHOP_PGDG_MIRROR and WORKSHOP_PGDG_KEY. They are not part
+# of the recipe, so only the command that builds the image needs them.
 # The image is named by a hash of its recipe and published by a rename: it is whole, or it is not there.
 set -euo pipefail
 umask 022
@@ -9,16 +11,27 @@ here="$(cd "$(dirname "$0")" && pwd)"
 # The inventory is the one place where these are written; the environment goes first (Ansible sets it).
 variable() { sed -nE "s/^    $1: *\"?([^\"#]*[^\"# ])\"? *(#.*)?\$/\1/p" "$here/inventory.yml"; }
 STATE="${STATE:-$(variable state)}"
-suite="${DEBIAN_SUITE:-$(variable debian_suite)}"
+export EDITION="${1:-${EDITION:-default}}"
 mirror="${APT_MIRROR:-$(variable apt_mirror)}"
 source="${APT_SOURCE:-$(variable apt_source)}"
-export POSTGRES_VERSION="${POSTGRES_VERSION:-$(variable postgres_version)}"
 
 fail() { echo "$1" >&2; exit 1; }
 [ "$(id -u)" = 0 ] || fail "warmup.sh needs root: sudo ./warmup.sh"
+read -r _ POSTGRES_VERSION POSTGRES_ORIGIN PATRONI_VERSION _ suite < <(awk '!/^#/ && $1 == ENVIRON["EDITION"]' "$here/editions.txt") ||
+  fail "There is no edition '$EDITION'. $here/editions.txt lists them."
+export POSTGRES_VERSION POSTGRES_ORIGIN PATRONI_VERSION
 # The first thing that went wrong: what follows it in the log only follows from it.
 reason() {
   grep -m 1 -E '^E: Failed to fetch|No space left|Could not resolve' "$1" || grep -m 1 -E '^E: |^Err' "$1" || tail -n 1 "$1"
+}
+advice() {
+  if grep -q 'Release file .* is expired' "$1"; then
+    echo "Check the clock. If the mirror is a dated copy that you trust: export WORKSHOP_APT_OPTIONS='Acquire::Check-Valid-Until \"false\";'"
+  elif grep -q 'is not signed' "$1"; then
+    echo "Check the mirror and its signing key."
+  else
+    echo "Is there a network, and room on the disk?"
+  fi
 }
 # Mounts of our own, which go when this process goes, however it ends. While a container's image is built, root may not
 # mount, and mmdebstrap does without.
@@ -82,7 +95,7 @@ base="$(own_id_range)"
 # A container's image brings the nodes' image along. `made` has the day, because another day's packages may be others.
 brought=/usr/share/patroni-workshop
 made="$(cat "$brought/made" 2>/dev/null || true)"
-recipe="$(cat "$0" "$here/files/customize-image.sh" "$here/files/shift_owners.py" "$here/files/dpkg.cfg" <(echo "$suite $mirror $source $POSTGRES_VERSION $base$made") | sha256sum | cut -c1-12)"
+recipe="$(cat "$0" "$here/files/customize-image.sh" "$here/files/shift_owners.py" "$here/files/dpkg.cfg" <(echo "$suite $mirror $source $POSTGRES_VERSION $POSTGRES_ORIGIN $base$made") | sha256sum | cut -c1-12)"
 image="$STATE/images/$recipe"
 if [ ! -d "$image" ] && [ -d "$brought/images/$recipe" ]; then ln -s "$brought/images/$recipe" "$image"; fi
 
@@ -103,13 +116,13 @@ if [ ! -d "$image" ]; then
   sources=()
   [ -z "$mirror" ] || sources+=("deb $mirror $suite main")
   [ -z "$source" ] || sources+=("$source")
-  packages=systemd,systemd-sysv,dbus,openssh-server,sudo,curl,jq,less,python3,procps,iproute2,iputils-ping,vim,nano,nftables,ca-certificates,rsync
+  packages=systemd,systemd-sysv,dbus,openssh-server,openssh-client,sudo,curl,jq,less,python3,procps,iproute2,iputils-ping,vim,nano,nftables,ca-certificates,rsync
   mmdebstrap --mode=root --variant=minbase --include="$packages" --skip=cleanup/apt,cleanup/reproducible \
-    --aptopt='APT::Install-Recommends "false"' --aptopt='Acquire::Retries "3"' \
+    --aptopt='APT::Install-Recommends "false"' --aptopt='Acquire::Retries "3"' ${WORKSHOP_APT_OPTIONS:+"--aptopt=$WORKSHOP_APT_OPTIONS"} \
     --extract-hook="cp '$here/files/dpkg.cfg' \"\$1/etc/dpkg/dpkg.cfg.d/90workshop\"" \
-    --customize-hook="'$here/files/customize-image.sh' \"\$1\"" \
+    --customize-hook="'$here/files/customize-image.sh' \"\$1\" $suite" \
     "$suite" "$where/root" "${sources[@]}" >"$log" 2>&1 9>&- ||
-    fail "The image could not be built ($(reason "$log")). Is there a network, and room on the disk? The whole log: $log"
+    fail "The image could not be built ($(reason "$log")). $(advice "$log") The whole log: $log"
   python3 "$here/files/shift_owners.py" "$where/root" "$base"
   chmod 700 "$where/root" # its set-user-id files would make any user of this machine the nodes' root
   if [ "$where" != "$new" ]; then

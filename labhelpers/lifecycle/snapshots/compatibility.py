@@ -159,6 +159,7 @@ def new_snapshot(
         state=state,
         before=before,
         id_base=config.id_base,
+        edition=lab.topology.edition.name,
     )
 
 
@@ -193,6 +194,8 @@ def why_unusable(lab: Lab, snapshot: Snapshot) -> str | None:
             format=snapshot.format,
             own_format=FORMAT,
         )
+    if snapshot.edition != lab.topology.edition.name:
+        return tr("it needs a lab that was built with --postgres {edition}", edition=snapshot.edition)
     if snapshot.network != lab.topology.network:
         return tr(
             "its nodes are in {network}.0/24, and this lab is in {own_network}.0/24",

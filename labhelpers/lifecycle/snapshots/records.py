@@ -17,6 +17,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.paths import SECRET_NAME, LabPaths
 from labhelpers.common.state_files import try_read, write
 from labhelpers.common.suggested_commands import command_hint
+from labhelpers.lab.edition import DEFAULT_EDITION
 from labhelpers.lifecycle.snapshots.generations import current
 
 FORMAT = 1
@@ -79,6 +80,7 @@ class Snapshot:
             (``labhelpers.course.execution.start_states``).
         before: For an automatic snapshot, the target of the ``goto`` that took it.
         format: The version of the format (``FORMAT``).
+        edition: The name of the lab's edition. A named snapshot outlives its lab, and the next may have another.
     """
 
     id: str
@@ -96,6 +98,7 @@ class Snapshot:
     state: str | None = None
     before: str | None = None
     format: int = FORMAT
+    edition: str = DEFAULT_EDITION.name
 
     def __post_init__(self) -> None:
         datetime.datetime.fromisoformat(self.created_at)

@@ -302,7 +302,7 @@ class Outage:
         return tr("The client itself did not run for {stood}, and measured nothing in that time.", stood=duration)
 
     def _caveats(self) -> list[str]:
-        return [self.prediction.caveat()] if self.prediction is not None and self.prediction.unmodelled else []
+        return [self.prediction.caveat()] if self.prediction is not None and self.prediction.caveat() else []
 
     def _verdicts(self) -> list[str]:
         """Return the sentence that compares the outage with the prediction, and the prediction's caveat."""

@@ -7,7 +7,7 @@ that file later, so only the earliest file of each timeline counts.
 Both sources give wall-clock times, but a recording uses the monotonic clock. The containers share this machine's clock,
 so the offset in the recording's header converts the times of all nodes.
 
-https://www.postgresql.org/docs/17/continuous-archiving.html#BACKUP-TIMELINES
+https://www.postgresql.org/docs/current/continuous-archiving.html#BACKUP-TIMELINES
 """
 
 from __future__ import annotations

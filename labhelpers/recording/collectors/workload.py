@@ -46,7 +46,7 @@ GRACE_SECONDS = 2.5
 IN_DOUBT = frozenset({"57P01", "57P02", "40003", "08006", "08007"})
 """The SQLSTATEs with which the server closes the connection, possibly after it has committed.
 
-https://www.postgresql.org/docs/17/errcodes-appendix.html
+https://www.postgresql.org/docs/current/errcodes-appendix.html
 """
 UNDEFINED_TABLE = "42P01"
 NOT_REPLICATED = "might not have been replicated"

@@ -34,7 +34,7 @@ STATEMENT_TIMEOUT_SECONDS = 1.5
 CONNECT_TIMEOUT_SECONDS = 2
 """The minimum that libpq accepts; it applies to each host.
 
-https://www.postgresql.org/docs/17/libpq-connect.html#LIBPQ-CONNECT-CONNECT-TIMEOUT
+https://www.postgresql.org/docs/current/libpq-connect.html#LIBPQ-CONNECT-CONNECT-TIMEOUT
 """
 TIME_LIMITS = {
     "connect_timeout": CONNECT_TIMEOUT_SECONDS,

@@ -1,6 +1,6 @@
 """PostgreSQL's replication parameters, and its rules for choosing the standbys that a commit waits for.
 
-https://www.postgresql.org/docs/17/runtime-config-replication.html
+https://www.postgresql.org/docs/current/runtime-config-replication.html
 """
 
 from __future__ import annotations

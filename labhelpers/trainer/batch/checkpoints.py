@@ -53,7 +53,7 @@ class LabCheckpoints:
 
     def has_checkpoint(self, chapter: Chapter) -> bool:
         """Return whether the chapter can start although one that it builds on has just failed."""
-        course = all_chapter_code()
+        course = all_chapter_code(edition=chapter.edition)
         code = next(candidate for candidate in course if candidate.number == chapter.number)
         if code.needs_nothing:
             return True

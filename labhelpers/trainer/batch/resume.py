@@ -19,6 +19,7 @@ from labhelpers.common.locks import take
 from labhelpers.common.state_files import StateFileDamagedError, read, report_once, write
 from labhelpers.course.authoring.errors import NothingToResumeError
 from labhelpers.course.execution.results import RunRecord
+from labhelpers.lab.edition import DEFAULT_EDITION
 
 T = TypeVar("T")
 
@@ -37,6 +38,7 @@ class RunRequest:
         chapters: The names of the chapters' files, in order.
         parameters: The values of notebook parameters, by name.
         repeat: The number of runs.
+        edition: The name of the lab's edition.
     """
 
     lab: str
@@ -44,6 +46,7 @@ class RunRequest:
     chapters: tuple[str, ...]
     parameters: dict[str, Any] = field(default_factory=dict)
     repeat: int = 1
+    edition: str = DEFAULT_EDITION.name
 
     def directories(self, directory: Path) -> list[Path]:
         """Return the directory for the report of each run.

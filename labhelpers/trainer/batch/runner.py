@@ -23,6 +23,7 @@ from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.catalogue import ChapterFile
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.execution.executor import CellStarted, execute_notebook, one_sentence
 from labhelpers.course.execution.kernels import ensure_kernels, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
@@ -223,9 +224,11 @@ class _Batch:
     def _run_or_skip(
         self, file: ChapterFile, chapter: Chapter, position: int, total: int, earlier_records: Sequence[ChapterRecord]
     ) -> ChapterRecord:
-        """Run a chapter, unless the batch was interrupted or there is no state to start from."""
+        """Run a chapter, unless the batch was interrupted, the lab is too old, or there is no state to start from."""
         if self.interrupted.is_set():
             return self._not_started(chapter, "not run", tr("the batch was interrupted before it"))
+        if reason := load_chapter(chapter.number).why_unavailable(chapter.edition):
+            return self._not_started(chapter, "skipped", reason)
         unusable = {record.number for record in earlier_records if record.outcome != "passed"}
         broken = sorted(self.foundations.get(chapter.number, frozenset()) & unusable)
         if broken and not self.checkpoints.has_checkpoint(chapter):

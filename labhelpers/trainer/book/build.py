@@ -24,9 +24,10 @@ from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.state_files import StateFileDamagedError, read, write
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.authoring.catalogue import MONITORING, notebooks_directory, read_course
+from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.trainer.batch.charts import plotly_js
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
-from labhelpers.trainer.book.notebooks import Edition, editions, read_notebook
+from labhelpers.trainer.book.notebooks import Translation, read_notebook, translations
 from labhelpers.trainer.book.pages import chapter_page, first_page, front_page, search_index
 from labhelpers.trainer.book.simulator import page, pyodide
 
@@ -42,12 +43,12 @@ class Book:
 
     Attributes:
         directory: The absolute path of the book.
-        editions: Each chapter in each language.
+        translations: Each chapter in each language.
         unreadable: The notebooks that were skipped because they cannot be read.
     """
 
     directory: Path
-    editions: tuple[Edition, ...]
+    translations: tuple[Translation, ...]
     unreadable: tuple[Path, ...]
 
     @property
@@ -61,8 +62,9 @@ def build_book(
     output: Path,
     *,
     notebooks: Path | None = None,
+    edition: Edition = DEFAULT_EDITION,
     with_simulator: bool = False,
-    on_page: Callable[[Edition, int, int], None] = lambda edition, position, total: None,
+    on_page: Callable[[Translation, int, int], None] = lambda translation, position, total: None,
 ) -> Book:
     """Build the book from executed notebooks.
 
@@ -70,8 +72,9 @@ def build_book(
         sources: The directories that are searched for executed notebooks, at any depth.
         output: The book's directory. An earlier book there is replaced.
         notebooks: A ``notebooks/`` directory to use instead of the clone's.
+        edition: The versions. Notebooks that were executed with others are ignored.
         with_simulator: Include the simulator.
-        on_page: Called as each page begins, with its edition, its number from 1, and the total.
+        on_page: Called as each page begins, with its translation, its number from 1, and the total.
 
     Returns:
         The finished book.
@@ -83,8 +86,8 @@ def build_book(
     notebooks = notebooks or notebooks_directory()
     output = output.absolute()
     _require_ours(output)
-    all_editions, unreadable = editions(read_course(notebooks), sources, notebooks)
-    if not any(edition.executed_at for edition in all_editions):
+    all_translations, unreadable = translations(read_course(notebooks, edition), sources, notebooks, edition)
+    if not any(translation.executed_at for translation in all_translations):
         listed, run = ", ".join(map(str, sources)), command_hint("run")
         message = tr(
             "No executed notebook of the course is in {listed}. Execute the course first: {run}. After a run with "
@@ -97,13 +100,13 @@ def build_book(
     try:
         staging.mkdir(parents=True)
         try:
-            _write(staging, all_editions, on_page, with_simulator)
+            _write(staging, all_translations, on_page, with_simulator)
             _put(staging, output)
         finally:
             shutil.rmtree(staging, ignore_errors=True)
     except OSError as error:
         raise _not_writable(output, error) from error
-    return Book(output, tuple(all_editions), tuple(unreadable))
+    return Book(output, tuple(all_translations), tuple(unreadable))
 
 
 def _require_ours(output: Path) -> None:
@@ -130,7 +133,10 @@ def _is_absent_or_ours(output: Path) -> bool:
 
 
 def _write(
-    directory: Path, all_editions: Sequence[Edition], on_page: Callable[[Edition, int, int], None], has_simulator: bool
+    directory: Path,
+    all_translations: Sequence[Translation],
+    on_page: Callable[[Translation, int, int], None],
+    has_simulator: bool,
 ) -> None:
     assets = directory / "assets"
     shutil.copytree(ASSETS, assets)
@@ -141,37 +147,37 @@ def _write(
     has_pyodide = has_simulator and pyodide.put_into(directory / PYODIDE)
     position = 0
     for language in LANGUAGES:
-        translated = [edition for edition in all_editions if edition.language == language]
+        translated = [translation for translation in all_translations if translation.language == language]
         pages = directory / language
         pages.mkdir()
         # The glossary is the last chapter; the others link their new words to it.
         glossary = translated[-1]
         terms = terms_of(read_notebook(glossary.notebook))
         chapters = []
-        for edition in translated:
+        for translation in translated:
             position += 1
-            on_page(edition, position, len(all_editions))
-            notebook = read_notebook(edition.notebook)
-            chapter = render_chapter(notebook, language, edition.page, terms, glossary.page)
-            html = chapter_page(edition, chapter, translated, has_simulator=has_simulator)
-            (pages / edition.page).write_text(html, encoding="utf-8")
-            chapters.append((edition, chapter))
+            on_page(translation, position, len(all_translations))
+            notebook = read_notebook(translation.notebook)
+            chapter = render_chapter(notebook, language, translation.page, terms, glossary.page)
+            html = chapter_page(translation, chapter, translated, has_simulator=has_simulator)
+            (pages / translation.page).write_text(html, encoding="utf-8")
+            chapters.append((translation, chapter))
         html = front_page(translated, has_simulator=has_simulator, has_pyodide=has_pyodide)
         (pages / "index.html").write_text(html, encoding="utf-8")
         (assets / f"index-{language}.js").write_text(search_index(chapters), encoding="utf-8")
     (directory / "index.html").write_text(first_page(), encoding="utf-8")
-    write(directory / MARK, _mark(all_editions))
+    write(directory / MARK, _mark(all_translations))
 
 
-def _mark(all_editions: Sequence[Edition]) -> dict[str, object]:
+def _mark(all_translations: Sequence[Translation]) -> dict[str, object]:
     pages = [
         {
-            "chapter": edition.chapter.name,
-            "language": edition.language,
-            "state": edition.state,
-            "executed_at": edition.executed_at,
+            "chapter": translation.chapter.name,
+            "language": translation.language,
+            "state": translation.state,
+            "executed_at": translation.executed_at,
         }
-        for edition in all_editions
+        for translation in all_translations
     ]
     return {"kind": KIND, "pages": pages}
 

@@ -13,14 +13,16 @@ from pathlib import Path
 from typing import Any, Literal
 
 from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.course.authoring.installer import DELIVERED, edition_folder, install
 from labhelpers.course.authoring.source import Chapter
+from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
 State = Literal["unexecuted", "stopped", "executed"]
 ORDER: tuple[State, ...] = ("unexecuted", "stopped", "executed")
 
 
 @dataclass(frozen=True, slots=True)
-class Edition:
+class Translation:
     """One chapter in one language, and the notebook that it is made from.
 
     Attributes:
@@ -59,36 +61,40 @@ class _Candidate:
         return ORDER.index(self.state), self.at
 
 
-def editions(
-    course: Sequence[Chapter], directories: Iterable[Path], generated: Path
-) -> tuple[list[Edition], list[Path]]:
+def translations(
+    course: Sequence[Chapter], directories: Iterable[Path], generated: Path, edition: Edition = DEFAULT_EDITION
+) -> tuple[list[Translation], list[Path]]:
     """Choose the notebook for each chapter in each language.
 
     Args:
         course: The chapters, in order.
         directories: The directories that are searched for executed notebooks, at any depth.
         generated: The clone's ``notebooks/`` directory.
+        edition: The versions that the notebooks must have.
 
     Returns:
-        The editions, language by language, and the paths of the notebooks that cannot be read.
+        The translations, language by language, and the paths of the notebooks that cannot be read.
     """
-    candidates, unreadable = _executed(directories)
+    if edition != DEFAULT_EDITION:
+        install(edition)
+        generated = edition_folder(edition) / DELIVERED
+    candidates, unreadable = _executed(directories, edition)
     return [
-        _edition(chapter, language, candidates.get((chapter.number, language)), generated)
+        _translation(chapter, language, candidates.get((chapter.number, language)), generated)
         for language in LANGUAGES
         for chapter in course
     ], unreadable
 
 
-def _edition(chapter: Chapter, language: Language, candidate: _Candidate | None, generated: Path) -> Edition:
+def _translation(chapter: Chapter, language: Language, candidate: _Candidate | None, generated: Path) -> Translation:
     has_code = any(cell.kind == "code" for cell in chapter.cells_in(language))
     if candidate and has_code:
-        return Edition(chapter, language, candidate.path, candidate.state, candidate.at)
+        return Translation(chapter, language, candidate.path, candidate.state, candidate.at)
     path = generated / language / f"{chapter.name}.ipynb"
-    return Edition(chapter, language, path, "unexecuted" if has_code else "executed", None)
+    return Translation(chapter, language, path, "unexecuted" if has_code else "executed", None)
 
 
-def _executed(directories: Iterable[Path]) -> tuple[dict[tuple[str, str], _Candidate], list[Path]]:
+def _executed(directories: Iterable[Path], edition: Edition) -> tuple[dict[tuple[str, str], _Candidate], list[Path]]:
     best: dict[tuple[str, str], _Candidate] = {}
     unreadable = []
     for path in _notebooks(directories):
@@ -98,6 +104,8 @@ def _executed(directories: Iterable[Path]) -> tuple[dict[tuple[str, str], _Candi
             unreadable.append(path)
             continue
         metadata = notebook.metadata.get("workshop", {})
+        if metadata.get("edition", DEFAULT_EDITION.name) != edition.name:
+            continue
         key = str(metadata.get("chapter")), str(metadata.get("language"))
         candidate = _Candidate(path, state_of(notebook), _executed_at(path, notebook))
         if candidate.state != "unexecuted" and (key not in best or candidate.rank > best[key].rank):

@@ -18,57 +18,59 @@ from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.recording.charts.palette import ON_BACKGROUND
 from labhelpers.simulation.settings import TIMES
 from labhelpers.trainer.book.chapter import ChapterHtml
-from labhelpers.trainer.book.notebooks import Edition
+from labhelpers.trainer.book.notebooks import Translation
 from labhelpers.trainer.book.simulator import page as simulator_page
 
 if TYPE_CHECKING:
     from jinja2 import Environment
 
 
-def chapter_page(edition: Edition, chapter: ChapterHtml, editions: Sequence[Edition], *, has_simulator: bool) -> str:
+def chapter_page(
+    translation: Translation, chapter: ChapterHtml, translations: Sequence[Translation], *, has_simulator: bool
+) -> str:
     """Render the page of a chapter.
 
     Args:
-        edition: The chapter and its language.
+        translation: The chapter and its language.
         chapter: The chapter's converted notebook.
-        editions: All chapters in that language, in order.
+        translations: All chapters in that language, in order.
         has_simulator: True if the book includes the simulator.
 
     Returns:
         The page's HTML.
     """
-    position = editions.index(edition)
+    position = translations.index(translation)
     return _page(
         "chapter.html.j2",
-        edition.page,
-        editions,
-        edition=edition,
-        previous=editions[position - 1] if position else None,
-        next=editions[position + 1] if position + 1 < len(editions) else None,
+        translation.page,
+        translations,
+        translation=translation,
+        previous=translations[position - 1] if position else None,
+        next=translations[position + 1] if position + 1 < len(translations) else None,
         sections=chapter.sections,
         has_charts=chapter.has_charts,
         html=chapter.html,
         parameters=chapter.parameters,
         has_simulator=has_simulator,
-        experiment=simulator_page.link_of(edition.chapter.number),
+        experiment=simulator_page.link_of(translation.chapter.number),
         colours=ON_BACKGROUND,
     )
 
 
-def front_page(editions: Sequence[Edition], *, has_simulator: bool, has_pyodide: bool) -> str:
+def front_page(translations: Sequence[Translation], *, has_simulator: bool, has_pyodide: bool) -> str:
     """Render the first page of a language: the simulator and the table of contents.
 
     Args:
-        editions: All chapters in that language, in order.
+        translations: All chapters in that language, in order.
         has_simulator: True if the book includes the simulator.
         has_pyodide: True if the book includes Pyodide, so that any settings can be simulated.
 
     Returns:
         The page's HTML.
     """
-    values = {"times": TIMES, "controls": simulator_page.controls(editions[0].language)} if has_simulator else {}
+    values = {"times": TIMES, "controls": simulator_page.controls(translations[0].language)} if has_simulator else {}
     return _page(
-        "front.html.j2", "index.html", editions, has_simulator=has_simulator, has_pyodide=has_pyodide, **values
+        "front.html.j2", "index.html", translations, has_simulator=has_simulator, has_pyodide=has_pyodide, **values
     )
 
 
@@ -77,7 +79,7 @@ def first_page() -> str:
     return _environment("en").get_template("choose.html.j2").render()
 
 
-def search_index(chapters: Sequence[tuple[Edition, ChapterHtml]]) -> str:
+def search_index(chapters: Sequence[tuple[Translation, ChapterHtml]]) -> str:
     """Build the search index as a script, because a page from ``file://`` may load scripts but not fetch data.
 
     Args:
@@ -88,20 +90,24 @@ def search_index(chapters: Sequence[tuple[Edition, ChapterHtml]]) -> str:
     """
     entries = [
         {
-            "page": edition.page,
+            "page": translation.page,
             "anchor": section.anchor,
-            "chapter": f"{edition.chapter.number} {edition.title}",
+            "chapter": f"{translation.chapter.number} {translation.title}",
             "title": section.title,
             "text": section.text,
         }
-        for edition, chapter in chapters
+        for translation, chapter in chapters
         for section in chapter.sections
     ]
     return f"window.bookIndex = {json.dumps(entries, ensure_ascii=False, separators=(',', ':'))};\n"
 
 
-def _page(template: str, page: str, editions: Sequence[Edition], **values: Any) -> str:
-    return _environment(editions[0].language).get_template(template).render(page=page, editions=editions, **values)
+def _page(template: str, page: str, translations: Sequence[Translation], **values: Any) -> str:
+    return (
+        _environment(translations[0].language)
+        .get_template(template)
+        .render(page=page, translations=translations, **values)
+    )
 
 
 @functools.cache

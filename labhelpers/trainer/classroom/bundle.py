@@ -13,18 +13,22 @@ from labhelpers.common.environment import as_child
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.catalogue import clone_root
+from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress, warm_up
 
 PACK_TIMEOUT_SECONDS = 600
 
 
-def prepare(directory: Path, report: ProgressCallback = no_progress) -> dict[str, str | int]:
+def prepare(
+    directory: Path, report: ProgressCallback = no_progress, edition: Edition = DEFAULT_EDITION
+) -> dict[str, str | int]:
     """Create the Git bundle of the course and the archive of the image. An existing archive is reused.
 
     Args:
         directory: The directory for both files, created if necessary.
         report: Receives each step.
+        edition: The versions of the labs.
 
     Returns:
         The variables for ``setup.yml``.
@@ -38,7 +42,7 @@ def prepare(directory: Path, report: ProgressCallback = no_progress) -> dict[str
         raise HostError(tr("This clone lacks its history, so it can't be shipped. Fetch it: git fetch --unshallow"))
     bundle = directory / "course.bundle"
     _git("bundle", "create", "--quiet", str(bundle), "HEAD")
-    image = warm_up(report)
+    image = warm_up(report, edition)
     archive = directory / f"image-{image.name}.tar.gz"
     if not archive.exists():
         report(tr("Packing the image"), {})
@@ -46,6 +50,7 @@ def prepare(directory: Path, report: ProgressCallback = no_progress) -> dict[str
     return {
         "bundle": str(bundle),
         "commit": commit,
+        "edition": edition.name,
         "image": image.name,
         "image_archive": str(archive),
         "id_base": (image / "root").stat().st_uid,  # the nodes' first user id, to which the image's files belong

@@ -12,7 +12,8 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import write_text
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.authoring.catalogue import chapter_files, choose, notebooks_directory, read_course
-from labhelpers.trainer.book.notebooks import Edition, editions, read_notebook
+from labhelpers.lab.edition import DEFAULT_EDITION, Edition
+from labhelpers.trainer.book.notebooks import Translation, read_notebook, translations
 from labhelpers.trainer.npm import NpmPackage
 from labhelpers.trainer.slides.deck import slides_of
 
@@ -25,19 +26,24 @@ class Decks:
 
     Attributes:
         directory: The absolute path of the directory with the decks.
-        editions: The chapter and language of each deck that was written.
+        translations: The chapter and language of each deck that was written.
         without_outputs: The decks that lack a chart or a table, because the chapter was not executed.
         left_out: The numbers of the chapters that have no slides.
     """
 
     directory: Path
-    editions: tuple[Edition, ...]
-    without_outputs: tuple[Edition, ...]
+    translations: tuple[Translation, ...]
+    without_outputs: tuple[Translation, ...]
     left_out: tuple[str, ...]
 
 
 def make_decks(
-    chapters: Sequence[str], sources: Sequence[Path], output: Path, *, notebooks: Path | None = None
+    chapters: Sequence[str],
+    sources: Sequence[Path],
+    output: Path,
+    *,
+    notebooks: Path | None = None,
+    edition: Edition = DEFAULT_EDITION,
 ) -> Decks:
     """Write the decks of several chapters, in both languages.
 
@@ -47,6 +53,7 @@ def make_decks(
             used.
         output: The directory for the decks, which gets a subdirectory for each language.
         notebooks: A ``notebooks/`` directory to use instead of the clone's.
+        edition: The versions. Notebooks that were executed with others are ignored.
 
     Returns:
         The decks that were written, and what is missing from them.
@@ -59,8 +66,8 @@ def make_decks(
     """
     notebooks = notebooks or notebooks_directory()
     names = {file.name for file in choose(chapters, chapter_files(notebooks))}
-    course = [chapter for chapter in read_course(notebooks) if chapter.name in names]
-    decks, _ = editions([chapter for chapter in course if chapter.slides], sources, notebooks)
+    course = [chapter for chapter in read_course(notebooks, edition) if chapter.name in names]
+    decks, _ = translations([chapter for chapter in course if chapter.slides], sources, notebooks, edition)
     if not decks:
         listed = " ".join(chapter.number for chapter in course)
         raise UsageError(
@@ -70,17 +77,17 @@ def make_decks(
             )
         )
     reveal = reveal_files()
-    incomplete = [edition for edition in decks if _write(edition, output, reveal)]
+    incomplete = [translation for translation in decks if _write(translation, output, reveal)]
     left_out = tuple(chapter.number for chapter in course if not chapter.slides)
     return Decks(output.absolute(), tuple(decks), tuple(incomplete), left_out)
 
 
-def _write(edition: Edition, output: Path, reveal: dict[str, str]) -> bool:
+def _write(translation: Translation, output: Path, reveal: dict[str, str]) -> bool:
     """Write a deck, and return whether a slide lacks its chart."""
-    slides = list(slides_of(edition.chapter, edition.language, read_notebook(edition.notebook)))
-    template = environment(edition.language, "labhelpers.trainer.slides").get_template("deck.html.j2")
-    page = template.render(edition=edition, slides=slides, asset=_asset, reveal=reveal)
-    write_text(output / edition.language / edition.page, page)
+    slides = list(slides_of(translation.chapter, translation.language, read_notebook(translation.notebook)))
+    template = environment(translation.language, "labhelpers.trainer.slides").get_template("deck.html.j2")
+    page = template.render(translation=translation, slides=slides, asset=_asset, reveal=reveal)
+    write_text(output / translation.language / translation.page, page)
     return any(slide.lacks_output for slide in slides)
 
 

@@ -30,6 +30,7 @@ from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lab.progress import CheckEntry, Line, SolutionEntry
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.recording.records import Attempt, NodeChange
+from tests.support.instance import TOPOLOGY
 
 WELL_DONE = Call("?", 10, 50, 400, noticed_at=60, repaired_at=100, closed_at=110, answer="etcd", causes=("etcd",))
 
@@ -58,7 +59,7 @@ def test_a_seed_draws_the_same_shift_of_the_chapters_taught() -> None:
 def test_each_page_has_three_hints_that_need_no_chapter() -> None:
     for case in CASES.values():
         values = case.challenge.draw(0, load_topology("main"), "pg-1") if case.challenge else {"nodes": "e1", "lxc": ""}
-        hints = case.guidance.texts(values)
+        hints = case.guidance.texts(values, TOPOLOGY)
         assert len(set(hints)) == 3
         assert not [hint for hint in hints if re.search(r"chapter|%|[{}]|^(It|They|This is)\b", hint)]
 

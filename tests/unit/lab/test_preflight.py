@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 import socket
 import subprocess
 import sys
@@ -130,6 +131,7 @@ def test_a_command_that_fails_behind_sudo_is_not_sudos_refusal() -> None:
     assert not SUDO_REFUSED.search("sudo: unable to resolve host pc: Name or service not known\nNo such container\n")
 
 
+@pytest.mark.skipif(not shutil.which("visudo"), reason="sudo is not installed, and the fast tier installs nothing")
 def test_the_remedy_for_sudo_is_a_line_that_sudo_takes() -> None:
     line = RootNeedsPasswordError().remedy.split("'")[1]
     process = subprocess.run(["visudo", "-cf", "-"], input=f"{line}\n", capture_output=True, text=True, check=False)

@@ -73,7 +73,7 @@ def test_unknown_node_is_refused_with_the_list() -> None:
         ("all: [\n", ":2:"),
         ("", "must be a mapping"),
         ("all:\n  vars: 7\n", ":2: 'vars' must be a mapping"),
-        ("all:\n  vars: {network: 10.0.3, postgres_version: '17', client_host: 250}\n", "children"),
+        ("all:\n  vars: {network: 10.0.3, client_host: 250}\n", "children"),
     ],
 )
 def test_spoilt_inventory_is_named_with_what_is_wrong(tmp_path: Path, spoilt: str, where: str) -> None:
@@ -101,7 +101,6 @@ def test_spoilt_address_is_named_with_its_line(tmp_path: Path) -> None:
         ("network: 10.0.3 ", "network: 10.0.3.0 ", "network must be"),
         ("client_host: 250", "client_host: abc", "client_host must be a number from 2 to 254, not 'abc'"),
         ("client_host: 250", "client_host: 255", "client_host must be a number"),
-        ('postgres_version: "17"', 'postgres_version: ""', "postgres_version must be a version"),
         ('pg-2: {address: "{{ network }}.202', 'pg-2: {address: "{{ network }}.302', "pg-2 must be .* from 2 to 254"),
         ('pg-2: {address: "{{ network }}.202', 'pg-2: {address: "{{ network }}.1', "pg-2 .* from 2 to 254"),
         ('pg-2: {address: "{{ network }}.202', 'pg-2: {address: "{{ network }}.101', "pg-2 has the address of e1"),

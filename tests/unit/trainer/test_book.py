@@ -23,7 +23,7 @@ from labhelpers.trainer.book import Book, build_book
 from labhelpers.trainer.book.build import _put
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.code_listing import Listing, listings
-from labhelpers.trainer.book.notebooks import Edition
+from labhelpers.trainer.book.notebooks import Translation
 from labhelpers.trainer.book.predictions import Outcome, Predictions
 from labhelpers.trainer.titles import Question
 from tests.support import executed_course
@@ -59,9 +59,11 @@ def first(page: Tag, selector: str) -> Tag:
     return element
 
 
-def edition(book: Book, number: str, language: str = "en") -> Edition:
+def translation(book: Book, number: str, language: str = "en") -> Translation:
     return next(
-        candidate for candidate in book.editions if (candidate.chapter.number, candidate.language) == (number, language)
+        candidate
+        for candidate in book.translations
+        if (candidate.chapter.number, candidate.language) == (number, language)
     )
 
 
@@ -73,7 +75,7 @@ def test_newest_whole_run_stands_for_the_chapter(course: Path, runs: Path, tmp_p
     executed_course.execute(course, runs / "two", "05_switchover", "en", at="2026-11-25T03:00:00")
     executed_course.execute(course, runs / "three", "05_switchover", "en", at="2026-11-26T03:00:00", stop=True)
     book = build_book([runs], tmp_path / "book", notebooks=course)
-    assert edition(book, "05").notebook == runs / "two" / "05_switchover.ipynb"
+    assert translation(book, "05").notebook == runs / "two" / "05_switchover.ipynb"
     assert "2026-11-25" in first(soup(book, "en/05_switchover.html"), "main > footer").get_text()
 
 
@@ -81,7 +83,7 @@ def test_newest_whole_run_stands_for_the_chapter(course: Path, runs: Path, tmp_p
 def test_several_directories_are_one_book(course: Path, runs: Path, tmp_path: Path) -> None:
     executed_course.execute(course, tmp_path / "elsewhere", "06_loss", "fr")
     book = build_book([runs, tmp_path / "elsewhere"], tmp_path / "book", notebooks=course)
-    assert [edition(book, *key).state for key in (("05", "en"), ("06", "fr"), ("06", "en"))] == [
+    assert [translation(book, *key).state for key in (("05", "en"), ("06", "fr"), ("06", "en"))] == [
         "executed",
         "executed",
         "unexecuted",
@@ -179,7 +181,7 @@ def test_earlier_book_is_replaced_and_an_empty_directory_is_taken(course: Path, 
 
 @pytest.mark.slow
 def test_interruption_leaves_the_earlier_book(course: Path, runs: Path, tmp_path: Path) -> None:
-    def interrupt(edition: Edition, position: int, total: int) -> None:
+    def interrupt(translation: Translation, position: int, total: int) -> None:
         if position == total:
             raise KeyboardInterrupt
 

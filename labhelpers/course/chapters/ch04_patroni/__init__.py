@@ -50,7 +50,8 @@ def packages(lab: Lab) -> Findings:
             observed = tr("not installed: {missing}", missing=", ".join(missing))
             hint = tr("What does dpkg -l say on this node?")
             remedy = tr("Install them. Name python3-etcd too: Patroni needs it to talk to etcd.")
-            command = on_cell(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600")
+            install = lab.topology.fill("apt-get install -y $postgres_package patroni python3-etcd pgbackrest")
+            command = on_cell(node, install, "--timeout 600")
             yield Finding("package-missing", node, observed, ", ".join(required), hint, remedy, command)
 
 
@@ -72,7 +73,8 @@ def disabled(lab: Lab) -> Findings:
             observed = tr("PostgreSQL is not installed")
             first_hint = tr("Do the previous step first.")
             remedy = tr("Install the four packages.")
-            command = on_cell(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600")
+            install = lab.topology.fill("apt-get install -y $postgres_package patroni python3-etcd pgbackrest")
+            command = on_cell(node, install, "--timeout 600")
             yield Finding("package-missing", node, observed, str(packages.title), first_hint, remedy, command)
             continue
         by_service = fact["service"] == "enabled"
@@ -280,10 +282,10 @@ ANOTHER_NETWORK = RepairableFault(
     repair=(_application_from("samenet"),),
 )
 
-_SERVICE_STATE = "systemctl is-active patroni@17-main; systemctl is-enabled patroni@17-main"
+_SERVICE_STATE = "systemctl is-active $patroni_unit; systemctl is-enabled $patroni_unit"
 _HBA_DATABASES = api("config", lambda config: sorted({rule.split()[1] for rule in config["postgresql"]["pg_hba"]}))
 _POSTGRES_UNIT = """\
-pid=$(head -n 1 /var/lib/postgresql/17/main/postmaster.pid) &&
+pid=$(head -n 1 $data_dir/postmaster.pid) &&
   unit=$(grep -om 1 '[^/]*[.]service$' "/proc/$pid/cgroup") && echo "$unit" && echo "${unit%.service}"
 """
 
@@ -292,7 +294,7 @@ def _other_unit(lab: Lab, answer: str) -> str | None:
     unit = answer.removesuffix(".service")
     if unit == "postgresql":
         return tr("the unit postgresql has no process of its own: it only starts the units of the instances")
-    if unit == "postgresql@17-main":
+    if unit == f"postgresql@{lab.topology.instance}":
         return tr("the server's process is not in that unit: look at its state with systemctl status")
     return None
 
@@ -305,8 +307,8 @@ CHAPTER = ChapterSpec(
         task(
             "first-patroni",
             LazyText("Patroni runs on pg-1, and starts with it"),
-            on("pg-1", "systemctl is-enabled patroni@17-main && active patroni@17-main"),
-            LazyText("The service is called patroni@17-main."),
+            on("pg-1", "systemctl is-enabled $patroni_unit && active $patroni_unit"),
+            LazyText("The service is called $patroni_unit."),
             "systemctl enable --now",
             observe=listing(LazyText("the service is {values}"), "pg-1", _SERVICE_STATE),
         ),
@@ -346,7 +348,7 @@ CHAPTER = ChapterSpec(
                 hint=LazyText("Read the last lines of PostgreSQL's log on {node}, in /var/log/postgresql."),
                 problem=LazyText("Patroni's file on {node} has a wrong password for the replication role."),
                 repair=LazyText(
-                    "On {node}, copy the replication password from another node into /etc/patroni/17-main.yml, then "
+                    "On {node}, copy the replication password from another node into $patroni_config, then "
                     "restart Patroni."
                 ),
             ),

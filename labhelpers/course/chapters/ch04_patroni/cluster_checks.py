@@ -25,7 +25,7 @@ def cluster_findings(lab: Lab) -> Findings:
     yield from stopped
     down = {finding.node for finding in stopped}
     data_directory = lab.topology.data_directory
-    controldata = f"/usr/lib/postgresql/{lab.topology.postgres_version}/bin/pg_controldata -D {data_directory}"
+    controldata = f"{lab.topology.bin_directory}/pg_controldata -D {data_directory}"
     unit = lab.topology.patroni_unit
     probes = {
         "active": f"systemctl is-active {unit}",

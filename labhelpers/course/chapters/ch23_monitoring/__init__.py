@@ -118,7 +118,7 @@ CHAPTER = ChapterSpec(
             LazyText("Find the time of the promotion"),
             LookupTask("pg-2", _promotion_times),
             LazyText('Find the leader, then search its log for the last line with "promoted self".'),
-            "journalctl -u patroni@17-main",
+            "journalctl -u $patroni_unit",
             explain=_explain_time,
         ),
         task(
@@ -142,7 +142,7 @@ CHAPTER = ChapterSpec(
             guidance=Guidance(
                 hint=LazyText("Read the column Tags of patronictl list."),
                 problem=LazyText("{node} has the tag nofailover, so it never takes part in the leader race."),
-                repair=LazyText("On {node}, remove nofailover from /etc/patroni/17-main.yml, then reload Patroni."),
+                repair=LazyText("On {node}, remove nofailover from $patroni_config, then reload Patroni."),
             ),
         ),
         Challenge(

@@ -4,8 +4,8 @@ tests:
   - interval: 1m
     input_series:
       # Half an hour of maintenance from the 60th minute, and from the 150th a maintenance that is forgotten.
-      - {series: 'patroni_is_paused{job="patroni", scope="17-main", name="pg-1", instance="pg-1:8008"}', values: 0x59 1x29 0x59 1x90}
-      - {series: 'patroni_is_paused{job="patroni", scope="17-main", name="pg-2", instance="pg-2:8008"}', values: 0x59 1x29 0x59 1x90}
+      - {series: 'patroni_is_paused{job="patroni", scope="main", name="pg-1", instance="pg-1:8008"}', values: 0x59 1x29 0x59 1x90}
+      - {series: 'patroni_is_paused{job="patroni", scope="main", name="pg-2", instance="pg-2:8008"}', values: 0x59 1x29 0x59 1x90}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 89m

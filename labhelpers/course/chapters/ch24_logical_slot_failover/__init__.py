@@ -51,7 +51,7 @@ patronictl show-config | grep 'all replicator' || patronictl show-config |
   sed '/pg_hba:/a\\  - host all replicator samenet scram-sha-256' | patronictl edit-config --replace - --force
 [ "$(psql -XAtc 'show wal_level')" = logical ] || {
   until patronictl list -f json | jq -e 'all(."Pending restart" == "*")' >/dev/null; do sleep 0.5; done
-  patronictl restart 17-main --force
+  patronictl restart $instance --force
 }""", "postgres"),
         run_sql("select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = 'parcels'",
              f"select pg_create_logical_replication_slot('parcels', 'test_decoding', failover => {failover})",
@@ -119,6 +119,7 @@ def _observe_settings(lab: Lab) -> str:
 
 CHAPTER = ChapterSpec(
     "24",
+    min_postgres_version=17,  # the first with failover slots
     requires=("start.nodes", "start.healthy"),
     checks=(slots, cluster_findings.alias("24.cluster")),
     leaves_no_trace=True,

@@ -14,7 +14,7 @@ from labhelpers.recording.impact import await_commit
 from labhelpers.recording.session import Session
 
 FILE = "/var/log/warehouse"
-"""The consumer's output on the backup server. Format: https://www.postgresql.org/docs/17/test-decoding.html"""
+"""The consumer's output on the backup server. Format: https://www.postgresql.org/docs/current/test-decoding.html"""
 CATCH_UP_TIMEOUT_SECONDS = 60.0
 
 

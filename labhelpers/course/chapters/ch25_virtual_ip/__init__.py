@@ -34,7 +34,7 @@ _VIRTUAL_ADDRESSES = "hostname -I | xargs -n 1 | sed 1d"
 """Prints each of a node's addresses but the first, which is its own."""
 _CALLBACK_ADDRESS = f"$(hostname -i | cut -d. -f1-3).{HOST_NUMBERS['callback']}"
 _ALLOW_SCRIPT = f"echo 'postgres ALL=(root) NOPASSWD: {SCRIPT}' >{SUDOERS} && chmod 440 {SUDOERS}"
-_KNOWS_CALLBACK = f"grep -q {SCRIPT} /var/lib/postgresql/17/main/patroni.dynamic.json"
+_KNOWS_CALLBACK = f"grep -q {SCRIPT} $data_dir/patroni.dynamic.json"
 """Patroni writes this file once it has applied a change of the dynamic configuration."""
 _POSTGRES_NODES = ("pg-1", "pg-2", "pg-3")
 
@@ -106,7 +106,7 @@ _ADDRESS_FOLLOWS = RepairTest(
 
 _INSTALL_SCRIPT = f"""cat >{SCRIPT} <<END
 #!/bin/sh -e
-has_leader_key() {{ patronictl -c /etc/patroni/17-main.yml dsn | grep -qF "host=$(hostname -i) "; }}
+has_leader_key() {{ patronictl -c $patroni_config dsn | grep -qF "host=$(hostname -i) "; }}
 if [ "\\$1" != on_stop ] && [ "\\$2" = primary ] && has_leader_key; then
   ip address replace {_CALLBACK_ADDRESS}/24 dev eth0
   if command -v arping >/dev/null; then arping -q -U -c 1 -I eth0 {_CALLBACK_ADDRESS}; fi
@@ -158,9 +158,9 @@ CHAPTER = ChapterSpec(
         task(
             "vip-manager",
             LazyText("vip-manager runs on each member, and the leader has its address"),
-            _only_leader_has("vip-manager", "active vip-manager@17-main"),
+            _only_leader_has("vip-manager", "active vip-manager@$instance"),
             LazyText("The leader key's path is made of the namespace and the scope in Patroni's configuration."),
-            "etcdctl get --prefix / --keys-only; journalctl -u vip-manager@17-main",
+            "etcdctl get --prefix / --keys-only; journalctl -u vip-manager@$instance",
             observe=listing(_ADDRESSES, "postgres", _VIRTUAL_ADDRESSES),
         ),
         task(

@@ -34,7 +34,7 @@ TIMEOUT_SECONDS = 60.0
 _CLEAN_POSTGRES_NODE = f"""set -e
 systemctl stop 'vip-manager*'
 dpkg --purge vip-manager2
-rm -f {SCRIPT} {SUDOERS} /etc/patroni/17-main.vip"""
+rm -f {SCRIPT} {SUDOERS} /etc/patroni/$instance.vip"""
 
 
 class AddressExperiment:
@@ -166,7 +166,9 @@ def clean_up(lab: Lab) -> None:
     lab.nodes[lab.topology.postgres[0]].run(reset, user="postgres", login=True)
     lab.nodes.run(PROXY_NODES, "dpkg --purge keepalived haproxy && rm -rf /etc/keepalived", login=True, timeout=120)
     flush = (f"ip address flush dev eth0 to {_address(lab, mover)}/32" for mover in HOST_NUMBERS)
-    lab.nodes.run(lab.topology.postgres, "\n".join([_CLEAN_POSTGRES_NODE, *flush]), login=True, timeout=120)
+    lab.nodes.run(
+        lab.topology.postgres, "\n".join([lab.topology.fill(_CLEAN_POSTGRES_NODE), *flush]), login=True, timeout=120
+    )
 
 
 def _address(lab: Lab, mover: str) -> str:

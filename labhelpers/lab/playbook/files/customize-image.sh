@@ -1,11 +1,11 @@
 #!/bin/bash
-# What makes a bare Debian a node of the lab, done in the image's directory before anything starts.   customize-image.sh ROOT
+# What makes a bare Debian a node of the lab, done in the image's directory before anything starts.   customize-image.sh ROOT SUITE
 # The packages that a chapter installs lie here as .deb files; what they depend on is installed already, so that the
 # trainee's own apt-get installs what the chapter is about, at once and with no network.
 set -euo pipefail
-root=$1
+root=$1 suite=$2
 v=$POSTGRES_VERSION
-taught="etcd-server etcd-client postgresql postgresql-$v postgresql-client-$v patroni python3-etcd pgbackrest haproxy pgbouncer check-patroni"
+taught="etcd-server etcd-client postgresql-$v postgresql-client-$v patroni python3-etcd pgbackrest haproxy pgbouncer check-patroni"
 
 cat >"$root/etc/apt/apt.conf.d/90workshop" <<'CONF'
 APT::Install-Recommends "false";
@@ -23,9 +23,31 @@ echo 'PAGER DEFAULT=cat' >>"$root/etc/security/pam_env.conf"
 (umask 337 && echo 'Defaults env_keep += PAGER' >"$root/etc/sudoers.d/workshop-pager")
 
 apt_in() { chroot "$root" apt-get -y -qq "$@"; }
+
+# PostgreSQL's own repository: https://wiki.postgresql.org/wiki/Apt. Its key comes with Debian's postgresql-common, whose
+# signature apt has checked. Its Patroni is always the newest, so the nodes keep Debian's, which the chapters describe.
+add_pgdg() {
+  local key=/etc/apt/keyrings/pgdg.asc
+  apt_in --download-only install postgresql-common
+  if [ -n "${WORKSHOP_PGDG_KEY:-}" ]; then
+    cat "$WORKSHOP_PGDG_KEY" || { echo "E: WORKSHOP_PGDG_KEY must be the absolute path of a readable file" >&2; exit 1; }
+  else
+    dpkg-deb --fsys-tarfile "$root"/var/cache/apt/archives/postgresql-common_*.deb |
+      tar -xO ./usr/share/postgresql-common/pgdg/apt.postgresql.org.asc
+  fi >"$root$key"
+  echo "deb [signed-by=$key] ${WORKSHOP_PGDG_MIRROR:-https://apt.postgresql.org/pub/repos/apt} $suite-pgdg main" \
+    >"$root/etc/apt/sources.list.d/pgdg.list"
+  printf 'Package: patroni\nPin: release n=%s-pgdg\nPin-Priority: -1\n' "$suite" >"$root/etc/apt/preferences.d/pgdg"
+  apt_in update --error-on=any
+}
+# There, the package `postgresql` would bring the newest major version.
+if [ "$POSTGRES_ORIGIN" = pgdg ]; then add_pgdg; else taught+=" postgresql"; fi
+
 rm -f "$root"/var/cache/apt/{archives/*.deb,pkgcache.bin}
 # shellcheck disable=SC2086  # a list of words
 apt_in --download-only install $taught
+compgen -G "$root/var/cache/apt/archives/patroni_$PATRONI_VERSION.*" >/dev/null ||
+  { echo "E: Debian $suite no longer has Patroni $PATRONI_VERSION: update the course, or its editions.txt" >&2; exit 1; }
 dependencies=()
 for deb in "$root"/var/cache/apt/archives/*.deb; do
   name="$(basename "$deb")"

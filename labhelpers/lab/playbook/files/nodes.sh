@@ -103,11 +103,23 @@ close_nodes() {
   chmod 710 "$lab_dir/nodes"
 }
 
+record_edition() {
+  if [ ! -e "$lab_dir/edition" ]; then
+    echo "$EDITION" >"$lab_dir/edition.new"
+    sync "$lab_dir/edition.new"
+    mv "$lab_dir/edition.new" "$lab_dir/edition"
+  elif [ "$(cat "$lab_dir/edition")" != "$EDITION" ]; then
+    echo "The lab $LAB has the edition $(cat "$lab_dir/edition"), which can't be changed. Build another lab." >&2
+    exit 1
+  fi
+}
+
 create() {
   umask 022
   local image id_base node key resolver
   declare -r "$@"
   mkdir -p "$lab_dir/nodes" "$lab_dir/log" "$LXC_PATH"
+  record_edition
   install -m 755 "$here/mount-node.sh" "$lab_dir/mount-node"
   [ -L "$lab_dir/current" ] || create_first_generation
   mkdir -p "$keys/host"

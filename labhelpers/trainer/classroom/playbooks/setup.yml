@@ -1,11 +1,12 @@
 # Puts the course on each machine, with its lab running. Each step may be repeated, so an interrupted set-up goes on.
-# `workshop class setup` makes the files and gives their names: bundle, commit, image, image_archive, id_base.
+# `workshop class setup` makes the files and gives their names: bundle, commit, edition, image, image_archive, id_base.
 - name: Set up the machines
   hosts: all:!gateway
   gather_facts: false
   strategy: free
   environment:
     WORKSHOP_LANGUAGE: "{{ workshop_language | default('en') }}"
+    WORKSHOP_POSTGRES: "{{ edition | default('') }}"
   vars:
     images: /var/lib/patroni-workshop/images
   tasks:
