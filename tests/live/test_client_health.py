@@ -100,7 +100,8 @@ LEADER_FAULTS = {
     "firewall drops": (firewall("drop"), "nft delete table inet test", "port-blocked", "nft"),
     "firewall rejects": (firewall("reject with tcp reset"), "nft delete table inet test", "port-blocked", "nft"),
     "pg_hba rejects": (
-        f"sed -i '1i host app app all reject' /etc/postgresql/{VERSION}/main/pg_hba.conf; {psql('select pg_reload_conf()')}",
+        f"sed -i '1i host app app all reject' /etc/postgresql/{VERSION}/main/pg_hba.conf; "
+        f"{psql('select pg_reload_conf()')}",
         f"sed -i '/app all reject/d' /etc/postgresql/{VERSION}/main/pg_hba.conf; {psql('select pg_reload_conf()')}",
         "client-refused",
         "postgresql.pg_hba",

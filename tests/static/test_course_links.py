@@ -1,4 +1,4 @@
-"""The reading edition of the whole course, built from unexecuted notebooks, has no broken links."""
+"""The reading translation of the whole course, built from unexecuted notebooks, has no broken links."""
 
 from __future__ import annotations
 
@@ -20,6 +20,10 @@ def test_pages_of_the_whole_course_lead_somewhere(tmp_path: Path) -> None:
             cell.execution_count = 1
     nbformat.write(notebook, tmp_path / "01_principles.ipynb")
     book = build_book([tmp_path], tmp_path / "book")
-    [english] = [edition for edition in book.editions if (edition.chapter.number, edition.language) == ("01", "en")]
+    [english] = [
+        translation
+        for translation in book.translations
+        if (translation.chapter.number, translation.language) == ("01", "en")
+    ]
     assert english.state == "executed"
     assert broken(book.directory) == []

@@ -20,6 +20,7 @@ from labhelpers.common.paths import STATE
 from labhelpers.common.suggested_commands import command_hint, default_lab, program, selecting, shell_lab
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.journal import new_incident
+from labhelpers.lab.edition import DEFAULT_EDITION
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.status import LabStatus
 
@@ -111,7 +112,7 @@ def test_the_shell_that_started_jupyterlab_is_spoken_to_whatever_the_servers_env
 
 def test_status_names_the_lab_of_an_incident(capsys: pytest.CaptureFixture[str]) -> None:
     incident = new_incident("primary-frozen", [("pg-1",)], Freeze(("pg-1",)), minutes=1, owner=None)
-    _print_tables(LabStatus("scratch", "10.64.0.0/24", (), None, (incident,)), causes=True)
+    _print_tables(LabStatus("scratch", DEFAULT_EDITION, "10.64.0.0/24", (), None, (incident,)), causes=True)
     assert "or at once by: ./workshop heal --lab scratch\n" in capsys.readouterr().out
 
 

@@ -14,6 +14,7 @@ from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.authoring.build_cells import all_chapter_code, digest, required_chapters
 from labhelpers.course.execution.start_states import _ShortLoopWait, other_start
+from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, write_position
 
 
@@ -23,7 +24,7 @@ def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setenv("WORKSHOP_BATCH", "1")
     paths = LabPaths("test-none")
     write_position(paths, position_before("08"))
-    return SimpleNamespace(name="test-none", paths=paths)
+    return SimpleNamespace(name="test-none", paths=paths, topology=load_topology("test-none"))
 
 
 def position_before(chapter: str) -> Position:

@@ -88,7 +88,7 @@ def notebook(monkeypatch: pytest.MonkeyPatch) -> Iterator[Notebook]:
         observe=lambda lab: f"pg-1 is {lab.containers.state('pg-1')}",
     )
     monkeypatch.setattr("labhelpers.course.checks._declared_checks", lambda _: [check])
-    monkeypatch.setattr(magics_task, "read_chapter", lambda _: parse_chapter(Path("07_test.md"), SOURCE))
+    monkeypatch.setattr(magics_task, "read_chapter", lambda *_: parse_chapter(Path("07_test.md"), SOURCE))
     monkeypatch.setattr(magics_task, "PROPAGATION_TIMEOUT_SECONDS", 0.0)
     monkeypatch.setattr(magics_task, "TRAINEE_TIMEOUT_SECONDS", 0.0)
     monkeypatch.setattr(task_card.TaskCard, "_watch", lambda _: None)

@@ -15,6 +15,7 @@ from labhelpers.jupyter.widgets.nodemap import map_html, map_text
 from labhelpers.jupyter.widgets.question import outcome_html, outcome_text, parse_question, question_text
 from labhelpers.jupyter.widgets.quorum import Quorum, picture_html, table_text
 from labhelpers.lab.cluster import Cluster, Member
+from labhelpers.lab.edition import DEFAULT_EDITION
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.status import LabStatus, NodeStatus
 
@@ -200,6 +201,7 @@ def test_the_pictures_read_without_a_kernel() -> None:
 
 
 STATUS = LabStatus(
+    edition=DEFAULT_EDITION,
     lab="main",
     subnet="10.0.3.0/24",
     nodes=(
