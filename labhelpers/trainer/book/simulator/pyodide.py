@@ -21,7 +21,7 @@ PACKAGE_PATTERNS = (
     "lab/cluster.py",
     "locale/*/*/*.mo",
     "simulation/*.py",
-    "simulation/engine/*.py",
+    "simulation/engine/**/*.py",
     "trainer/book/simulator/simulation.py",
 )
 """Omits ``incidents/__init__.py``, which imports a real lab's libraries; in the browser it is a namespace package."""
