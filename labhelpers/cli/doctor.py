@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from labhelpers.cli.decorators import workshop_command
 from labhelpers.cli.options import any_lab_option, json_option
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import state_text, tr
+from labhelpers.common.suggested_commands import command_hint
 
 
 @workshop_command(
@@ -15,8 +16,23 @@ from labhelpers.common.i18n import tr
 @any_lab_option
 @json_option
 def doctor(lab: str, as_json: bool) -> int:
+    from labhelpers.lab.diagnosis.network import network_problems
+    from labhelpers.lab.nodes.containers import Containers
     from labhelpers.lab.nodes.topology import load_topology
-    from labhelpers.lifecycle.doctor import examine_machine, print_facts
-    from labhelpers.lifecycle.playbook import is_up
+    from labhelpers.lifecycle.doctor import MachineFact, examine_machine, print_facts
+    from labhelpers.lifecycle.playbook import ssh_answers
 
-    return print_facts(lab, list(examine_machine(lab, lab_is_up=is_up(load_topology(lab)))), as_json=as_json)
+    topology = load_topology(lab)
+    states = Containers(topology).states()
+    problems = {problem.node: problem for problem in network_problems(topology, states)}
+    lab_is_up = "running" in states.values()
+    facts = list(examine_machine(lab, lab_is_up=lab_is_up))
+    facts += [MachineFact(node or tr("network"), problem.text, problem.remedy) for node, problem in problems.items()]
+    if lab_is_up and None not in problems:
+        for node in topology.nodes:
+            if states[node.name] != "running":
+                command = "up" if states[node.name] == "absent" else "heal"
+                facts.append(MachineFact(node.name, state_text(states[node.name]), command_hint(command, lab)))
+            elif node.name not in problems and not ssh_answers(node.address):
+                facts.append(MachineFact(node.name, tr("SSH does not answer"), command_hint("heal", lab)))
+    return print_facts(lab, facts, as_json=as_json)

@@ -113,6 +113,7 @@ def _list_incidents() -> None:
 def heal(lab: str, as_json: bool, no_wait: bool) -> int:
     from labhelpers import incidents
     from labhelpers.course.challenges.state import require_no_challenge
+    from labhelpers.course.changes import describe_changes
     from labhelpers.lab.lab import open_lab
     from labhelpers.lifecycle.up import ensure_up_after_reboot
 
@@ -134,5 +135,7 @@ def heal(lab: str, as_json: bool, no_wait: bool) -> int:
         )
         schemas.print_document(document)
     else:
+        if report.has_warnings or not report.ok:
+            report.changes = describe_changes(opened_lab)
         click.echo("\n".join(report.sentences))
     return 0 if report.ok else 1

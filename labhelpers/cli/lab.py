@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import click
@@ -19,6 +20,7 @@ from labhelpers.common.suggested_commands import command_hint, program
 
 if TYPE_CHECKING:
     from labhelpers.incidents.journal import Incident
+    from labhelpers.lab.lab import Lab
     from labhelpers.lifecycle.status import LabStatus
 
 STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "dim"}
@@ -225,8 +227,19 @@ def status(lab: str, as_json: bool) -> None:
     _print_tables(current_status, causes=challenge is None)
     if not any(node.state in ("running", "frozen") for node in current_status.nodes):
         click.echo(tr("All nodes are stopped. Start them again: {again}", again=command_hint("up", lab)))
+    elif current_status.problems or current_status.cluster is None:
+        # Before chapter 04, a missing cluster is not a problem.
+        _print_changes(Lab(topology), run_checks=bool(current_status.problems))
     for notice in filter(None, (unfinished, challenge)):
         click.echo(notice)
+
+
+def _print_changes(lab: Lab, *, run_checks: bool) -> None:
+    from labhelpers.course.changes import describe_changes
+
+    with closing(lab):
+        for line in describe_changes(lab, run_checks=run_checks):
+            click.echo(line)
 
 
 def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:

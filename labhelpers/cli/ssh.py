@@ -29,6 +29,7 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
     from labhelpers.lab import exam
     from labhelpers.lab.nodes.containers import Containers
     from labhelpers.lab.nodes.host import bridge_is_up
+    from labhelpers.lab.nodes.network import require_route
     from labhelpers.lab.nodes.topology import load_topology
 
     topology = load_topology(lab)
@@ -42,6 +43,7 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
         if exam.holder(paths):  # a shift is practice for production, which has no `heal`
             remedy = f"sudo lxc-{'unfreeze' if state == 'frozen' else 'start'} -P {topology.lxc_path} {name}"
         raise LabError(tr("{node} is {state}. Bring it back: {heal}", node=name, state=state_text(state), heal=remedy))
+    require_route(topology)
     warn_if_unfinished(lab)
     client = shutil.which("ssh")
     if client is None:

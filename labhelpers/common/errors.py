@@ -35,6 +35,17 @@ def printable(text: str) -> str:
     )
 
 
+def quoted(output: str) -> str:
+    """Return a node's output as one short line without control characters, for use in a message."""
+    return printable(shortened(" ".join(output.split()), 300))
+
+
+def failure_reason(result: CommandResult) -> str:
+    """Return a failed command's own error in one line or, if it printed none, its exit status."""
+    last_lines = " ".join(result.stderr.strip().splitlines()[-3:])
+    return quoted(result.error or last_lines) or tr("exit status {status}", status=result.exited)
+
+
 def did_you_mean(word: str, candidates: Iterable[str]) -> str:
     """Return a suggestion for a mistyped word, to append to an error message.
 

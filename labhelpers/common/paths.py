@@ -90,6 +90,11 @@ class LabPaths:
         return self.root / "lab.json"
 
     @property
+    def baseline(self) -> Path:
+        """The configuration of the last working cluster (see ``labhelpers.lab.configuration``)."""
+        return self.root / "baseline.json"
+
+    @property
     def keys(self) -> Path:
         """The directory of the lab's SSH keys and secrets."""
         return self.root / "keys"

@@ -37,6 +37,7 @@ from labhelpers.incidents.journal import Group, Incident, Journal
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import is_held
+from labhelpers.lab.nodes.network import require_route
 
 _engines: dict[str, tuple[Lab, Engine]] = {}
 
@@ -146,10 +147,12 @@ def heal(
     Raises:
         BusyError: The lab's nodes are being replaced, or the journal stays locked.
         HealIncompleteError: The single ``incident`` could not be undone.
+        HostError: This machine routes the lab's addresses elsewhere.
     """
     _refuse_while_busy(lab)
     refuse_in_exam(lab.paths)
     if incident is None:
+        require_route(lab.topology)
         return _heal_everything(engine(lab), wait=wait, progress=progress, lab_is_busy=lambda: is_held(lab.name))
     entry = engine(lab).undo(_id_of(incident))
     return HealReport(undone=[label_of(entry)] if entry else [])

@@ -65,6 +65,8 @@ def start_or_thaw(driver: LabDriver, nodes: Sequence[str]) -> None:
     if frozen:
         driver.containers.unfreeze(*frozen)
     for node in nodes:
+        if node not in stopped:  # its link is about to disappear
+            driver.network.attach(node)
         driver.network.set_link(node, up=True)
     if stopped:
         driver.containers.start(*[node for node in stopped if driver.containers.states().get(node) == "stopped"])

@@ -17,7 +17,7 @@ from labhelpers.incidents.prediction.inputs import read_member_details
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.incidents.reinit import steps
 from labhelpers.lab.cluster import Cluster
-from labhelpers.lab.diagnosis import Problem, health_problems, rejoin, why_etcd_fails
+from labhelpers.lab.diagnosis import Problem, failover_warnings, health_problems, rejoin, why_etcd_fails
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.simulation.settings import Settings
@@ -131,6 +131,10 @@ class LiveCluster:
     def problems(self) -> list[Problem]:
         """Return the present problems of the cluster, after a test commit."""
         return health_problems(self._lab, self.look(), self._nodes)
+
+    def failover_warnings(self, cluster: Cluster, problems: Sequence[Problem]) -> list[Problem]:
+        """Return what would keep the members that have none of these problems from taking over."""
+        return failover_warnings(self._lab, cluster, self._nodes, problems)
 
     def etcd_problems(self) -> list[Problem]:
         """Return the present problems of etcd."""

@@ -19,7 +19,8 @@ from collections.abc import Iterable, Sequence
 from functools import cache, cached_property
 from typing import Any, TypeAlias
 
-from labhelpers.lab.nodes.host import NETWORK_DEVICES, as_root
+from labhelpers.lab.nodes.host import as_root
+from labhelpers.lab.nodes.network import link_is_detached, link_is_up
 from labhelpers.lab.nodes.topology import Topology
 
 CHAIN = "cuts"
@@ -32,7 +33,6 @@ FAMILY = "WORKSHOP_NFT_FAMILY"
 SHOW_BRIDGED_TO_IP = (
     "[ -e /proc/sys/net/bridge ] || modprobe br_netfilter; sysctl -qw net.bridge.bridge-nf-call-iptables=1"
 )
-_UP = 0x1  # IFF_UP, the lowest flag of /sys/class/net/NAME/flags (netdevice(7))
 
 
 def client_link(topology: Topology) -> str:
@@ -55,6 +55,7 @@ class HostNetwork:
 
     def __init__(self, topology: Topology) -> None:
         self._name = topology.group.replace("-", "_")
+        self._bridge = topology.bridge
         self._links = {node.name: node.interface for node in topology.nodes}
         self._links[CLIENT] = client_link(topology)
         self._addresses = {node.name: node.address for node in topology.nodes}
@@ -150,11 +151,16 @@ class HostNetwork:
         Returns:
             None if the link does not exist, as for a stopped node.
         """
-        try:
-            flags = int((NETWORK_DEVICES / self._links[node] / "flags").read_text(), 16)
-        except OSError:
-            return None
-        return bool(flags & _UP)
+        return link_is_up(self._links[node])
+
+    def is_detached(self, node: str) -> bool:
+        """Return whether a node's link exists, but is not in the lab's bridge."""
+        return link_is_detached(self._links[node], self._bridge)
+
+    def attach(self, node: str) -> None:
+        """Put a node's link back into the lab's bridge, if it was taken out."""
+        if self.is_detached(node):
+            as_root(["ip", "link", "set", "dev", self._links[node], "master", self._bridge])
 
     def set_link(self, node: str, *, up: bool) -> None:
         """Bring a node's link up or down, if the link exists.

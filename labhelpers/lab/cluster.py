@@ -23,6 +23,17 @@ LEADER_ROLES = (*WRITABLE_ROLES, "standby_leader")
 
 
 @dataclass(frozen=True, slots=True)
+class Address:
+    """A host and a port that a member announces in the DCS."""
+
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"{self.host}:{self.port}"
+
+
+@dataclass(frozen=True, slots=True)
 class Member:
     """A member as the DCS lists it.
 
@@ -32,10 +43,12 @@ class Member:
         state: Its state in Patroni's words, such as ``running`` or ``streaming``.
         timeline: Its timeline, or None if unknown.
         lag_bytes: Its replication lag; None if unknown, and for a leader.
-        node: The node that it runs on; the member's own name if its address does not belong to a node of the lab.
+        node: The node that it runs on; the member's own name if that is no node of the lab.
         pending_restart: Whether a changed parameter waits for a restart of PostgreSQL.
         tags: Its Patroni tags, such as ``nofailover``.
         restart_reasons: The changes that wait for the restart, such as ``max_connections: 100 → 200``.
+        api_address: Its ``restapi.connect_address``, or None if unknown.
+        postgres_address: Its ``postgresql.connect_address``, or None if unknown.
     """
 
     name: str
@@ -47,6 +60,8 @@ class Member:
     pending_restart: bool = False
     tags: Mapping[str, Any] = field(default_factory=dict)
     restart_reasons: tuple[str, ...] = ()
+    api_address: Address | None = None
+    postgres_address: Address | None = None
 
     def __post_init__(self) -> None:
         if not self.node:

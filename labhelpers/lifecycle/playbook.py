@@ -26,6 +26,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import network_is_up, require_sudo_did_not_refuse, root_argv
 from labhelpers.lab.nodes.local_commands import run_streaming
+from labhelpers.lab.nodes.network import require_route
 from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, Topology
 
 T = TypeVar("T")
@@ -89,8 +90,9 @@ def ensure_network(topology: Topology, report: ProgressCallback = no_progress) -
         report: Receives the progress.
 
     Raises:
-        HostError: The playbook failed.
+        HostError: The playbook failed, or this machine routes the lab's addresses elsewhere.
     """
+    require_route(topology)
     if not network_is_up(topology):
         play("setup.yml", topology, report, without="start")
 
@@ -100,7 +102,11 @@ def is_up(topology: Topology) -> bool:
 
     Returns:
         True if the network is up, and every node runs and answers on its SSH port.
+
+    Raises:
+        HostError: This machine routes the lab's addresses elsewhere.
     """
+    require_route(topology)
     states = Containers(topology).states()
     if not network_is_up(topology) or set(states.values()) != {"running"}:
         return False

@@ -14,7 +14,7 @@ from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster import Cluster, Member
-from labhelpers.lab.diagnosis import Problem, health_problems, pending_restarts
+from labhelpers.lab.diagnosis import Problem, failover_warnings, health_problems, pending_restarts
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.cgroups import State
 from labhelpers.lab.nodes.topology import Topology
@@ -105,13 +105,14 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
     running = [name for name in topology.postgres if states[name] == "running"]
     if running:
         try:
-            cluster = patroni.cluster(*running)
+            cluster = _largest_cluster(patroni, running)
         except PatroniUnreachableError as error:  # a Patroni that refuses gives its reason
             refusal = str(error) if isinstance(error, PatroniRefusedError) else ""
     others = _other_clusters(topology, running, states) if cluster else ()
     problems: list[Problem] = []
     if find_problems and running:
         problems = health_problems(lab, cluster, lab.nodes)
+        problems += failover_warnings(lab, cluster, lab.nodes, problems) if cluster else []
         lab.close()
         # Not just any other scope: one that accepts writes beside the course's cluster may be a typing error.
         is_standby = cluster is not None and cluster.is_standby
@@ -130,6 +131,16 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
         refusal=refusal,
         others=others,
     )
+
+
+def _largest_cluster(patroni: Patroni, running: Sequence[str]) -> Cluster:
+    """Read the cluster as most nodes see it: a member with another namespace or DCS lists only itself."""
+    cluster = patroni.cluster(*running)
+    unlisted = [node for node in running if cluster.on(node) is None]
+    if len(unlisted) > len(cluster.members):
+        with suppress_and_log(PatroniUnreachableError):  # the diagnosis says why
+            return max(cluster, patroni.cluster(*unlisted), key=lambda view: len(view.members))
+    return cluster
 
 
 def _missing_leader(cluster: Cluster, problems: Sequence[Problem]) -> list[Problem]:

@@ -107,14 +107,17 @@ def test_refused_tls_connection_gets_the_advice_for_its_reason(lab: Lab, options
 
 
 @pytest.mark.parametrize(
-    ("edit", "kind"),
-    [("/^restapi:/,/listen:/ s/listen:.*/listen: 192.0.2.1:8008/", "no-address"), ("s/^etcd3:/etdc3:/", "no-dcs")],
+    ("edit", "error"),
+    [
+        ("/^restapi:/,/listen:/ s/listen:.*/listen: 192.0.2.1:8008/", "Cannot assign requested address"),
+        ("s/^etcd3:/etdc3:/", "Can not find suitable configuration"),
+    ],
     ids=["address", "DCS"],
 )
-def test_one_patroni_that_fails_beside_a_leader_is_explained_by_its_log(lab: Lab, edit: str, kind: str) -> None:
+def test_one_patroni_that_fails_beside_a_leader_is_explained_by_its_log(lab: Lab, edit: str, error: str) -> None:
     node = eyes.replica_of(lab)
     with edited(lab, node, edit):
-        assert problem_with(lab, node, " says: ").kind == kind
+        assert error in problem_with(lab, node, " says: ").line
         report = heal(incidents.engine(lab), timeout=3)
         assert report.repaired == [] and report.unresolved, report
     lab.patroni.wait_for_healthy(timeout=60)

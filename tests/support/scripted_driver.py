@@ -103,6 +103,7 @@ class ScriptedNetwork:
     def __init__(self) -> None:
         self.cuts: dict[str, set[Direction]] = {}
         self.down: set[str] = set()
+        self.detached: set[str] = set()
         self.slowed: set[str] = set()
 
     def block(self, tag: str, directions: Iterable[Direction]) -> None:
@@ -122,6 +123,12 @@ class ScriptedNetwork:
 
     def is_up(self, node: str) -> bool | None:
         return node not in self.down
+
+    def is_detached(self, node: str) -> bool:
+        return node in self.detached
+
+    def attach(self, node: str) -> None:
+        self.detached.discard(node)
 
     def set_link(self, node: str, *, up: bool) -> None:
         (self.down.discard if up else self.down.add)(node)
@@ -167,6 +174,7 @@ class ScriptedCluster:
         """Nodes that have diverged but still stream, until they are reinitialized."""
         self.ails: list[Problem] = []
         """Other problems that the nodes' logs show."""
+        self.warnings: list[Problem] = []
         self.incurable: dict[str, Exception] = {}
         """The error that a repair raises, by kind of problem."""
         self.obstacle: CopyImpossibleError | None = None
@@ -208,6 +216,9 @@ class ScriptedCluster:
         diverged_nodes = sorted((self.diverged - working_nodes) | self.with_foreign_wal)
         divergences = [Problem("diverged", node, "it has diverged", diverged=True) for node in diverged_nodes]
         return [*self.ails, *divergences]
+
+    def failover_warnings(self, cluster: Cluster, problems: Sequence[Problem]) -> list[Problem]:
+        return self.warnings
 
     def etcd_problems(self) -> list[Problem]:
         return [problem for problem in self.ails if problem.kind.startswith("etcd-")]

@@ -47,7 +47,7 @@ def applied(lab: Lab) -> Findings:
     for node, fact in facts.items():
         if node in overriding_nodes:
             continue
-        if fact["value"] != str(TARGET_VALUE):
+        if fact.require("value") != str(TARGET_VALUE):
             yield _not_in_use(lab, node, fact["value"], node in pending)
         elif node in pending:
             yield _pending(lab, node)

@@ -197,7 +197,7 @@ def read_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
         observed = tr("pgbackrest info fails: {why}", why=error.why)
         expected = tr("pgBackRest says what it holds")
         hint = tr("Run it yourself, as postgres on this node.")
-        remedy = tr("Most often the configuration is at fault: look at /etc/pgbackrest.conf first.")
+        remedy = tr("Repair what it reports, then run pgbackrest check.")
         return None, [Finding("repository-silent", backup, observed, expected, hint, remedy, "%check")]
 
 
@@ -224,11 +224,13 @@ def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
     datadir = lab.topology.data_directory
     leader = leader_or_first(lab)
     facts, failures = run_probes(
-        lab, [leader], {"system": f"{control} {datadir} | sed -n 's/^Database system identifier: *//p'"}
+        lab,
+        [leader],
+        {"system": f"set -o pipefail; {control} {datadir} | sed -n 's/^Database system identifier: *//p'"},
     )
     if failures:
         return repository, failures
-    if facts[leader]["system"] != str(repository.system_id):
+    if facts[leader].require("system") != str(repository.system_id):
         observed = tr("the stanza belongs to system {system_id}", system_id=repository.system_id)
         expected = facts[leader]["system"]
         hint = tr("Has the cluster been created again since then?")
@@ -278,7 +280,7 @@ def stores_archiving(config: Mapping[str, Any]) -> bool:
 def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Findings:
     archive_command = f"archive_command=pgbackrest --stanza={STANZA} archive-push %p"
     edit = postgres_cell("leader", f"patronictl edit-config -p archive_mode=on -p '{archive_command}'", "--input y")
-    if fact["mode"] not in ("on", "always"):
+    if fact.require("mode") not in ("on", "always"):
         observed = f"archive_mode: {fact['mode'] or '—'}"
         if is_stored:
             hint, remedy = tr("Is it only stored, or already in use? See patronictl list."), tr("It needs a restart.")
@@ -288,12 +290,16 @@ def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Fi
             hint = tr("Error 087. Where is this parameter set for all nodes at once?")
             remedy = tr("In the dynamic configuration, with archive_command; then restart.")
             yield Finding("archive-off", node, observed, "archive_mode: on", hint, remedy, edit)
-    elif "pgbackrest" not in fact["command"] or "archive-push" not in fact["command"] or "%p" not in fact["command"]:
+    elif (
+        "pgbackrest" not in fact.require("command")
+        or "archive-push" not in fact["command"]
+        or "%p" not in fact["command"]
+    ):
         observed = f"archive_command: {fact['command'] or '—'}"
         hint = tr("What does PostgreSQL run for each finished segment?")
         remedy = tr("pgBackRest's archive-push, with %p for the segment's path.")
         yield Finding("archive-command", node, observed, "pgbackrest --stanza=main archive-push %p", hint, remedy, edit)
-    elif fact["failing"] == "t" and (segment := _refused_segment(fact)):
+    elif fact.require("failing") == "t" and (segment := _refused_segment(fact)):
         status = f"{lab.topology.data_directory}/pg_wal/archive_status/{segment}"
         observed = tr("pgBackRest refuses {segment}: the archive has it, with other content", segment=segment)
         hint = tr("The first eight digits are the segment's timeline. Which one is the cluster on now?")

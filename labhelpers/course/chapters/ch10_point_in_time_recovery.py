@@ -18,7 +18,6 @@ from labhelpers.course.toolkit.check_helpers import (
     on_cell,
     postgres_cell,
     probe,
-    run_probes,
 )
 from labhelpers.course.toolkit.observations import dynamic_setting
 from labhelpers.course.toolkit.rest_conditions import api
@@ -52,7 +51,7 @@ def rows(lab: Lab) -> Findings:
     """Check that the table ``customers`` has exactly its original rows on every PostgreSQL node."""
     facts = yield from probe(lab, lab.topology.postgres, rows=_COUNT)
     for node, fact in facts.items():
-        if not fact.ok("rows"):
+        if not fact.require("rows", unless='"customers"'):
             observed = tr("there is no table customers")
             hint = tr("To which moment did you go back? The log says where recovery stopped.")
             remedy = tr(
@@ -127,9 +126,8 @@ def backup_after(lab: Lab) -> Findings:
 def _last_restore_timeline(lab: Lab, leader: str) -> int:
     """Return the timeline created by the last restore according to the newest history file, or 0."""
     wal = f"{lab.topology.data_directory}/pg_wal"
-    script = f"newest=$(ls {wal}/*.history | tail -n 1); basename $newest .history; cat $newest"
-    facts, _ = run_probes(lab, [leader], {"history": script})
-    return restored_onto(facts[leader]["history"] if leader in facts else "")
+    script = f"newest=$(ls {wal}/*.history | tail -n 1); basename $newest .history; cat $newest </dev/null"
+    return restored_onto(script_output(lab, leader, script))
 
 
 def restored_onto(text: str) -> int:

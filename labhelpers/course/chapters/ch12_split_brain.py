@@ -31,7 +31,7 @@ def restart(lab: Lab) -> Findings:
     }
     facts = yield from probe(lab, lab.topology.postgres, **probes)
     for node, fact in facts.items():
-        if fact["restart"] in RESTARTED_AFTER_SIGKILL:
+        if fact.require("restart") in RESTARTED_AFTER_SIGKILL:
             continue
         if fact["unread"] == "yes":
             observed = tr("the unit's files have changed, and systemd has not read them")

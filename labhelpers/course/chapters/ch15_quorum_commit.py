@@ -41,7 +41,7 @@ def commits(lab: Lab) -> Findings:
     leader = leader_or_first(lab)
     facts = yield from probe(lab, [leader], names=f'{AS_POSTGRES} psql -XAtc "{_AWAITED_STANDBYS}"')
     for node, fact in facts.items():
-        if fact["names"]:
+        if fact.require("names"):
             observed = tr("commits wait for: {names}", names=fact["names"])
             hint = tr("Who told PostgreSQL to wait for it: Patroni's configuration, or somebody else?")
             remedy = tr(

@@ -43,7 +43,7 @@ def slots(lab: Lab) -> Findings:
     leader = leader_or_first(lab)
     facts = yield from probe(lab, [leader], unused=f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"')
     for node, fact in facts.items():
-        if fact["unused"]:
+        if fact.require("unused"):
             observed = tr("nobody reads from: {slots}", slots=fact["unused"])
             hint = tr("Whom is the WAL of this slot kept for, and does this reader still exist?")
             remedy = tr(

@@ -53,7 +53,7 @@ def certificates(lab: Lab) -> Findings:
         stored=f'{TOOLS}cd {DATA} && {_FINGERPRINT} -in "$(sql "show ssl_cert_file")"',
     )
     for node, fact in facts.items():
-        if fact.ok("presented") and fact["presented"] != fact["stored"]:
+        if fact.ok("presented") and fact["presented"] != fact.require("stored"):
             observed = tr("PostgreSQL presents another certificate than the one in ssl_cert_file")
             hint = tr("Has PostgreSQL been reloaded, and what did it log then?")
             remedy = tr("Make sure that postgres can read the certificate and its key, then reload Patroni.")

@@ -18,7 +18,7 @@ from dataclasses import dataclass, replace
 from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.course.toolkit.check_helpers import no_answer, why_unreachable
+from labhelpers.course.toolkit.check_helpers import ReadFailedError, no_answer, why_unreachable
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import progress
 from labhelpers.lab.lab import Lab
@@ -122,6 +122,8 @@ def _findings(lab: Lab, check: Check) -> Iterator[Finding]:
             yield node_problem
             return
         hint = tr("The check could not reach the lab. Is it up?")
+        if isinstance(error, ReadFailedError):
+            hint = tr("Until this error is repaired, it is not known whether the step is done.")
         remedy = tr("See what runs.")
         command = command_hint("status", lab.topology.lab)
         yield Finding("unknown", node or "—", str(error), str(check.title), hint, remedy, command)

@@ -7,12 +7,15 @@ from collections.abc import Generator, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from labhelpers.common.errors import (
+    LabError,
     PatroniRefusedError,
     PostgresUnreachableError,
     ServiceUnreachableError,
+    quoted,
     rest_api_access_hint,
 )
 from labhelpers.common.i18n import tr
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.common.suggested_commands import MAIN, command_hint
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.diagnosis import Problem, without_answer
@@ -22,17 +25,33 @@ PROBE_SECONDS = 15.0
 _MARK = "=====workshop:"
 
 
+class ReadFailedError(LabError):
+    """A command that should read something on a node has failed, so the answer is unknown.
+
+    Attributes:
+        node: The node's name.
+    """
+
+    def __init__(self, node: str, reason: str) -> None:
+        self.node = node
+        super().__init__(tr("a command of the check failed: {reason}", reason=reason))
+
+
 @dataclass(frozen=True, slots=True)
 class Facts:
     """One node's results of named probes. Indexing returns a probe's output, or an empty string.
 
     Attributes:
+        node: The node's name.
         texts: The stripped output of each command, by the probe's name.
         statuses: The exit status of each command, by the probe's name.
+        errors: The standard error of each command in one line, by the probe's name.
     """
 
+    node: str
     texts: Mapping[str, str]
     statuses: Mapping[str, int]
+    errors: Mapping[str, str]
 
     def __getitem__(self, name: str) -> str:
         return self.texts.get(name, "")
@@ -48,6 +67,21 @@ class Facts:
         """
         return self.statuses.get(name) == 0
 
+    def require(self, name: str, *, unless: str | None = None) -> str:
+        """Return the output of a probe whose failure must not be taken for an empty answer.
+
+        Args:
+            name: The probe's name.
+            unless: A part of the one error that is an answer, such as ``No such file``.
+
+        Raises:
+            ReadFailedError: The command failed with another error, which the check then shows as its finding.
+        """
+        error = self.errors.get(name, "")
+        if not self.ok(name) and not (unless and unless in error):
+            raise ReadFailedError(self.node, error or tr("exit status {status}", status=self.statuses.get(name, "?")))
+        return self[name]
+
 
 def run_probes(lab: Lab, nodes: Iterable[str], probes: Mapping[str, str]) -> tuple[dict[str, Facts], list[Finding]]:
     """Run several shell commands on each node, in one round trip per node.
@@ -60,7 +94,8 @@ def run_probes(lab: Lab, nodes: Iterable[str], probes: Mapping[str, str]) -> tup
         The facts of the nodes that answered, by node, and a finding for each node that did not.
     """
     script = "".join(
-        f"echo '{_MARK}{name}'\n( {command}\n) 2>/dev/null </dev/null\nstatus=$?\necho\necho \"{_MARK}$status\"\n"
+        f"echo '{_MARK}{name}'\necho {_MARK}{name} >&2\n"
+        f'( {command}\n) </dev/null\nstatus=$?\necho\necho "{_MARK}$status"\n'
         for name, command in probes.items()
     )
     facts: dict[str, Facts] = {}
@@ -69,7 +104,7 @@ def run_probes(lab: Lab, nodes: Iterable[str], probes: Mapping[str, str]) -> tup
         if result.exited is None:
             findings.append(why_unreachable(lab, result.node) or _no_ssh_finding(lab, result.node, result.error or ""))
         else:
-            facts[result.node] = _read(result.stdout)
+            facts[result.node] = _read(result)
     return facts, findings
 
 
@@ -92,12 +127,12 @@ def probe(lab: Lab, nodes: Iterable[str], /, **commands: str) -> Generator[Findi
     return facts
 
 
-def _read(output: str) -> Facts:
+def _read(result: CommandResult) -> Facts:
     texts: dict[str, str] = {}
     statuses: dict[str, int] = {}
     name: str | None = None
     lines: list[str] = []
-    for line in output.splitlines():
+    for line in result.stdout.splitlines():
         if line.startswith(_MARK):
             rest = line[len(_MARK) :]
             if name is None:
@@ -107,7 +142,8 @@ def _read(output: str) -> Facts:
                 name = None
         else:
             lines.append(line)
-    return Facts(texts, statuses)
+    sections = (section.partition("\n") for section in result.stderr.split(_MARK)[1:])
+    return Facts(result.node, texts, statuses, {title: quoted(error) for title, _, error in sections})
 
 
 def output_lines(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None) -> Iterator[tuple[str, str]]:

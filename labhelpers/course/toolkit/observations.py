@@ -7,7 +7,7 @@ from functools import reduce
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.common.logs import suppress_and_log
+from labhelpers.course.toolkit.check_helpers import ReadFailedError
 from labhelpers.course.toolkit.rest_conditions import Lookup, api
 from labhelpers.course.toolkit.tasks import LookupTask, Observation, describe_leader
 from labhelpers.lab.lab import Lab
@@ -22,13 +22,16 @@ def listing(text: LazyText, nodes: str, source: str | Lookup) -> Observation:
         source: A shell script that prints each value on a line, or a function that uses the lab's clients.
 
     Returns:
-        A function that fills in the clause. It says "nothing found" for a node that has no value or does not answer.
+        A function that fills in the clause. It says "nothing found" for a node that has no value.
     """
 
     def values_on(lab: Lab, node: str) -> str:
-        with suppress_and_log(LabError):
+        try:
             return ", ".join(LookupTask(node, source).answers(lab))
-        return tr("nothing found")
+        except ReadFailedError as error:
+            return f"? ({error})"
+        except LabError:
+            return tr("nothing found")
 
     def observe(lab: Lab) -> str:
         names = lab.topology.expand(nodes.split())

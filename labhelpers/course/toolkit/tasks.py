@@ -10,13 +10,13 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from labhelpers.common.errors import LabError, ServiceUnreachableError
+from labhelpers.common.errors import LabError, ServiceUnreachableError, failure_reason
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.output_buffer import shortened
 from labhelpers.course.toolkit.answers import match_answer
 from labhelpers.course.toolkit.check import TASK, Check
-from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, lxc_option, run_probes
+from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, ReadFailedError, lxc_option, run_probes
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.rest_conditions import LEADS, Condition, Lookup
 from labhelpers.lab.lab import Lab
@@ -101,8 +101,14 @@ def script_output(lab: Lab, node: str, script: str) -> str:
     Args:
         node: The node that runs the script.
         script: Shell commands, which may call the functions of ``TOOLS``.
+
+    Raises:
+        ReadFailedError: The node does not answer, or ``psql`` could not connect and nothing was printed.
     """
-    return lab.nodes[node].try_run(TOOLS + script, timeout=PROBE_SECONDS).stdout.strip()
+    result = lab.nodes[node].try_run(TOOLS + script, timeout=PROBE_SECONDS)
+    if result.exited is None or (not result.stdout and "psql: error:" in result.stderr):
+        raise ReadFailedError(node, failure_reason(result))
+    return result.stdout.strip()
 
 
 def _describe_states(lab: Lab, nodes: list[str]) -> str:

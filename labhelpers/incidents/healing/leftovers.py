@@ -30,6 +30,7 @@ from labhelpers.incidents.reinit.old_data import KEPT_COPIES
 from labhelpers.lab.clients.transport import yaml_document
 from labhelpers.lab.diagnosis import listed
 from labhelpers.lab.diagnosis.etcd import OLD_DATA
+from labhelpers.lab.diagnosis.node_reports import UNIT_LISTENS
 
 HEALTHY_TIMEOUT_SECONDS = 120.0
 """Enough for the expiry of a lease, the rebuilding of a diverged member, and one HA loop cycle."""
@@ -112,6 +113,7 @@ KINDS: Mapping[str, LeftoverKind] = {
     "frozen": LeftoverKind(LazyText("frozen")),
     "stopped": LeftoverKind(LazyText("stopped")),
     "link-down": LeftoverKind(LazyText("network link down")),
+    "link-detached": LeftoverKind(LazyText("network link outside the bridge")),
     "slow-link": LeftoverKind(LazyText("network link slowed"), _undoing(actions.SlowLink)),
     "unreachable": LeftoverKind(LazyText("does not answer")),
     "suspended": LeftoverKind(LazyText("process suspended"), _running("kill -CONT {pid}")),
@@ -156,6 +158,8 @@ class HealReport:
         healthy: Whether the cluster is healthy. None: there is no cluster, it was not awaited, or an incident began.
         cluster: The cluster's state as text, or the reason why it is unknown.
         seconds: The duration of the healing.
+        has_warnings: Whether the notes include a problem or a warning of the diagnosis.
+        changes: The lines that describe changes of the configuration; ``workshop heal`` and the panel add them.
     """
 
     undone: list[str] = field(default_factory=list)
@@ -165,6 +169,8 @@ class HealReport:
     healthy: bool | None = None
     cluster: str = ""
     seconds: float = 0.0
+    has_warnings: bool = False
+    changes: list[str] = field(default_factory=list)
 
     @property
     def ok(self) -> bool:
@@ -180,6 +186,7 @@ class HealReport:
         lines += [tr("Note: {what}", what=text) for text in self.notes]
         if not self.undone and not self.repaired and not self.unresolved:
             lines.append(tr("Nothing to undo."))
+        lines += self.changes
         if self.healthy is not None:
             state = tr("healthy") if self.healthy else tr("NOT healthy")
             took = in_seconds(self.seconds)
@@ -199,7 +206,7 @@ for unit in etcd {own} $others; do
   systemctl is-enabled -q "$unit" 2>/dev/null || continue
   echo "has $unit"
   case $(systemctl is-active "$unit" 2>/dev/null) in
-    active|reloading) ;;
+    active|reloading) {listens} || echo "silent $unit" ;;
     activating) echo "starting $unit" ;;
     *) echo "down $unit" ;;
   esac
@@ -213,7 +220,7 @@ exit 0
 """
 _CONFIG = "config: "
 _NEEDS_CLUSTER = ("service-down", "service-starting")
-_OFFLINE = ("frozen", "stopped", "link-down")
+_OFFLINE = ("frozen", "stopped", "link-down", "link-detached")
 _REPAIRED_AT_ONCE = (*_OFFLINE, "etcd-full")
 """The kinds of leftover whose repair succeeds at once or not at all."""
 
@@ -225,10 +232,12 @@ class Survey:
     Attributes:
         leftovers: All differences from a healed lab.
         members: The nodes on which Patroni is set up.
+        silent: The units that are active, but whose own process listens on no port, each as node and unit.
     """
 
     leftovers: tuple[Leftover, ...]
     members: tuple[str, ...]
+    silent: tuple[tuple[str, str], ...] = ()
 
 
 def survey(driver: LabDriver) -> Survey:
@@ -245,8 +254,10 @@ def survey(driver: LabDriver) -> Survey:
     states = driver.containers.states()
     leftovers += [Leftover(state, node) for node, state in states.items() if state in ("frozen", "stopped")]
     leftovers += [Leftover("link-down", node) for node in states if driver.network.is_up(node) is False]
+    running = [node for node, state in states.items() if state == "running"]
+    leftovers += [Leftover("link-detached", node) for node in running if driver.network.is_detached(node)]
     leftovers += [Leftover("slow-link", node) for node in driver.network.slow_nodes()]
-    on_nodes = _probe_nodes(driver, [node for node, state in states.items() if state == "running"])
+    on_nodes = _probe_nodes(driver, running)
     if not on_nodes.members:
         return Survey((*leftovers, *on_nodes.leftovers), ())
     etcd_problems = driver.cluster.etcd_problems()  # only these two kinds can be repaired without data loss
@@ -256,16 +267,19 @@ def survey(driver: LabDriver) -> Survey:
     ]
     leftovers += [Leftover("etcd-removed", node, line) for node, line in removed.items()]
     leftovers += [Leftover("etcd-full", None) for problem in etcd_problems if problem.kind == "etcd-full"]
-    return Survey(tuple(leftovers), on_nodes.members)
+    return Survey(tuple(leftovers), on_nodes.members, on_nodes.silent)
 
 
 def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
     """Find the leftovers inside the running nodes."""
     leftovers: list[Leftover] = []
     members: list[str] = []
+    silent: list[tuple[str, str]] = []
     patroni = driver.topology.patroni_unit
     tests = "\n".join(f"{kind.shell_test} && echo {name}" for name, kind in KINDS.items() if kind.shell_test)
-    probe = _PROBE.format(own=patroni, config=driver.topology.patroni_config, mark=_CONFIG, tests=tests)
+    probe = _PROBE.format(
+        own=patroni, config=driver.topology.patroni_config, mark=_CONFIG, tests=tests, listens=UNIT_LISTENS
+    )
     for answer in driver.nodes.try_run(running, probe, timeout=PROBE_SECONDS):
         words = [line.split() for line in answer.stdout.splitlines() if line.strip()]
         if ["answers"] not in words:
@@ -277,13 +291,15 @@ def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
                     members.append(answer.node)
             elif word in ("down", "starting"):
                 leftovers.append(Leftover(f"service-{word}", answer.node, rest[0]))
+            elif word == "silent":
+                silent.append((answer.node, rest[0]))
             elif word == "suspended":
                 leftovers.append(Leftover("suspended", answer.node, " ".join(rest), pid=int(rest[0])))
             elif word in KINDS:
                 leftovers.append(Leftover(word, answer.node))
     if not members:  # while the course still builds the cluster, a service that is down is a step of a chapter
         leftovers = [leftover for leftover in leftovers if leftover.kind not in _NEEDS_CLUSTER]
-    return Survey(tuple(leftovers), tuple(members))
+    return Survey(tuple(leftovers), tuple(members), tuple(silent))
 
 
 def _scope(probe_output: str) -> str | None:
@@ -343,10 +359,13 @@ def heal(
         outcome = wait_for_health(engine.driver, latest.members, is_interrupted, timeout, progress)
         end_if_busy()
         if repairs and outcome.healthy is not None:
-            latest = survey(engine.driver)  # a service that was started may have failed again, or come up
+            latest = _survey_when_started(engine.driver, repairs, SETTLE_SECONDS if outcome.healthy else 0)
     report.unresolved += stuck.values()
-    _add_repairs(report, repairs, latest.leftovers, outcome)
+    _add_repairs(report, repairs, latest, outcome)
     if outcome:
+        # The wait expected only the nodes that answered.
+        missing = {leftover.node for leftover in latest.leftovers if leftover.kind in (*_OFFLINE, "unreachable")}
+        outcome.healthy = outcome.healthy and missing.issubset(engine.driver.topology.backup)
         _add_recovery(report, outcome)
     heal_hint = command_hint("heal", engine.driver.topology.lab)
     report.notes += [
@@ -441,6 +460,20 @@ def _survey_when_settled(driver: LabDriver) -> Survey:
     return latest
 
 
+def _survey_when_started(driver: LabDriver, repairs: Mapping[Leftover, str], timeout: float) -> Survey:
+    """Wait until each unit that was started listens, or has failed again. systemd calls it active at once."""
+    latest, started = Survey((), ()), {(leftover.node, leftover.detail) for leftover in repairs}
+
+    def is_decided() -> bool:
+        nonlocal latest
+        latest = survey(driver)
+        return started.isdisjoint(latest.silent)
+
+    with suppress_and_log(WaitTimeoutError):  # the report says that the unit has not been seen to work
+        wait_until(is_decided, goal="services", timeout=timeout, every=0.5)
+    return latest
+
+
 @contextmanager
 def _noting_attempt(repairs: dict[Leftover, str], leftover: Leftover) -> Iterator[None]:
     """Note the repair in the ``with`` block, and its error, so that the other repairs still happen."""
@@ -455,16 +488,16 @@ def _start(driver: LabDriver, nodes: Sequence[str]) -> None:
     driver.containers.start(*nodes)
 
 
-def _add_repairs(
-    report: HealReport, repairs: Mapping[Leftover, str], remaining: Sequence[Leftover], outcome: Recovery | None
-) -> None:
+def _add_repairs(report: HealReport, repairs: Mapping[Leftover, str], latest: Survey, outcome: Recovery | None) -> None:
     """Add the leftovers to the report. One counts as repaired only if it was seen to be gone."""
+    remaining = latest.leftovers
     subjects = {leftover.subject for leftover in remaining}
     failing_nodes = {problem.node for problem in outcome.problems} if outcome and not outcome.healthy else set()
     for leftover, error in repairs.items():
         if error or leftover.subject in subjects:
             continue
-        if leftover.kind == "service-down" and (outcome is None or leftover.node in failing_nodes):
+        is_silent = (leftover.node, leftover.detail) in latest.silent
+        if leftover.kind == "service-down" and (outcome is None or is_silent or leftover.node in failing_nodes):
             report.notes.append(
                 tr(
                     "{node}: {unit} was started, but has not been seen to work",
@@ -491,7 +524,7 @@ def _add_recovery(report: HealReport, outcome: Recovery) -> None:
     """Add the result of the wait for a healthy cluster to the report."""
     report.healthy = outcome.healthy
     working = {member.node for member in outcome.cluster.members if member.works} if outcome.cluster else set()
-    working -= {problem.node for problem in outcome.problems}
+    working -= {problem.node for problem in outcome.problems if not problem.is_warning}
     for member, diagnosis in sorted(outcome.rebuilt.items()):
         proof = f" ({diagnosis.text})"
         if report.healthy or (report.healthy is False and member in working):
@@ -521,4 +554,5 @@ def _add_recovery(report: HealReport, outcome: Recovery) -> None:
         and not (report.unresolved and diagnosis.kind in KINDS)
     )
     (report.unresolved if report.healthy is False else report.notes).extend(descriptions)
+    report.has_warnings = report.healthy is not False and bool(descriptions)
     report.cluster = str(outcome.cluster) if outcome.cluster else outcome.refused or tr("Patroni does not answer")

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.driver import LabDriver
@@ -76,6 +77,8 @@ def wait_for_health(
     outcome = wait.outcome
     if outcome.healthy is not None:
         outcome.problems = rebuilder.with_obstacles(_problems_of(driver))
+    if outcome.healthy and outcome.cluster:
+        outcome.problems += driver.cluster.failover_warnings(outcome.cluster, outcome.problems)
     outcome.refused = driver.cluster.refused() if outcome.cluster is None else ""
     return outcome
 
@@ -83,8 +86,9 @@ def wait_for_health(
 def _problems_of(driver: LabDriver) -> list[Problem]:
     try:
         return driver.cluster.problems()
-    except LabError:
-        return []
+    except LabError as error:
+        text = tr("the cluster could not be examined ({reason})", reason=error)
+        return [Problem("diagnosis-failed", None, text, endangers_failover=True)]
 
 
 class _Wait:

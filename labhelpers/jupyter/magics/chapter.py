@@ -20,6 +20,7 @@ from labhelpers.course import checks as course_checks
 from labhelpers.course.authoring.catalogue import chapter_numbers
 from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.challenges.state import require_no_challenge
+from labhelpers.course.changes import describe_changes, note_passed_chapter
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.chapters.start_states import ALREADY_DONE
 from labhelpers.course.checks import Check, CheckFailedError, CheckResult, checks_of, find_check, start_results
@@ -173,7 +174,8 @@ class CourseMagics(WorkshopMagics):
     @line_magic
     def check(self, line: str) -> None:
         """Check on the nodes whether a step is done; if not, show what is wrong, where, and a first hint."""
-        checks = self._checks(parse(self.check, line).name)
+        name = parse(self.check, line).name
+        checks = self._checks(name)
         if not checks:
             return
         lab = self.session.lab()
@@ -203,7 +205,11 @@ class CourseMagics(WorkshopMagics):
                 text = "\n".join([*plain, check_results.progress_text(passed_count, len(checks))])
                 canvas.draw(html + check_results.progress_html(passed_count, len(checks)), text, report=report)
         if any(not result.passed for result in results):
+            for change in describe_changes(lab, run_checks=False):
+                print(change)
             raise CheckFailedError(results)
+        if "." not in (name or ""):
+            note_passed_chapter(lab)
 
     @with_arguments
     @argument(

@@ -19,7 +19,7 @@ from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError, Lab
 from labhelpers.common.i18n import LazyText, in_seconds, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.transport import etcd_service, is_of_tls
-from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
 
 TIMEOUT = 1.5
@@ -360,7 +360,7 @@ class Etcd:
 
     def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = TIMEOUT) -> dict[str, Any]:
         lab = self._topology.lab
-        if not bridge_is_up(self._topology):
+        if not may_send(self._topology):
             raise EtcdUnreachableError(node, tr("the lab's network is down"), lab)
         try:
             answer = etcd_service(self._topology, node).ask("POST", f"v3/{call}", json=body, timeout=timeout)

@@ -19,7 +19,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients import patroni_responses as responses
 from labhelpers.lab.clients.transport import Service, is_of_tls, patroni_service
 from labhelpers.lab.cluster import LEADER_ROLES, Cluster, Health, Member, health
-from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
 
 T = TypeVar("T")
@@ -77,7 +77,7 @@ class Patroni:
         Returns:
             The answer without fields of the wrong type, or None if there is no usable answer.
         """
-        if not bridge_is_up(self._topology):
+        if not may_send(self._topology):
             return None
         try:
             return responses.read_status(self._service(node).ask("GET", "patroni", timeout=timeout).json())
@@ -246,7 +246,7 @@ class Patroni:
         Returns:
             The reason for the refusal, or None if Patroni accepts the sender or does not answer.
         """
-        if not bridge_is_up(self._topology):
+        if not may_send(self._topology):
             return None
         try:
             answer = self._service(node).ask(
@@ -420,12 +420,26 @@ class Patroni:
         return outdated
 
     def _cluster_on(self, node: str) -> Cluster:
-        names = {spec.address: spec.name for spec in self._topology.nodes}
-        cluster = self._get(node, "cluster", lambda document: responses.read_cluster(document, self.scope, names))
+        cluster = self._get(node, "cluster", lambda document: responses.read_cluster(document, self.scope))
         if cluster.scope != self.scope:
             reason = tr("it runs the cluster {scope}, not {own_scope}", scope=cluster.scope, own_scope=self.scope)
             raise PatroniUnreachableError(node, reason, self._topology.lab)
-        return cluster
+        return replace(cluster, members=tuple(replace(member, node=self._locate(member)) for member in cluster.members))
+
+    def _locate(self, member: Member) -> str:
+        """Return the node on which a member runs.
+
+        Its name and its two addresses may each have been copied from another node's file. Unless they agree, the
+        nodes are asked for their Patroni's name. If none answers with it, the member's name is trusted most.
+        """
+        nodes = self._topology.postgres
+        hosts = [member.name, *(address.host for address in (member.api_address, member.postgres_address) if address)]
+        candidates = [node for host in hosts if (node := self._topology.node_at(host)) and node in nodes]
+        if set(candidates) != {member.name}:
+            for node in dict.fromkeys((*candidates, *nodes)):
+                if (self.node_status(node) or {}).get("patroni", {}).get("name") == member.name:
+                    return node
+        return candidates[0] if candidates else member.name
 
     def _get(self, node: str, path: str, read: Callable[[Any], T]) -> T:
         lab = self._topology.lab
@@ -449,7 +463,7 @@ class Patroni:
 
     def _request(self, method: str, node: str, path: str, body: object, timeout: float) -> httpx.Response:
         lab = self._topology.lab
-        if not bridge_is_up(self._topology):
+        if not may_send(self._topology):
             raise PatroniUnreachableError(node, tr("the lab's network is down"), lab)
         try:
             answer = self._service(node).ask(method, path, json=body, timeout=timeout)

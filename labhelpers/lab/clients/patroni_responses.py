@@ -9,11 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from types import MappingProxyType
 from typing import Any
+from urllib.parse import urlsplit
 
 from labhelpers.common.i18n import tr
-from labhelpers.lab.cluster import Cluster, Member
+from labhelpers.lab.cluster import Address, Cluster, Member
+from labhelpers.lab.nodes.topology import POSTGRES_PORT
 
 
 class BadAnswerError(ValueError):
@@ -39,13 +40,12 @@ class HistoryLine:
     new_leader: str | None
 
 
-def read_cluster(document: object, scope: str, nodes: Mapping[str, str] = MappingProxyType({})) -> Cluster:
+def read_cluster(document: object, scope: str) -> Cluster:
     """Convert the answer to ``GET /cluster``.
 
     Args:
         document: The decoded JSON.
         scope: The cluster's name, used if the answer has none.
-        nodes: The names of the lab's nodes, by IP address.
 
     Returns:
         The cluster, without members that have no name.
@@ -56,7 +56,7 @@ def read_cluster(document: object, scope: str, nodes: Mapping[str, str] = Mappin
     if not isinstance(document, Mapping):
         raise _bad_answer("/cluster", document)
     entries = document.get("members")
-    listed = [(_member(entry, nodes), entry) for entry in entries] if isinstance(entries, list) else []
+    listed = [(_member(entry), entry) for entry in entries] if isinstance(entries, list) else []
     return Cluster(
         _text(document.get("scope")) or scope,
         tuple(member for member, _ in listed if member),
@@ -159,22 +159,32 @@ def _has_its_type(name: str, value: object) -> bool:
     return expected_type is None or isinstance(value, expected_type)
 
 
-def _member(entry: object, nodes: Mapping[str, str]) -> Member | None:
+def _member(entry: object) -> Member | None:
     """Return the member for one entry of the list, or None if the entry has no name."""
     if not isinstance(entry, Mapping) or not _text(entry.get("name")):
         return None
-    tags = entry.get("tags")
+    tags, host = entry.get("tags"), _text(entry.get("host"))
     return Member(
         name=entry["name"],
         role=_text(entry.get("role")) or "",
         state=_text(entry.get("state")) or "",
         timeline=integer(entry.get("timeline")),
         lag_bytes=integer(entry.get("lag")),
-        node=nodes.get(_text(entry.get("host")) or "", ""),
         pending_restart=bool(entry.get("pending_restart", False)),
         tags=dict(tags) if isinstance(tags, Mapping) else {},
         restart_reasons=_restart_reasons(entry.get("pending_restart_reason")),
+        api_address=_api_address(_text(entry.get("api_url")) or ""),
+        postgres_address=Address(host, integer(entry.get("port")) or POSTGRES_PORT) if host else None,
     )
+
+
+def _api_address(url: str) -> Address | None:
+    try:
+        parts = urlsplit(url)
+        port = parts.port or (443 if parts.scheme == "https" else 80)
+    except ValueError:
+        return Address(url, 0)  # which is no node's address
+    return Address(parts.hostname, port) if parts.hostname else None
 
 
 def _restart_reasons(changes: object) -> tuple[str, ...]:

@@ -11,12 +11,12 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
-from labhelpers.common.errors import CommandFailedError, LabError
+from labhelpers.common.errors import CommandFailedError, LabError, quoted
 from labhelpers.common.i18n import tr
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lab.nodes.topology import Topology
 
-INFO_COMMAND = "pgbackrest info --output=json --log-level-console=off"
+INFO_COMMAND = "pgbackrest info --output=json --log-level-console=off --log-level-stderr=error"
 USER = "postgres"
 STANZA = "main"
 TIMEOUT = 30.0
@@ -24,6 +24,8 @@ TIMEOUT = 30.0
 
 OK = 0
 """The status code of a stanza whose archive and backups are usable."""
+UNREADABLE = 99
+"""The status code of a repository that could not be read. ``info`` then lists no backups, and still exits with 0."""
 
 
 class BackupInfoUnreadableError(LabError):
@@ -135,8 +137,7 @@ class PgBackRest:
             output = self._nodes[node].run(INFO_COMMAND, user=USER, timeout=TIMEOUT)
         except CommandFailedError as error:
             (result,) = error.results
-            lines = (result.stderr or result.stdout).strip().splitlines()
-            reason = result.error or (lines[-1] if lines else str(result.exited))
+            reason = result.error or quoted(result.stderr or result.stdout) or str(result.exited)
             raise BackupInfoUnreadableError(node, reason) from error
         return parse_info(output.stdout, node)
 
@@ -166,11 +167,15 @@ def parse_info(text: str, node: str = "backup") -> tuple[Stanza, ...]:
         The stanzas that it lists.
 
     Raises:
-        BackupInfoUnreadableError: The text is not such output.
+        BackupInfoUnreadableError: The text is not such output, or says that the repository could not be read.
     """
     try:
-        return tuple(_stanza(entry) for entry in json.loads(text))
-    except (ValueError, KeyError, TypeError) as error:
+        entries = json.loads(text)
+        for status in (part["status"] for entry in entries for part in (*entry.get("repo", ()), entry)):
+            if status["code"] == UNREADABLE:
+                raise BackupInfoUnreadableError(node, quoted(status["message"]))
+        return tuple(_stanza(entry) for entry in entries)
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise BackupInfoUnreadableError(node, f"{type(error).__name__}: {error}") from error
 
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from labhelpers.common.environment import LIBPQ, forget_libpq
 from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
-from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
 
 if TYPE_CHECKING:
@@ -122,7 +122,7 @@ class Postgres:
         import psycopg
 
         node_list, lab = ", ".join(nodes or self._topology.postgres), self._topology.lab
-        if not bridge_is_up(self._topology):
+        if not may_send(self._topology):
             raise PostgresUnreachableError(node_list, tr("the lab's network is down"), lab)
         conninfo = self.conninfo(nodes, attributes=attributes, user=user, dbname=dbname)
         try:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from labhelpers.lab.diagnosis.cluster import diagnose
 from labhelpers.lab.diagnosis.etcd import rejoin, why_etcd_fails
+from labhelpers.lab.diagnosis.failover import failover_warnings
 from labhelpers.lab.diagnosis.health import health_problems
 from labhelpers.lab.diagnosis.members import why_not_following
 from labhelpers.lab.diagnosis.no_leader import why_nobody_leads
@@ -24,6 +25,7 @@ __all__ = [
     "NodeReport",
     "Problem",
     "diagnose",
+    "failover_warnings",
     "health_problems",
     "listed",
     "pending_restarts",

@@ -24,10 +24,10 @@ from labhelpers.lab.diagnosis.divergence import (
 )
 from labhelpers.lab.diagnosis.etcd import why_etcd_fails
 from labhelpers.lab.diagnosis.log_messages import why_it_fails, with_unreadable_logs
-from labhelpers.lab.diagnosis.members import why_not_following, why_not_listed
+from labhelpers.lab.diagnosis.members import second_primary, why_not_following, why_not_listed
 from labhelpers.lab.diagnosis.no_leader import paused, why_nobody_leads
 from labhelpers.lab.diagnosis.node_reports import NodeReport, Runs, reports
-from labhelpers.lab.diagnosis.problem import Problem
+from labhelpers.lab.diagnosis.problem import Problem, silent_node
 from labhelpers.lab.diagnosis.unresponsive_postgres import without_answer
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.settings import TIMES, Settings, unreadable_times
@@ -60,8 +60,10 @@ def diagnose(
     leader = cluster.leader
     by_node = {member.node: member for member in cluster.members if member.node in topology.names}
     if leader is None:
+        node_reports = reports(nodes, running, topology)
+        problems += [silent_node(node) for node in running if node not in node_reports]
         if not cluster.paused:
-            node_reports, settings, sync = reports(nodes, running, topology), Settings(), None
+            settings, sync = Settings(), None
             with suppress_and_log(LabError):
                 settings = Settings.from_config(patroni.config(*running))
             with suppress_and_log(LabError):
@@ -74,9 +76,27 @@ def diagnose(
                 problems += why_nobody_leads(cluster, by_node, states, node_reports, settings, sync, topology)
             if not any(problem.is_permanent for problem in problems):
                 problems += _unreadable_logs(node_reports)
-        return problems
+        writable = _second_primaries(node_reports, None, "", patroni, topology)
+        return problems + [problem for problem in writable if not _sees_leader(patroni, problem.node or "")]
     problems += _why_leader_fails(leader, running, patroni, nodes, topology)
     return problems + _why_not_all_follow(cluster, leader, by_node, running, patroni, nodes, topology)
+
+
+def _sees_leader(patroni: Patroni, node: str) -> bool:
+    """Return whether a node's Patroni sees a leader key, as it does if it has just won the leader race."""
+    status = patroni.node_status(node)
+    return status is not None and not status.get("cluster_unlocked")
+
+
+def _second_primaries(
+    node_reports: Mapping[str, NodeReport], leader: Member | None, system: str, patroni: Patroni, topology: Topology
+) -> list[Problem]:
+    """Name the nodes that accept writes, except for the instance that the package creates before Patroni is set up."""
+    return [
+        second_primary(node, leader, patroni.node_status(node) or {}, topology)
+        for node, report in node_reports.items()
+        if report.accepts_writes and (report.is_set_up or report.system == system)
+    ]
 
 
 def _why_leader_fails(
@@ -153,17 +173,20 @@ def _why_not_all_follow(
     )
     missing = (
         why_not_listed(node, node_reports[node], patroni.node_status(node) or {}, system, topology)
-        for node in unlisted
         if node in node_reports
+        else silent_node(node)
+        for node in unlisted
     )
 
     def is_relevant(reason: Problem) -> bool:
         lacks_wal = reason.node in without_sender and reason.kind == "wal-removed"
         # The DCS lists a member as it last was, until its key expires.
         has_exited = reason.node in node_reports and not node_reports[reason.node].patroni_runs
+        has_exited = has_exited and not statuses.get(reason.node or "")  # Patroni may run outside its unit
         return reason.node in not_streaming or (reason.node in doubted and reason.diverged) or lacks_wal or has_exited
 
-    return [*filter(is_relevant, reasons), *(problem for problem in missing if problem)]
+    writable = _second_primaries(node_reports, leader, system, patroni, topology)
+    return list(dict.fromkeys([*writable, *filter(is_relevant, reasons), *filter(None, missing)]))
 
 
 def _status(patroni: Patroni, leader: Member, topology: Topology) -> dict[str, Any]:
@@ -174,16 +197,18 @@ def _status(patroni: Patroni, leader: Member, topology: Topology) -> dict[str, A
 def _why_no_cluster(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Problem]:
     """Return why no Patroni lists the cluster: etcd's problems and, unless they halt Patroni, errors in its logs.
 
-    The result is empty until the course has set Patroni up.
+    Until the course has set Patroni up, only a node that does not answer is a problem.
     """
-    node_reports = reports(nodes, [node for node in topology.postgres if states.get(node) == "running"], topology)
+    running = [node for node in topology.postgres if states.get(node) == "running"]
+    node_reports = reports(nodes, running, topology)
+    silent = [silent_node(node) for node in running if node not in node_reports]
     if not any(report.is_set_up for report in node_reports.values()):
-        return []
+        return silent
     etcd_problems = why_etcd_fails(etcd, nodes, states, topology)
     if any(problem.halts_patroni for problem in etcd_problems):
-        return etcd_problems
+        return etcd_problems + silent
     failing = (why_it_fails(report, topology) for report in node_reports.values())
-    return [*etcd_problems, *([problem for problem in failing if problem] or _unreadable_logs(node_reports))]
+    return [*etcd_problems, *silent, *([problem for problem in failing if problem] or _unreadable_logs(node_reports))]
 
 
 def _misnamed_members(cluster: Cluster, topology: Topology) -> list[Problem]:

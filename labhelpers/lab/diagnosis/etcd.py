@@ -20,7 +20,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.tls_errors import tls_remedy
 from labhelpers.lab.clients.etcd import Etcd, EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis.node_reports import Runs
-from labhelpers.lab.diagnosis.problem import Problem, joined
+from labhelpers.lab.diagnosis.problem import Problem, joined, silent_node
 from labhelpers.lab.nodes.topology import Topology
 
 DATA = "/var/lib/etcd/default/member"
@@ -93,7 +93,9 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
     problems = [*_cluster_problems(etcd, leading, topology)]
     problems += [_refusal_problem(node if leading else None, reason, topology) for node, reason in refusals.items()]
     unreachable = [node for node in running if node not in statuses and node not in refusals]
-    for node, report in _reports(nodes, unreachable).items():
+    service_reports = _reports(nodes, unreachable)
+    problems += [silent_node(node) for node in unreachable if node not in service_reports]
+    for node, report in service_reports.items():
         if report.enabled or member_of(node, members, topology):
             problems.append(_unreachable_problem(node, report, members, topology))
     if leading:
@@ -345,6 +347,8 @@ def read(output: str) -> ServiceReport:
     errors = [text for level, text in lines if OUTSIDE.search(text)] or [
         text for level, text in lines if level in _ERROR_LEVELS
     ]
+    if not errors and facts.get("active") == "failed":  # etcd rejects a setting with a warning, or in plain text
+        errors = [text for level, text in lines[-1:] if level != "info"]
     return ServiceReport(facts.get("enabled") == "enabled", facts.get("active", ""), errors[-1] if errors else "")
 
 

@@ -7,7 +7,7 @@ leader.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.suggested_commands import command_hint
@@ -18,6 +18,7 @@ from labhelpers.lab.diagnosis.cluster import diagnose
 from labhelpers.lab.diagnosis.commit_failures import ServerState, client_problem, read_server_state
 from labhelpers.lab.diagnosis.leader_commit import try_commit
 from labhelpers.lab.diagnosis.log_messages import patroni_stopped
+from labhelpers.lab.diagnosis.network import network_problems
 from labhelpers.lab.diagnosis.node_reports import reports
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.diagnosis.replay import Xlog, await_replay, why_replay_is_behind
@@ -35,6 +36,14 @@ def health_problems(lab: Lab, cluster: Cluster | None, nodes: Nodes) -> list[Pro
         The problems and warnings, causes first; empty if none is found.
     """
     states = lab.containers.states()
+    on_host = network_problems(lab.topology, states)
+    cut_off = {problem.node for problem in on_host}
+    if None in cut_off:  # nothing is known about nodes that can't be asked
+        return on_host
+    return on_host + [problem for problem in _examine(lab, cluster, nodes, states) if problem.node not in cut_off]
+
+
+def _examine(lab: Lab, cluster: Cluster | None, nodes: Nodes, states: Mapping[str, str]) -> list[Problem]:
     problems = diagnose(cluster, lab.patroni, lab.etcd, nodes, states, lab.topology)
     if cluster is None:
         return problems

@@ -45,35 +45,15 @@ LOG_PATTERNS = (
         LazyText("free some room (df -h), then: systemctl restart {unit}"),
     ),
     LogPattern(
-        "not-yaml", re.compile(r'^ *in "/.*", line \d+'),
-        LazyText("Patroni can't read its file, because this place is not valid YAML"),
-        LazyText("correct {file}, then: systemctl restart {unit}"),
-    ),
-    LogPattern(
         "file-closed", re.compile("PermissionError: .*Permission denied: '"),
         LazyText("Patroni runs as postgres and may not read a file"),
         LazyText("give the file back (chown postgres), then: systemctl restart {unit}"),
-    ),
-    LogPattern(
-        "no-dcs", re.compile("Can not find suitable configuration of distributed configuration store"),
-        LazyText("Patroni's file names no DCS that it knows"),
-        LazyText("write etcd3: with its hosts into {file}, then: systemctl restart {unit}"),
-    ),
-    LogPattern(
-        "name-taken", re.compile("there is already a node named"),
-        LazyText("another Patroni has its name, or another program its port"),
-        LazyText("compare name: in {file}, and what ss -ltnp shows, then: systemctl restart {unit}"),
     ),
     LogPattern(
         "port-taken", re.compile("Address already in use|Port .* already in use|another postmaster .* running"),
         LazyText("another program has its port"),
         LazyText("ss -ltnp shows which one; end that, or choose another port in {file}, then: "
                  "systemctl restart {unit}"),
-    ),
-    LogPattern(
-        "no-address", re.compile("Cannot assign requested address"),
-        LazyText("it is to listen on an address that this node does not have"),
-        LazyText("compare listen: in {file} with ip address, then: systemctl restart {unit}"),
     ),
     LogPattern(
         "certificate",
@@ -142,9 +122,11 @@ WHILE_RUNNING = frozenset(
 """The kinds of problem that do not make Patroni exit."""
 LAST_MOMENT_SECONDS = 5.0
 """The longest time between the error with which Patroni exits and systemd's message about the exit."""
-_FATAL = re.compile(r"\b(FATAL|CRITICAL): (?! )|^[\w.]+(Error|Exception|Exit)\b(?!.*HTTP_REQUEST)")
-"""Matches a fatal message of Patroni, or the last line of a Python traceback. It skips the traceback that our own first
-request causes by using plain HTTP."""
+_FATAL = re.compile(r"\b(FATAL|CRITICAL): (?! )|^(?![A-Z]+:)[A-Za-z_][\w.]*(: |$)(?!.*HTTP_REQUEST)|Failed at step ")
+"""Matches a fatal message of Patroni or systemd, or the exception in a Python traceback. It skips the traceback that
+our own first request causes by using plain HTTP."""
+_EXIT_MESSAGE = re.compile(r"^(?!.*(\.service|[A-Z]{3}: |HTTP_REQUEST|:\d+ - )|Traceback)[A-Za-z'\"]")
+"""Matches a message that Patroni prints without its logger: a line of neither systemd, PostgreSQL nor pg_isready."""
 _KILLED = re.compile(r"Main process exited, code=(killed|dumped)")
 _LEVEL = re.compile(r"^.*?(?=\b(FATAL|PANIC|CRITICAL|ERROR|WARNING|INFO|LOG): )")
 
@@ -206,7 +188,7 @@ def patroni_stopped(report: NodeReport, topology: Topology) -> Problem:
         return replace(stopped, log=line.log, line=line.quote)
     if problem := known_problem(report, topology, WHILE_RUNNING):
         return problem
-    if line := report.find(_FATAL, last_moment):
+    if line := report.find(_FATAL, last_moment) or report.find(_EXIT_MESSAGE, last_moment):
         remedy = tr("correct what this line names, then: systemctl restart {unit}", unit=unit)
         return replace(stopped, log=line.log, line=_message_of(line), remedy=remedy)
     return with_unreadable_logs(stopped, report)

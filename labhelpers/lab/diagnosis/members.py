@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.tls_errors import tls_remedy
@@ -67,7 +68,6 @@ _NOT_ABOUT_ETCD = frozenset({"own-login", "password", "pre-promote"})
 """Known errors that do not keep a member out of the cluster's list."""
 _NOT_ABOUT_STREAMING = frozenset(
     {
-        "not-yaml",
         "certificate",
         "etcd-login",
         "etcd-unreached",
@@ -129,11 +129,7 @@ def why_not_following(
         )
         return replace(_problem("diverged", node, text, line, remedy), diverged=True)
     if is_writable:
-        text = tr(
-            "it accepts writes too, although {leader} is the leader: what is written there will be lost",
-            leader=leader.name,
-        )
-        return Problem("second-primary", node, text)
+        return second_primary(node, leader, status, topology)
     if problem := _why_not_streaming(member, leader, report, timelines, topology):
         return problem
     if member.state in BUSY:
@@ -143,6 +139,31 @@ def why_not_following(
     )
     line = report.find_current(NOT_STREAMED) or report.find_current(NOT_READ)
     return with_unreadable_logs(_problem("not-following", node, text, line), report)
+
+
+def second_primary(node: str, leader: Member | None, status: Mapping[str, Any], topology: Topology) -> Problem:
+    """Describe a node that accepts writes and is not the leader.
+
+    Args:
+        node: The node's name.
+        leader: The cluster's leader, or None if there is none.
+        status: The answer of the node's own Patroni to ``GET /patroni``; empty if there is none.
+
+    Returns:
+        The problem; only a warning if the node's Patroni runs another cluster, which may be intended.
+    """
+    scope = str(status.get("patroni", {}).get("scope", topology.scope))
+    if scope != topology.scope:
+        text = tr("it accepts writes as a member of another cluster, {scope}", scope=quoted(scope))
+    elif leader is None:
+        text = tr("it accepts writes, although it does not hold the leader key")
+    else:
+        text = tr(
+            "it accepts writes too, although {leader} is the leader: what is written there will be lost",
+            leader=leader.name,
+        )
+    is_other = scope != topology.scope
+    return Problem("second-primary", node, text, is_warning=is_other, endangers_failover=not is_other)
 
 
 def _why_not_streaming(
@@ -255,7 +276,7 @@ def why_not_listed(
         return problem
     if not has_members_data:
         return None
-    text = tr("its Patroni runs, but the cluster does not list it: perhaps it can't reach etcd")
+    text = tr("its Patroni runs, but the cluster does not list it")
     return with_unreadable_logs(
         Problem("not-listed", node, text, remedy=f"journalctl -u {topology.patroni_unit} -n 20"), report
     )

@@ -28,6 +28,9 @@ MAX_LINE_AGE_SECONDS = 25.0
 """The age at which a log line is out of date. While an error persists, PostgreSQL repeats it every 5 s
 (wal_retrieve_retry_interval), and Patroni in each HA loop cycle (10 s)."""
 
+UNIT_LISTENS = 'ss -Hltnp | grep -qF "pid=$(systemctl show -P MainPID "$unit"),"'
+"""A shell test that succeeds if the main process of ``$unit`` listens on a TCP port."""
+
 
 class Runs(Protocol):
     """The part of ``Nodes`` that the diagnosis needs: running a command on several nodes."""
@@ -79,6 +82,7 @@ class NodeReport:
         control: The values that ``pg_controldata`` prints, by label.
         started_seconds: Seconds since the unit was last started; infinite if unknown.
         unreadable: The reasons why messages may be missing from ``lines``, in the user's language.
+        accepts_writes: Whether its PostgreSQL has answered that it is not in recovery.
     """
 
     node: str
@@ -88,6 +92,7 @@ class NodeReport:
     control: Mapping[str, str] = field(default_factory=dict)
     started_seconds: float = math.inf
     unreadable: tuple[str, ...] = ()
+    accepts_writes: bool = False
 
     def find(self, pattern: re.Pattern[str], max_age_seconds: float) -> LogLine | None:
         """Search the log lines.
@@ -196,6 +201,9 @@ from_environment=$(sed -n 's/^PATRONI_LOG_DIR=//p' /etc/patroni/env.conf 2>/dev/
 directory=${from_environment:-$directory}
 echo "setting log.level $level"
 [ -z "$directory" ] || file patroni "$directory/patroni.log"
+if [ ! -e $data/standby.signal ] && port=$(sed -n 4p $data/postmaster.pid 2>/dev/null); then
+  echo "setting in_recovery $(timeout 2 runuser -u postgres -- psql -wXAtp "$port" -c 'select pg_is_in_recovery()')"
+fi
 date '+now %s.%N %z'
 exit 0
 """
@@ -277,9 +285,9 @@ def read(node: str, output: str, topology: Topology) -> NodeReport:
         for written_at, text in log_entries
         if written_at is not None and written_at <= now + 1 and (message := server_message(text))
     )
-    return NodeReport(
-        node, active, enabled, lines, control, started_seconds, (*unreadable, *_hiding_settings(settings))
-    )
+    unreadable += _hiding_settings(settings)
+    accepts_writes = settings.get("in_recovery") == "f"
+    return NodeReport(node, active, enabled, lines, control, started_seconds, tuple(unreadable), accepts_writes)
 
 
 def _hiding_settings(settings: Mapping[str, str]) -> Iterator[str]:

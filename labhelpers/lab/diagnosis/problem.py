@@ -60,6 +60,11 @@ class Problem:
         return sentence
 
 
+def silent_node(node: str) -> Problem:
+    """Return the problem that a running node can't be examined."""
+    return Problem("node-silent", node, tr("the node runs, but does not answer over SSH"))
+
+
 def listed(problems: Iterable[Problem]) -> list[str]:
     """Format problems as sentences.
 

@@ -12,7 +12,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.diagnosis.node_reports import SECONDS, Runs
 from labhelpers.lab.diagnosis.problem import Problem
-from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
 
 CONNECT_SECONDS = 1.0
@@ -74,7 +74,7 @@ def without_answer(nodes: Runs, running: Sequence[str], topology: Topology) -> l
     Returns:
         One problem for each such node.
     """
-    if not bridge_is_up(topology):
+    if not may_send(topology):
         return []
     hanging = [
         node

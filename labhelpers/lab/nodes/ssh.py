@@ -31,6 +31,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import bounded
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.network import why_misrouted
 from labhelpers.lab.nodes.ssh_command import RemoteCommand, remote_command
 from labhelpers.lab.nodes.topology import NodeSpec, Topology
 
@@ -228,7 +229,7 @@ class Node:
         if state in ("stopped", "absent"):
             heal = command_hint("heal", self._topology.lab)
             return tr("the node is {state}; bring it back: {heal}", state=state, heal=heal)
-        return None
+        return why_misrouted(self._topology)
 
     def _explain(self, error: Exception, timeout: float) -> str:
         if self._containers.state(self.name) == "frozen":

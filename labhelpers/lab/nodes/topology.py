@@ -227,6 +227,10 @@ class Topology:
                 return node
         raise UnknownNodeError(name, self.names)
 
+    def node_at(self, host: str) -> str | None:
+        """Return the name of the node that has this name or address, or None if the lab has no such node."""
+        return next((node.name for node in self.nodes if host in (node.name, node.address)), None)
+
     def expand(self, names: Iterable[str]) -> list[str]:
         """Resolve names of nodes and groups to nodes.
 

@@ -37,6 +37,7 @@ from labhelpers.common.state_files import write
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients.patroni_responses import streamed_to
 from labhelpers.lab.cluster import WRITABLE_ROLES
+from labhelpers.lab.configuration.baseline import record_baseline
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
@@ -113,7 +114,9 @@ class Transition:
             generation = self._build(command, target, automatic)
             with naming_kept_snapshot(lab.paths, automatic) if automatic else naming_left_state(lab.paths):
                 self._stop(command, automatic.expected if automatic else expectations(lab), _kill)
+                lab.paths.baseline.unlink(missing_ok=True)
                 self._switch_and_start(generation, automatic)
+                self._record_baseline()
         return RestoreResult(target, automatic, self._ready_at - self._started_at, self._parts)
 
     def take(self, name: str, kind: records.SnapshotKind, *, state: str | None = None) -> RestoreResult:
@@ -146,6 +149,8 @@ class Transition:
                 raise
             with naming_left_state(lab.paths):
                 self._switch_and_start(generation, snapshot)
+                if kind == "state":  # a chapter has passed; any other snapshot may contain a mistake
+                    self._record_baseline()
         return RestoreResult(snapshot, None, self._ready_at - self._started_at, self._parts)
 
     def resume(self) -> str | None:
@@ -299,6 +304,11 @@ class Transition:
     def _expected(self) -> Expected:
         position = read_position(self._lab.paths)
         return position.expected if position else records.NOTHING_EXPECTED
+
+    def _record_baseline(self) -> None:
+        """Record the configuration as a good one, if all members work in this state."""
+        if self._expected().replicas == len(self._lab.topology.postgres) - 1:
+            record_baseline(self._lab)
 
     def _note_settled(self, lab_fingerprint: str | None) -> None:
         if position := read_position(self._lab.paths):

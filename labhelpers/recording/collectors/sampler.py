@@ -25,7 +25,7 @@ import httpx
 
 from labhelpers.lab.clients.transport import Service, etcd_service, patroni_service
 from labhelpers.lab.nodes.cgroups import StatesReader
-from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.network import may_send
 from labhelpers.recording import records
 from labhelpers.recording.collectors.leader_key import KeyWatch
 from labhelpers.recording.collectors.postgres import PostgresProbe
@@ -126,7 +126,7 @@ class Sampler:
             on_record,
             states=StatesReader(lab.containers, topology.names),
             conninfo=lambda node: lab.postgres.conninfo([node]),
-            may_send=lambda: bridge_is_up(topology),
+            may_send=lambda: may_send(topology),
             every=every,
             on_poll=on_poll,
         )

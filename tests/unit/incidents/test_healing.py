@@ -84,7 +84,7 @@ def test_undoing_that_fails_for_good_is_said_and_the_health_is_looked_at(
     entry = engine.inject("primary-frozen")
     driver.containers.failing["unfreeze"] = RuntimeError("the freezer is stuck")
     report = heal(engine)
-    assert not report.ok and report.healthy is True
+    assert not report.ok and report.healthy is False
     assert any("the freezer is stuck" in line and "workshop heal" in line for line in report.unresolved)
     assert not report.undone and not report.repaired and len(set(report.unresolved)) == len(report.unresolved)
     assert [active_entry.id for active_entry in engine.active()] == [entry.id]
@@ -470,7 +470,7 @@ def test_service_that_fails_again_is_not_called_repaired(
     unit = driver.topology.patroni_unit
     driver.nodes.answers["pg-3"] = f"has {unit}\ndown {unit}\n"
     driver.cluster.seen = replace(HEALTHY, members=HEALTHY.members[:2])
-    driver.cluster.ails = [Problem("not-yaml", "pg-3", "no YAML", is_permanent=True)]
+    driver.cluster.ails = [Problem("patroni-stopped", "pg-3", "no YAML", is_permanent=True)]
 
     def start(_: str) -> None:
         driver.nodes.answers["pg-3"] = f"has {unit}\n{state_after_start} {unit}\n"
@@ -512,7 +512,9 @@ def test_where_no_patroni_answers_for_a_lasting_reason_healing_ends_within_secon
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     driver.cluster.seen = None
-    driver.cluster.ails = [Problem("not-yaml", name, "no YAML", is_permanent=True) for name in driver.topology.postgres]
+    driver.cluster.ails = [
+        Problem("patroni-stopped", name, "no YAML", is_permanent=True) for name in driver.topology.postgres
+    ]
     began = clock.now
     report = heal(engine)
     assert not report.ok and any("no YAML" in message for message in report.unresolved)
@@ -842,3 +844,14 @@ def test_automatic_undo_has_imported_what_the_health_check_after_healing_needs()
     """The clone may be gone by then. ``tests/live/test_incidents.py`` removes it."""
     process = subprocess.run([sys.executable, "-c", HEALING_IMPORTS], capture_output=True, text=True, check=True)
     assert process.stdout == "[]\n"
+
+
+def test_link_outside_the_bridge_is_put_back(engine: Engine, driver: ScriptedDriver) -> None:
+    driver.network.detached.add("pg-2")
+    assert heal(engine).repaired == ["pg-2 network link outside the bridge"]
+
+
+def test_obstacle_to_a_failover_is_a_note_on_a_healthy_cluster(engine: Engine, driver: ScriptedDriver) -> None:
+    driver.cluster.warnings = [Problem("no-promotion", "pg-2", "no watchdog", is_warning=True)]
+    report = heal(engine)
+    assert report.healthy and report.has_warnings and report.notes == ["pg-2: no watchdog"]

@@ -8,13 +8,14 @@ from typing import Any, cast
 
 import pytest
 
-from labhelpers.common.errors import EtcdRefusedError
+from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError, PostgresUnreachableError
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster import Cluster, Member
-from labhelpers.lab.diagnosis import Problem, diagnose
+from labhelpers.lab.diagnosis import Problem, diagnose, pending_restarts
 from labhelpers.lab.nodes.topology import load_topology
+from tests.support import scripted_lab
 
 TOPOLOGY = load_topology("test-unit")
 STREAMING = Cluster(
@@ -35,12 +36,14 @@ class Nodes:
         return [CommandResult(name, command, 0, "unit active enabled\n", "", 0.1) for name in names]
 
 
-def examined(replayed: int, nodes: Nodes, fed: Sequence[str] = ("pg-2", "pg-3")) -> list[Problem]:
+def examined(replayed: int, nodes: Nodes, fed: Sequence[str] = ("pg-2", "pg-3"), silent: str = "") -> list[Problem]:
     """Return the problems for this replay position of ``pg-3``; the leader is at 200 and streams to ``fed``."""
     xlog = {"pg-1": {"location": 200}, "pg-2": {"replayed_location": 200}, "pg-3": {"replayed_location": replayed}}
 
     def status(node: str) -> dict[str, Any]:
         senders = [{"application_name": name, "state": "streaming"} for name in fed if node == "pg-1"]
+        if node == silent:
+            return {}
         return {"state": "running", "timeline": 3, "xlog": xlog[node], "replication": senders}
 
     patroni = SimpleNamespace(node_status=status, refusal=lambda *_: None, config=lambda *_: {}, history=lambda *_: [])
@@ -94,7 +97,7 @@ REFUSED = (
     f"unit active enabled\n{NOW}log 2026-12-01 11:59:57.000 UTC [9] postgres@postgres FATAL:  no pg_hba.conf entry for "
     'host "[local]", user "postgres", database "postgres", no encryption\n'
 )
-BROKEN = f'unit failed enabled\n{NOW}journal 1796126397.0 pg-1 patroni[9]:   in "/etc/patroni/17-main.yml", line 3\n'
+BROKEN = f"unit failed enabled\n{NOW}journal 1796126397.0 pg-1 patroni[9]: yaml.parser.ParserError: while parsing\n"
 
 
 REMOVED = (
@@ -114,8 +117,8 @@ def test_that_line_is_past_once_the_leader_sends_its_wal_and_a_cascade_is_no_pro
 
 
 def test_patroni_that_has_exited_says_why_while_the_dcs_still_lists_it_as_streaming() -> None:
-    [problem] = examined(200, Logs(BROKEN), fed=["pg-2"])
-    assert (problem.kind, problem.node) == ("not-yaml", "pg-3")
+    [problem] = examined(200, Logs(BROKEN), fed=["pg-2"], silent="pg-3")
+    assert (problem.kind, problem.node) == ("patroni-stopped", "pg-3")
 
 
 def why(cluster: Cluster | None, printed: str, etcd: Etcd | None = None) -> list[Problem]:
@@ -147,7 +150,7 @@ def test_members_that_nobody_leads_say_why_in_their_logs() -> None:
 
 
 def test_patroni_that_answers_nowhere_says_why_in_its_log() -> None:
-    assert {(problem.kind, problem.is_permanent) for problem in why(None, BROKEN)} == {("not-yaml", True)}
+    assert {(problem.kind, problem.is_permanent) for problem in why(None, BROKEN)} == {("patroni-stopped", True)}
 
 
 def test_etcd_that_refuses_everybody_is_the_cause_of_all_else() -> None:
@@ -169,3 +172,46 @@ def test_cluster_without_a_leader_says_that_it_cannot_read_the_logs() -> None:
     headless = Cluster("17-main", tuple(Member(name, "replica", "running") for name in TOPOLOGY.postgres))
     problems = why(headless, f"unit active enabled\n{NOW}setting log.level ERROR\n")
     assert any("can't be read: log.level is ERROR" in problem.text for problem in problems)
+
+
+def test_patroni_that_answers_outside_its_failed_unit_is_not_called_stopped() -> None:
+    assert examined(200, Logs(BROKEN), fed=["pg-2"]) == []
+
+
+@pytest.mark.parametrize("listed", [2, 3], ids=["not listed", "listed"])
+def test_node_that_accepts_writes_beside_the_leader_is_named_although_its_patroni_is_gone(listed: int) -> None:
+    members = (*STREAMING.members[:2], Member("pg-3", "replica", "running", 3))
+    problems = why(Cluster(TOPOLOGY.scope, members[:listed]), "unit failed enabled\nsetting in_recovery f\n")
+    assert [problem.node for problem in problems if problem.kind == "second-primary"] == ["pg-3"]
+
+
+def test_nodes_that_do_not_answer_stay_in_the_result() -> None:
+    class TwoMembers(SmallEtcd):
+        def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = 0) -> dict[str, Any]:
+            if node == "e3":
+                raise EtcdUnreachableError(node, "timed out")
+            return super()._ask(node, call, body)
+
+    nodes = scripted_lab.lab({"e3": (None, "", ""), "pg-3": (None, "", "")}).nodes
+    patroni = SimpleNamespace(node_status=lambda _: None, refusal=lambda *_: None, config=lambda *_: {})
+    cluster, states = Cluster(TOPOLOGY.scope, STREAMING.members[:2]), dict.fromkeys(TOPOLOGY.names, "running")
+    problems = diagnose(cluster, cast(Patroni, patroni), TwoMembers(), nodes, states, TOPOLOGY)
+    assert [(problem.kind, problem.node) for problem in problems] == [("node-silent", "e3"), ("node-silent", "pg-3")]
+
+
+@pytest.mark.parametrize(("state", "is_advised"), [("streaming", True), ("start failed", False)])
+def test_pending_restart_is_not_advised_while_another_member_does_not_start(state: str, is_advised: bool) -> None:
+    members = Member("pg-1", "leader", "running", pending_restart=True), Member("pg-2", "replica", state)
+    [warning] = pending_restarts(scripted_lab.lab(), Cluster(TOPOLOGY.scope, members), [], ())
+    assert ("patronictl restart" in str(warning)) is is_advised
+
+
+@pytest.mark.parametrize(("refusing", "named"), [(["pg-3"], ["pg-3"]), (TOPOLOGY.postgres, [])])
+def test_replica_that_refuses_a_client_of_the_leader_is_named(refusing: Sequence[str], named: list[str]) -> None:
+    def query(node: str, sql: str, timeout: float) -> tuple[list[str], list[str]]:
+        if node in refusing:
+            raise PostgresUnreachableError(node, "no pg_hba.conf entry")
+        return [], []
+
+    warnings = pending_restarts(scripted_lab.lab(postgres=SimpleNamespace(query=query)), STREAMING, [], TOPOLOGY.names)
+    assert [warning.node for warning in warnings if "pg_hba.conf" in warning.text] == named

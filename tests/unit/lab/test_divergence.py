@@ -235,7 +235,9 @@ def test_system_identifier_outweighs_a_log_line(system_id: str, kind: str) -> No
 @pytest.mark.parametrize("line", ["", "ERROR: Exception when working with leader"])
 def test_running_patroni_that_is_not_listed_points_to_its_journal(line: str) -> None:
     problem = diagnose_unlisted(report_with(line))
-    assert_problem(problem, "not-listed", "", False, "its Patroni runs, *etcd", "journalctl -u patroni@17-main *")
+    assert_problem(
+        problem, "not-listed", "", False, "its Patroni runs, *not list it", "journalctl -u patroni@17-main *"
+    )
 
 
 @pytest.mark.parametrize("line", [NO_ETCD, NO_MEMORY, "ERROR: Exception when working with leader"])
@@ -251,12 +253,12 @@ def test_error_from_before_patronis_restart_is_not_the_cause(line: str) -> None:
     assert (problem.kind, problem.line) == ("not-following", "")
 
 
-def test_known_line_is_used_while_there_is_a_leader() -> None:
+def test_fatal_line_is_quoted_while_there_is_a_leader() -> None:
     report = report_with(
         "CRITICAL: Can't start; there is already a node named 'pg-2'", active="failed", enabled="enabled"
     )
     for problem in (diagnose(report), diagnose_unlisted(report), diagnose_unlisted(replace(report, control={}))):
-        assert problem and problem.kind == "name-taken"
+        assert problem and "already a node named" in problem.line
 
 
 def test_unit_and_file_are_named_after_the_instance() -> None:

@@ -32,7 +32,7 @@ class RecoveringCluster(patroni.Patroni):
 
 @pytest.fixture
 def cluster(monkeypatch: pytest.MonkeyPatch) -> RecoveringCluster:
-    monkeypatch.setattr(patroni, "bridge_is_up", lambda topology: True)
+    monkeypatch.setattr(patroni, "may_send", lambda topology: True)
     return RecoveringCluster(load_topology("test-unit"))
 
 

@@ -26,16 +26,8 @@ def why(*lines: str, active: str = "failed", age: float = 3, started: float = 60
 @pytest.mark.parametrize(
     ("kind", "line"),
     [
-        ("not-yaml", '  in "/etc/patroni/17-main.yml", line 143, column 1'),
         ("port-taken", "OSError: [Errno 98] Address already in use"),
-        ("no-address", "OSError: [Errno 99] Cannot assign requested address"),
         ("file-closed", "PermissionError: [Errno 13] Permission denied: '/etc/patroni/17-main.yml'"),
-        ("name-taken", "2026-12-23 21:21:01,663 CRITICAL: Can't start; there is already a node named 'pg-1' running"),
-        (
-            "no-dcs",
-            "patroni.exceptions.PatroniFatalException: Can not find suitable configuration of distributed "
-            "configuration store",
-        ),
         (
             "other-system",
             "2026-12-23 21:21:01,663 CRITICAL: system ID mismatch, node pg-1 belongs to a different cluster: 1 != 2",
@@ -98,9 +90,20 @@ def test_client_that_may_not_log_in_is_no_reason() -> None:
     assert problem is None or not problem.remedy
 
 
-def test_unknown_error_is_quoted_as_it_is() -> None:
-    problem = why("KeyError: 'scope'", '  File "/usr/lib/python3/dist-packages/patroni/dcs/__init__.py", line 1504')
-    assert problem is not None and problem.line == "KeyError: 'scope'" and problem.kind == "patroni-stopped"
+@pytest.mark.parametrize(
+    "line",
+    [
+        "KeyError: 'scope'",
+        "socket.gaierror: [Errno -2] Name or service not known",
+        "etcd.EtcdConnectionFailed: No more machines in the cluster",
+        "CRITICAL: Can't start; there is already a node named 'pg-1' running",
+        "Config is empty.",
+        "patroni@17-main.service: Failed at step EXEC spawning /usr/bin/patron: No such file or directory",
+    ],
+)
+def test_last_fatal_line_is_quoted_whatever_it_is_called(line: str) -> None:
+    problem = why(line, '  File "/usr/lib/python3/dist-packages/patroni/dcs/__init__.py", line 1504')
+    assert problem is not None and problem.line == line and problem.kind == "patroni-stopped"
 
 
 def test_last_start_and_last_moments_are_what_counts() -> None:
@@ -158,4 +161,4 @@ def test_earlier_error_is_not_why_patroni_exited() -> None:
 
 
 def test_error_of_the_previous_start_is_over_once_patroni_runs() -> None:
-    assert why('  in "/etc/patroni/17-main.yml", line 3', active="active", age=10, started=5) is None
+    assert why("OSError: [Errno 98] Address already in use", active="active", age=10, started=5) is None

@@ -115,3 +115,26 @@ def test_leader_that_is_not_to_be_asked_is_not_waited_for() -> None:
 def test_refusal_is_told_rather_than_silence() -> None:
     with pytest.raises(PatroniRefusedError):
         PartitionedCluster({"pg-1": "refused"}, {}).cluster()
+
+
+@pytest.mark.parametrize(
+    ("name", "api_host", "postgres_host", "answers"),
+    [
+        pytest.param("pg-2", "pg-2", "pg-1", True, id="copied address"),
+        pytest.param("pg-2", "pg-1", "pg-1", False, id="copied addresses, and frozen"),
+        pytest.param("pg-1", "pg-2", "pg-2", True, id="copied name"),
+        pytest.param("alpha", "pg-1", "pg-1", True, id="nothing is its own"),
+    ],
+)
+def test_member_is_found_where_it_runs(name: str, api_host: str, postgres_host: str, answers: bool) -> None:
+    topology = load_topology("test-unit")
+    addresses = {"api_url": f"http://{api_host}:8008/patroni", "host": topology.node(postgres_host).address}
+
+    class OneMember(Patroni):
+        def _request(self, *_: Any) -> httpx.Response:
+            return httpx.Response(200, json={"members": [{"name": name, "role": "leader", **addresses}]})
+
+        def node_status(self, node: str, timeout: float = 1) -> dict[str, Any] | None:
+            return {"patroni": {"name": name}} if node == "pg-2" and answers else None
+
+    assert OneMember(topology).leader() == "pg-2"

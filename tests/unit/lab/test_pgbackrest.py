@@ -72,3 +72,10 @@ def test_configuration_is_read_as_pgbackrest_reads_it() -> None:
 )
 def test_last_restore_is_read_from_the_history(history: str, timeline: int) -> None:
     assert restored_onto(history) == timeline
+
+
+def test_repository_that_cannot_be_read_is_not_one_without_backups() -> None:
+    repository = {"status": {"code": 99, "message": "[FileOpenError] unable to load info file:\nPermission denied"}}
+    info = [{"name": "main", "backup": [], "repo": [repository], "status": {"code": 99, "message": "other"}}]
+    with pytest.raises(BackupInfoUnreadableError, match="Permission denied"):
+        parse_info(json.dumps(info))

@@ -20,6 +20,7 @@ from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import (
+    Facts,
     list_installed,
     on_cell,
     postgres_cell,
@@ -147,10 +148,15 @@ def config(lab: Lab) -> Findings:
 def replication(lab: Lab) -> Findings:
     """Check that the replication role exists, may replicate, and accepts the password of every other node."""
     facts = yield from probe(
-        lab, lab.topology.postgres, config=f"cat {lab.topology.patroni_config}", roles=_psql(_ROLES)
+        lab,
+        lab.topology.postgres,
+        config=f"cat {lab.topology.patroni_config}",
+        roles=_psql(_ROLES),
+        socket="ls /run/postgresql/.s.PGSQL.*",
     )
     primary = _primary({node: fact["roles"] for node, fact in facts.items()})
     if primary is None:
+        _require_roles(facts)
         observed = tr("no PostgreSQL accepts writes")
         expectation = tr("a PostgreSQL that does, to create the role there")
         hint = tr("Does PostgreSQL run on the first node?")
@@ -164,6 +170,7 @@ def replication(lab: Lab) -> Findings:
     login = login or "replicator"
     expected = f"create user {login} replication password '…'"
     if login not in roles:
+        _require_roles(facts)
         observed = tr("there is no role {login}", login=login)
         hint = tr("Which role do the replicas log in with?")
         remedy = tr("Its name and password are in {file}, under authentication.", file=lab.topology.patroni_config)
@@ -181,6 +188,13 @@ def replication(lab: Lab) -> Findings:
 
 
 _ROLES = "select pg_is_in_recovery(); select rolname, rolreplication, rolcanlogin from pg_roles where rolname !~ '^pg_'"
+
+
+def _require_roles(facts: dict[str, Facts]) -> None:
+    """Raise if a PostgreSQL that has a socket could not be queried: it may be the primary, and have the role."""
+    for fact in facts.values():
+        if fact["socket"] or fact["roles"]:
+            fact.require("roles")
 
 
 def _psql(sql: str) -> str:

@@ -28,6 +28,7 @@ from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.course.challenges.state import require_no_challenge
+from labhelpers.course.changes import describe_changes
 from labhelpers.incidents import HealReport, Incident
 from labhelpers.jupyter.widgets.display import NotebookCanvas, draw_widget, escape
 from labhelpers.jupyter.widgets.panel.chart import PanelChart
@@ -142,6 +143,8 @@ class Panel:
         require_no_challenge(self.lab)
         ensure_up_after_reboot(self.lab, progress)
         report = incidents.heal(self.lab, progress=progress)
+        if report.has_warnings or not report.ok:
+            report.changes = describe_changes(self.lab)
         self._message = "<br>".join(escape(sentence) for sentence in report.sentences)
         return report
 

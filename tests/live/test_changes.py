@@ -1,0 +1,97 @@
+"""Changes of the configuration on real nodes are listed, and obstacles to a failover are found."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+
+import pytest
+
+from labhelpers import incidents
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.changes import describe_changes, note_passed_chapter
+from labhelpers.lab import exam
+from labhelpers.lab.configuration.baseline import record_baseline
+from labhelpers.lab.lab import Lab
+from labhelpers.lifecycle.status import lab_status
+from tests.support.cluster_lab import cluster_lab, replica_of
+
+pytestmark = pytest.mark.live
+
+
+@pytest.fixture
+def lab() -> Iterator[Lab]:
+    with closing(cluster_lab()) as lab:
+        assert incidents.heal(lab).ok
+        record_baseline(lab)
+        yield lab
+
+
+@contextmanager
+def changed(lab: Lab, node: str, change: str, undo: str) -> Iterator[None]:
+    topology = lab.topology
+    names = f"file={topology.patroni_config} data={topology.data_directory} unit={topology.patroni_unit}\n"
+    lab.nodes[node].run(names + change)
+    try:
+        yield
+    finally:
+        lab.nodes[node].run(names + undo)
+
+
+def test_switchover_is_no_change(lab: Lab) -> None:
+    lab.patroni.switchover(replica_of(lab))
+    lab.patroni.wait_for_healthy()
+    assert describe_changes(lab) == []
+
+
+@pytest.mark.parametrize(
+    ("change", "undo", "text"),
+    [
+        ("echo '[' >>$file", "sed -i '$d' $file", "added `[`"),
+        ("sed -i s/rep-pass/hunter/ $file", "sed -i s/hunter/rep-pass/ $file", "replication.password *** → ***"),
+        ("chgrp root $data", "chgrp postgres $data", "→ postgres:root"),
+        (
+            "cd /run/systemd/system; mkdir $unit.service.d; echo User=x >$unit.service.d/x.conf",
+            "rm -r /run/systemd/system/$unit.service.d",
+            "x.conf: added `User=x`",
+        ),
+    ],
+    ids=["not YAML", "password", "owner", "drop-in"],
+)
+def test_change_is_one_line_except_in_a_shift(lab: Lab, change: str, undo: str, text: str) -> None:
+    with changed(lab, "pg-3", change, undo):
+        _, line = describe_changes(lab)
+        with exam.serving(lab.paths, exam=False):
+            assert describe_changes(lab) == []
+    assert line.startswith("  pg-3 /") and text in line
+    assert "rep-pass" not in lab.paths.baseline.read_text(encoding="utf-8")
+
+
+def test_without_a_baseline_the_chapters_check_the_files_until_one_has_passed(lab: Lab) -> None:
+    lab.paths.baseline.unlink()
+    with changed(lab, "pg-3", "echo 'name: x' >>$file", "sed -i '$d' $file"):
+        assert "  pg-3: name: x (expected: name: pg-3)" in describe_changes(lab)
+    note_passed_chapter(lab)
+    assert lab.paths.baseline.exists()
+
+
+def test_firewall_between_members_is_a_warning_and_no_good_state(lab: Lab) -> None:
+    rule = f"ip saddr {lab.topology.node('pg-1').address} tcp dport 8008 reject"
+    block = f"nft 'table ip test {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}'"
+    lab.paths.baseline.unlink()
+    with changed(lab, "pg-3", block, "nft delete table ip test"):
+        [problem] = lab_status(lab.topology).problems
+        note_passed_chapter(lab)
+    assert problem.node == "pg-3" and problem.is_warning and "reached from pg-1," in problem.text
+    assert not lab.paths.baseline.exists()
+
+
+def test_unit_beside_a_patroni_that_was_started_by_hand_is_not_repaired(lab: Lab) -> None:
+    node = replica_of(lab)
+    by_hand = "systemctl stop $unit; systemd-run -Gq -u by-hand -p User=postgres -p KillMode=process patroni $file"
+    with changed(lab, node, by_hand, "systemctl stop by-hand; systemctl restart $unit"):
+        wait_until(lambda: lab.patroni.node_status(node), goal="Patroni", timeout=30)
+        lab.patroni.wait_for_healthy()
+        report = incidents.heal(lab)
+    assert not report.repaired and "is not the process of" in str(report)
+    lab.patroni.wait_for_healthy()
