@@ -50,6 +50,7 @@ def diagnose(
     """
     if cluster is None:
         return _why_no_cluster(etcd, nodes, states, topology)
+    cluster = _without_former_names(cluster, patroni)
     problems = why_etcd_fails(etcd, nodes, states, topology)
     problems += [paused(cluster)] if cluster.paused else []
     problems += _misnamed_members(cluster, topology)
@@ -80,6 +81,17 @@ def diagnose(
         return problems + [problem for problem in writable if not _sees_leader(patroni, problem.node or "")]
     problems += _why_leader_fails(leader, running, patroni, nodes, topology)
     return problems + _why_not_all_follow(cluster, leader, by_node, running, patroni, nodes, topology)
+
+
+def _without_former_names(cluster: Cluster, patroni: Patroni) -> Cluster:
+    """Leave out the entry that a renamed replica has in the DCS under its former name, until that key expires."""
+
+    def is_current(member: Member) -> bool:
+        if member.is_leader or sum(other.node == member.node for other in cluster.members) == 1:
+            return True
+        return bool(member.name == (patroni.node_status(member.node) or {}).get("patroni", {}).get("name", member.node))
+
+    return replace(cluster, members=tuple(filter(is_current, cluster.members)))
 
 
 def _sees_leader(patroni: Patroni, node: str) -> bool:

@@ -303,7 +303,10 @@ def _unreachable_problem(
         text = tr("etcd starts again and again, or waits for the other members")
     else:
         text = tr("etcd does not run ({active})", active=report.active or "?")
-    return Problem("etcd-down", node, text, log, report.line, remedy="systemctl restart etcd", endangers_failover=True)
+    remedy = "systemctl restart etcd"
+    if report.active == "failed" and report.line:
+        remedy = tr("correct what this line names, then: systemctl restart {unit}", unit="etcd")
+    return Problem("etcd-down", node, text, log, report.line, remedy, endangers_failover=True)
 
 
 def _separate_cluster_problem(node: str, topology: Topology) -> Problem:

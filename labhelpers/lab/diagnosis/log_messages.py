@@ -46,7 +46,7 @@ LOG_PATTERNS = (
     ),
     LogPattern(
         "file-closed", re.compile("PermissionError: .*Permission denied: '"),
-        LazyText("Patroni runs as postgres and may not read a file"),
+        LazyText("Patroni runs as postgres and may not access a file"),
         LazyText("give the file back (chown postgres), then: systemctl restart {unit}"),
     ),
     LogPattern(
@@ -104,8 +104,11 @@ LOG_PATTERNS = (
     ),
     LogPattern(
         "no-valid-data", re.compile("data dir for the cluster is not empty|exists but is not empty"),
-        LazyText("its data directory is not empty, but holds no valid data"),
-        LazyText("move its data directory away; Patroni then copies the leader"),
+        LazyText("Patroni does not recognize the content of its data directory"),
+        LazyText(
+            "check data_dir and bin_dir in {file}. Only if both are right, move the data directory away: Patroni then "
+            "copies the leader"
+        ),
     ),
     LogPattern(
         "waits-for-bootstrap", re.compile("waiting for (standby_)?leader to bootstrap"),

@@ -215,3 +215,8 @@ def test_replica_that_refuses_a_client_of_the_leader_is_named(refusing: Sequence
 
     warnings = pending_restarts(scripted_lab.lab(postgres=SimpleNamespace(query=query)), STREAMING, [], TOPOLOGY.names)
     assert [warning.node for warning in warnings if "pg_hba.conf" in warning.text] == named
+
+
+def test_key_under_a_members_former_name_says_nothing_about_its_node() -> None:
+    former = Member("alpha", "replica", "stopped", node="pg-3")
+    assert why(Cluster(TOPOLOGY.scope, (*STREAMING.members, former)), "unit active enabled\n") == []

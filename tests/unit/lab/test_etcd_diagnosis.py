@@ -193,3 +193,9 @@ def test_findings_of_etcd_as_a_whole_have_what_to_type() -> None:
     problems = why_etcd_fails(RecordedEtcd(errors=[NO_SPACE]), Nodes({}), RUNNING, TOPOLOGY)
     [finding] = etcd_wide_findings(scripted_lab.lab(), problems)
     assert finding.key == "etcd-full" and "alarm disarm" in finding.command
+
+
+def test_warning_with_which_etcd_rejects_a_setting_is_quoted_once_it_has_failed() -> None:
+    line = 'log {"level": "warn", "msg": "failed to verify flags", "error": "invalid value"}'
+    assert read(f"active failed\n{line}").line == "failed to verify flags: invalid value"
+    assert not read(f"active active\n{line}").line
