@@ -119,6 +119,7 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
         standing_by = {member.node for other in others if is_standby or other.is_standby for member in other.members}
         moved = [node for node in running if node in standing_by and patroni.runs_another(node)]
         problems = [problem for problem in problems if problem.node not in moved]
+        running = [node for node in running if node not in moved]
         if cluster:
             problems = _missing_leader(cluster, problems) + problems + pending_restarts(lab, cluster, problems, running)
     return LabStatus(
