@@ -48,6 +48,9 @@ CommandResult = tuple[int, str, str]
 """A command's exit status, standard output and standard error."""
 HistoryEntry = tuple[int, int, str]
 """One line of a timeline history file: the parent timeline, the LSN at which it ended, and the reason."""
+Branch = tuple[int, str, float]
+"""The identity of a timeline: its number, and the member and time of the promotion that began it. The number is not
+enough, since two members that are promoted without knowing of each other choose the same one."""
 
 
 class ConnectionLostError(Exception):
@@ -99,6 +102,8 @@ class Server:
         self.follows = ""
         self.timeline, self.lsn = 1, START_LSN
         self.history: tuple[HistoryEntry, ...] = ()
+        self.branches: tuple[Branch, ...] = ((1, "", 0.0),)
+        """The identity of each timeline in ``history``, and last that of the current one."""
         self.standby_names = ""
         self.senders: dict[str, WalSender] = {}
         """The connected standbys by name, in the order of their slots."""
@@ -134,6 +139,7 @@ class Server:
         """
         forks = [START_LSN - RECORD_BYTES * (of - number) for number in range(of)]
         self.history = tuple((number, forks[number], "no recovery target specified") for number in range(1, timeline))
+        self.branches = tuple((number, "", 0.0) for number in range(1, timeline + 1))
         self.timeline = self._checkpoint_timeline = timeline
         self.lsn, self.bytes_behind = START_LSN - bytes_behind, bytes_behind
 
@@ -231,6 +237,7 @@ class Server:
         if self.standby:
             self.history = (*self.history, (self.timeline, self.lsn, "no recovery target specified"))
             self.timeline += 1
+            self.branches = (*self.branches, (self.timeline, self.name, self.scheduler.now))
             self.standby, self.state, self.follows = False, "in production", ""
             self.senders.clear()
         return None
@@ -341,6 +348,7 @@ class Server:
         while self._reaches(source):
             if self.scheduler.now >= finish_at:
                 self.timeline, self.lsn, self.history = source.timeline, source.lsn, source.history
+                self.branches = source.branches
                 self.state, self.empty, self.replay_backlog = "shut down in recovery", False, 0
                 return 0, "", ""
             self.scheduler.sleep(min(1.0, finish_at - self.scheduler.now))
@@ -366,6 +374,7 @@ class Server:
         self.replay_backlog += missing_bytes
         self._replay()
         self.timeline, self.history, self._upstream = source.timeline, source.history, source.name
+        self.branches = source.branches
         source._confirm(self)
 
     def _waits_to_reconnect(self, source: Server) -> bool:
@@ -403,13 +412,13 @@ class Server:
         Args:
             source: The server to follow.
         """
-        end = source.lsn if self.timeline == source.timeline else source.timeline_ends.get(self.timeline, 0)
-        return self.lsn > end
+        branch = self.branches[-1]
+        return self.lsn > (source.lsn if branch == source.branches[-1] else source.branch_ends.get(branch, 0))
 
     @property
-    def timeline_ends(self) -> dict[int, int]:
+    def branch_ends(self) -> dict[Branch, int]:
         """The last LSN that the server has on each timeline."""
-        return {timeline: lsn for timeline, lsn, _ in self.history} | {self.timeline: self.lsn}
+        return dict(zip(self.branches, (*(lsn for _, lsn, _ in self.history), self.lsn), strict=True))
 
     def _deliver(self) -> None:
         for other in self.servers.values():

@@ -17,7 +17,7 @@ from labhelpers.simulation.engine.dcs.kubernetes import SimulatedKubernetes
 from labhelpers.simulation.engine.haproxy import HAProxy
 from labhelpers.simulation.engine.network import DELAY_SECONDS, Network, address, host
 from labhelpers.simulation.engine.node import SimulatedNode, member_data
-from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM
+from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM, Branch
 from labhelpers.simulation.engine.scheduler import START, Scheduler
 from labhelpers.simulation.model import (
     CLIENT,
@@ -95,7 +95,7 @@ class World:
         self.observers: list[Callable[[], None]] = []
         """Functions that are called each time that the clients try to commit."""
         self.origin = START
-        self._commits: list[tuple[int, int]] = []
+        self._commits: list[tuple[Branch, int]] = []
         """The timeline and LSN of each acknowledged commit."""
         try:
             self._begin(seed)
@@ -289,7 +289,7 @@ class World:
                 server.lsn += int(server.writes_per_second * COMMIT_EVERY_SECONDS)
             if not server.standby and self._has_clients(name) and (position := server.commit()):
                 self.acknowledged[name].append(self.scheduler.now)
-                self._commits.append((server.timeline, position))
+                self._commits.append((server.branches[-1], position))
             elif server.up:
                 server.replicate()
         for observer in self.observers:
@@ -304,7 +304,7 @@ class World:
         for server in self.servers.values():
             if server.writable and not server.waits_for_standbys:
                 server.lsn += RECORD_BYTES
-                self._commits.append((server.timeline, server.lsn))
+                self._commits.append((server.branches[-1], server.lsn))
 
     def lost(self, member: str) -> int:
         """Return the number of acknowledged commits that a member does not have.
@@ -312,9 +312,9 @@ class World:
         Args:
             member: The member's name.
         """
-        ends = self.servers[member].timeline_ends
+        ends = self.servers[member].branch_ends
         unflushed = sum(server.unflushed_commits for server in self.servers.values())
-        return unflushed + sum(lsn > ends.get(timeline, 0) for timeline, lsn in self._commits)
+        return unflushed + sum(lsn > ends.get(branch, 0) for branch, lsn in self._commits)
 
     def could_lead(self) -> tuple[str, ...]:
         """Return the members that run, reach the DCS's majority, may be promoted and have every acknowledged commit."""
