@@ -339,7 +339,9 @@ class SimulateJson(SimulatedResultsJson):
         caveats: Objects of the class ``labhelpers.simulation.sources.deployment.Caveat``.
         corrections: Objects of the class ``labhelpers.simulation.spec.clamping.Correction``.
         not_simulated: The parts of the configuration that the simulation ignores.
-        surprises: The findings; empty with ``--against``, ``--tell`` and ``--recommend``.
+        ignored: The keys that Patroni ignores, such as misspelt ones, as objects of the class
+            ``labhelpers.simulation.sources.keys.KeyReport``.
+        surprises: The findings; empty with ``--against`` and ``--tell``.
         gate: With ``--rto`` or ``--rpo``, the verdict.
         recommendation: With ``--recommend``, the smallest change that meets the objectives.
         against: The same scenarios with the other configuration.
@@ -358,6 +360,7 @@ class SimulateJson(SimulatedResultsJson):
     caveats: Sequence[object]
     corrections: Sequence[object]
     not_simulated: list[str]
+    ignored: Sequence[object]
     surprises: list[SurpriseJson]
     gate: NotRequired[GateJson]
     recommendation: NotRequired[SettingsChangeJson]
@@ -369,11 +372,12 @@ class GateJson(TypedDict):
     """The verdict on a simulated cluster.
 
     Attributes:
-        passed: True if the objectives are met, there is no split brain, and no simulation has failed.
+        passed: True if there are neither misses nor unknowns.
         rto_seconds: The longest acceptable outage.
         rpo_seconds: The longest acceptable period of lost commits.
         scenarios: The scenarios to which these apply.
         misses: Objects of the class ``labhelpers.simulation.advice.objectives.Miss``.
+        unknowns: If nothing is missed, objects of the class ``labhelpers.simulation.advice.unknowns.Unknown``.
     """
 
     passed: bool
@@ -381,22 +385,31 @@ class GateJson(TypedDict):
     rpo_seconds: float
     scenarios: list[str]
     misses: Sequence[object]
+    unknowns: Sequence[object]
 
 
 class SettingsChangeJson(SimulatedResultsJson):
     """A change of settings, and the simulated results after it.
 
     Attributes:
-        exists: False if no change was found; the other fields are then empty.
+        exists: False if no change was found; all other fields but ``protected`` are then empty.
+        protected: If none was found, the settings that only ``--allow`` lets the search weaken.
+        preconditions: What must be true before the change is made, as translated sentences.
         dynamic: The new values in the dynamic configuration, by dotted path.
         local: The new values in each member's file, by dotted path.
+        manifest: The new values in an operator's manifest, by dotted path.
         command: The ``patronictl`` command that sets the dynamic values.
+        price: What gets worse, as translated sentences.
     """
 
     exists: bool
+    protected: list[str]
+    preconditions: list[str]
     dynamic: dict[str, int | bool | str]
     local: dict[str, int | bool | str]
+    manifest: dict[str, int | bool | str]
     command: str
+    price: list[str]
 
 
 class SurpriseJson(TypedDict):
@@ -406,13 +419,13 @@ class SurpriseJson(TypedDict):
         kind: See ``labhelpers.simulation.report.results.Surprise``.
         text: The translated explanation.
         faults: The scenarios that show it.
-        remedy: The change with which they no longer do. Its ``faults`` are the scenarios in which it helps.
+        settings: The settings that bear on it.
     """
 
     kind: str
     text: str
     faults: list[str]
-    remedy: SettingsChangeJson
+    settings: list[str]
 
 
 class ScenarioJson(TypedDict):
@@ -420,6 +433,7 @@ class ScenarioJson(TypedDict):
 
     Attributes:
         name: The name that ``--tell`` accepts.
+        aliases: The names of the scenarios that are the same faults on this topology.
         title: The scenario's translated title.
         failure: The error message if the simulation itself failed, otherwise empty.
         worst_outage_seconds: The figure that ``--rto`` judges.
@@ -429,6 +443,7 @@ class ScenarioJson(TypedDict):
     """
 
     name: str
+    aliases: list[str]
     title: str
     failure: str
     worst_outage_seconds: float

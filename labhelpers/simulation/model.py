@@ -197,7 +197,12 @@ class SimulatedCluster:
                     )
                 )
         if self.settings.get("standby_cluster"):
-            raise NotSimulatedError(tr("A standby cluster is not simulated: take standby_cluster out of the settings."))
+            raise NotSimulatedError(
+                tr(
+                    "A standby cluster is not simulated. Remove standby_cluster in a copy of the settings only: on the "
+                    "real cluster, that promotes it."
+                )
+            )
 
     @property
     def machines(self) -> tuple[str, ...]:

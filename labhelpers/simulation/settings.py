@@ -197,6 +197,21 @@ def watchdog_mode(watchdog: Mapping[str, Any]) -> str:
         return parse_mode(watchdog.get("mode", "automatic"))
 
 
+def watchdog_timeout(watchdog: Mapping[str, Any], ttl: int) -> int:
+    """Return the seconds without a keepalive after which the watchdog resets the leader's machine.
+
+    Args:
+        watchdog: The ``watchdog`` section of a member's configuration, which may be empty.
+        ttl: Patroni's ``ttl``.
+    """
+    _config_class()
+    from patroni.watchdog.base import WatchdogConfig
+
+    config: Any = {"watchdog": watchdog, "ttl": ttl, "loop_wait": 0}
+    with _silence("patroni.watchdog.base"):
+        return WatchdogConfig(config).timeout
+
+
 def is_on(value: Any) -> bool:
     """Return whether Patroni reads a value as true.
 
@@ -305,6 +320,18 @@ def parameter_names() -> tuple[frozenset[str], frozenset[str]]:
     from patroni.postgresql.validator import parameters, recovery_parameters
 
     return frozenset(map(str.lower, parameters)), frozenset(map(str.lower, recovery_parameters))
+
+
+def is_default_parameter(name: str, value: object) -> bool:
+    """Return whether Patroni would give a PostgreSQL parameter this value anyway.
+
+    Args:
+        name: The parameter's name.
+        value: Its configured value.
+    """
+    defaults = _config_class().get_default_config()["postgresql"]["parameters"]
+    text = "on" if value is True else "hot_standby" if value == "replica" else str(value)  # Patroni's spellings
+    return name in defaults and text == str(defaults[name])
 
 
 @cache

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from patroni.version import __version__
 
-from labhelpers.simulation import Durations, HealthCheck, SimulatedCluster
+from labhelpers.simulation import Durations, Fault, HealthCheck, InitialState, SimulatedCluster, simulate
 from labhelpers.simulation.outcomes import OutcomeSummary
 from labhelpers.simulation.report.pool import Simulator
 from labhelpers.simulation.report.results import ScenarioResult, surprises
@@ -157,3 +157,16 @@ def test_the_limit_comes_with_a_run_that_exceeds_it(scenario: str, seconds: rang
 def test_with_failsafe_mode_no_dcs_outage_is_too_long() -> None:
     limit = result(configured(failsafe_mode=True), "longest-dcs-outage", runs=1).limit
     assert limit and limit.is_lower_bound
+
+
+def test_etcd_loses_its_majority_without_the_machines_that_it_shares() -> None:
+    cluster = replace(configured(failsafe_mode=True), etcd=NAMES)
+    assert effect(cluster, "dcs-majority-lost", runs=1).kind == "steady"
+    assert effect(cluster, "machine-majority-lost", runs=1).outage is None
+
+
+def test_a_commit_stays_lost_when_another_member_reuses_its_timeline_number() -> None:
+    cluster = SimulatedCluster({"a": {}, "b": {}}, ("a", "b", "e3"))
+    faults = [Fault("power-cut", ("a",), until=100), Fault("power-cut", ("b",), at=80)]
+    trace = simulate(cluster, faults, InitialState("a"), watch_seconds=220)
+    assert trace.outcome.lost >= len(trace.acknowledged["b"]) > 0

@@ -37,7 +37,7 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
     tr(
         "Patroni's own code runs on virtual time, with your settings: there is no lab, and nothing is "
         "touched. SOURCE is a member's configuration file or directory, or one for each member; a file of PATRONI_* "
-        "variables; a Compose file; a manifest of Zalando's or Crunchy Data's operator; what `patronictl "
+        "variables; a Compose file; a manifest of Zalando's, Crunchy Data's or Percona's operator; what `patronictl "
         "show-config` prints; or the address of a member's REST API, which is only read. Passwords in them "
         "are neither printed nor kept. What they do not say is assumed, and listed above the table."
     ),
@@ -90,6 +90,14 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
 )
 @click.option("--recommend", is_flag=True, help=tr("Search the smallest change that meets --rto and --rpo."))
 @click.option(
+    "--allow",
+    "allowed",
+    multiple=True,
+    type=click.Choice(["synchronous_mode", "synchronous_mode_strict", "synchronous_standby_names"]),
+    metavar="SETTING",
+    help=tr("Let --recommend weaken this setting, although it protects data."),
+)
+@click.option(
     "--runs",
     type=click.IntRange(1, MAX_RUNS),
     help=tr("How often each fault is simulated. Default: 8; with --rto, --rpo or --against, 16."),
@@ -111,6 +119,7 @@ def simulate(
     rpo: float | None,
     patterns: tuple[str, ...],
     recommend: bool,
+    allowed: tuple[str, ...],
     runs: int | None,
     seed: int,
     page: Path | None,
@@ -130,6 +139,8 @@ def simulate(
         raise UsageError(tr("--rto and --rpo go neither with --against nor with --tell."))
     if recommend and not has_objectives:
         raise UsageError(tr("--recommend needs an objective, such as --rto 30 --rpo 0."))
+    if allowed and not recommend:
+        raise UsageError(tr("--allow is for --recommend."))
     runs = runs or (RUNS if has_objectives or against else TABLE_RUNS)
     with Simulator(range(seed, seed + runs)) as simulator:
         from labhelpers.cli.simulate.runner import Report
@@ -147,5 +158,8 @@ def simulate(
         elif tell:
             report.tell(scenario_named(spec, tell))
         else:
-            report.table(scenarios, objectives_for(spec, rto, rpo, patterns) if has_objectives else None, recommend)
+            objectives = objectives_for(spec, rto, rpo, patterns) if has_objectives else None
+            report.table(scenarios, objectives)
+            if objectives and recommend:
+                report.recommend(objectives, allowed)
     click.get_current_context().exit(report.finish())

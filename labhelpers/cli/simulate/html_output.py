@@ -5,7 +5,7 @@ The page shows the outage of every run, and a chart of one typical run of each s
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import datetime
 from importlib.metadata import version
@@ -17,8 +17,7 @@ from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
 from labhelpers.recording.records import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
 from labhelpers.simulation import Trace
-from labhelpers.simulation.advice.remedies import Remedy
-from labhelpers.simulation.advice.verdict import Paragraph, remedy_text
+from labhelpers.simulation.advice.verdict import Paragraph
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.results import ScenarioResult, Surprise
 from labhelpers.simulation.report.scenarios import Scenario
@@ -58,7 +57,7 @@ def write_page(
     settings: EffectiveSettings,
     results: Sequence[ScenarioResult],
     *,
-    remedies: Mapping[Surprise, Remedy],
+    findings: Sequence[Surprise],
     advice: Sequence[Paragraph],
     sources: Sequence[str],
     seeds: range,
@@ -70,7 +69,7 @@ def write_page(
         spec: The simulated cluster.
         settings: The settings that Patroni effectively applies.
         results: The result of each scenario.
-        remedies: The findings, each with its remedy.
+        findings: The results that few users expect.
         advice: The verdict and the recommendation; empty if the user has given no objectives.
         sources: The names of the input, without passwords.
         seeds: The seeds of each scenario's runs.
@@ -85,10 +84,9 @@ def write_page(
         settings=settings,
         results=results,
         formatting=formatting,
-        remedy_text=remedy_text,
         preamble=preamble,
         strip_width=STRIP_WIDTH,
-        remedies=remedies,
+        findings=findings,
         advice=advice,
         sources=sources,
         seeds=seeds,

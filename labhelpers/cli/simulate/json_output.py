@@ -7,16 +7,18 @@ from dataclasses import asdict
 from importlib.metadata import version
 
 from labhelpers.common import schemas
-from labhelpers.simulation.advice.changes import Change, edit_config_command, is_local
+from labhelpers.simulation.advice.changes import edit_config_command, places_of
 from labhelpers.simulation.advice.objectives import Miss, Objectives
-from labhelpers.simulation.advice.remedies import Remedy
+from labhelpers.simulation.advice.preconditions import preconditions
+from labhelpers.simulation.advice.price import price
 from labhelpers.simulation.advice.search import Recommendation
+from labhelpers.simulation.advice.unknowns import Unknown
 from labhelpers.simulation.outcomes import OutcomeSummary
 from labhelpers.simulation.report.results import ScenarioResult, Surprise
 from labhelpers.simulation.spec.clamping import EffectiveSettings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2
 UNBOUNDED_SECONDS = 1e9
 """Stands for a time without a bound. JSON has no infinity, and ``null <= 30`` is true in jq and in JavaScript."""
 
@@ -45,6 +47,7 @@ def document(
         "caveats": spec.caveats,
         "corrections": settings.corrections,
         "not_simulated": list(spec.not_simulated),
+        "ignored": [report for report in spec.keys if report.status == "ignored"],
         "surprises": [],
         **results_document(results),
     }
@@ -71,6 +74,7 @@ def results_document(results: Sequence[ScenarioResult]) -> schemas.SimulatedResu
 def _scenario_document(result: ScenarioResult) -> schemas.ScenarioJson:
     return {
         "name": result.scenario.name,
+        "aliases": list(result.scenario.aliases),
         "title": result.scenario.title,
         "failure": result.failure,
         "worst_outage_seconds": _seconds(result.worst_outage_seconds),
@@ -95,51 +99,58 @@ def _seconds(seconds: float) -> float:
     return round(float(min(seconds, UNBOUNDED_SECONDS)), 2)
 
 
-def finding_document(spec: ClusterSpec, finding: Surprise, remedy: Remedy) -> schemas.SurpriseJson:
-    """Return a finding with its remedy.
+def finding_document(finding: Surprise) -> schemas.SurpriseJson:
+    """Return a finding with the settings that bear on it.
 
     Args:
-        spec: The simulated cluster.
         finding: The finding.
-        remedy: What the simulation of its remedies has shown.
     """
-    change = _change_document(spec, remedy.change, remedy.results)
-    return {"kind": finding.kind, "text": finding.text, "faults": list(finding.faults), "remedy": change}
+    return {
+        "kind": finding.kind,
+        "text": finding.text,
+        "faults": list(finding.faults),
+        "settings": list(finding.settings),
+    }
 
 
-def gate_document(objectives: Objectives, misses: Sequence[Miss]) -> schemas.GateJson:
+def gate_document(objectives: Objectives, misses: Sequence[Miss], unknowns: Sequence[Unknown]) -> schemas.GateJson:
     """Return the objectives and whether they are met.
 
     Args:
         objectives: The user's objectives.
         misses: Each way in which they are missed.
+        unknowns: What keeps objectives that are met from being confirmed.
     """
     return {
-        "passed": not misses,
+        "passed": not misses and not unknowns,
         "rto_seconds": _seconds(objectives.rto_seconds),
         "rpo_seconds": _seconds(objectives.rpo_seconds),
         "scenarios": list(objectives.scenarios),
         "misses": [asdict(miss) | {"seconds": _seconds(miss.seconds)} for miss in misses],
+        "unknowns": unknowns,
     }
 
 
-def recommendation_document(spec: ClusterSpec, recommendation: Recommendation) -> schemas.SettingsChangeJson:
+def recommendation_document(
+    spec: ClusterSpec, objectives: Objectives, recommendation: Recommendation
+) -> schemas.SettingsChangeJson:
     """Return the result of ``--recommend``.
 
     Args:
         spec: The cluster before the change.
+        objectives: The user's objectives.
         recommendation: The result of the search.
     """
-    return _change_document(spec, recommendation.change, recommendation.results)
-
-
-def _change_document(
-    spec: ClusterSpec, change: Change | None, results: Sequence[ScenarioResult]
-) -> schemas.SettingsChangeJson:
+    change = recommendation.change or {}
+    places = places_of(spec, change)
     return {
-        "exists": change is not None,
-        "dynamic": {path: value for path, value in (change or {}).items() if not is_local(spec, path)},
-        "local": {path: value for path, value in (change or {}).items() if is_local(spec, path)},
-        "command": edit_config_command(spec, change or {}),
-        **results_document(results),
+        "exists": recommendation.change is not None,
+        "protected": list(recommendation.protected),
+        "preconditions": list(preconditions(spec, objectives, change)) if change else [],
+        "dynamic": places.dynamic,
+        "local": places.local,
+        "manifest": places.manifest,
+        "command": edit_config_command(spec, change),
+        "price": price(spec, recommendation),
+        **results_document(recommendation.results),
     }

@@ -56,7 +56,8 @@ def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[st
     for value in values:
         name, _, nodes = value.partition("=")
         machines = tuple(filter(None, (node.strip() for node in nodes.split(","))))
-        if not re.fullmatch(r"\w[\w.-]*", name) or name in sites or not machines:
+        # With "cut-from" in a site's name, two scenarios could have the same name.
+        if not re.fullmatch(r"\w[\w.-]*", name) or name in sites or not machines or "cut-from" in name:
             raise UsageError(tr("{given!r} is not a site. One looks like this: paris=pg-1,e1", given=value))
         sites[name] = machines
     site_counts = Counter(node for site in sites.values() for node in set(site))
@@ -124,6 +125,12 @@ _OPTIONS = (
             ("--shutdown-time", "shutdown", tr("The time that a fast shutdown of PostgreSQL takes.")),
             ("--promotion-time", "promotion", tr("The time that a promotion takes.")),
         )
+    ),
+    click.option(
+        "--harmless",
+        multiple=True,
+        metavar="KEY",
+        help=tr("A key that is not simulated, and that you know not to change the verdict. It may contain *."),
     ),
     click.option("--cacert", type=EXISTING_FILE, metavar="FILE", help=tr("The CA certificate of the REST API.")),
     click.option("--cert", type=EXISTING_FILE, metavar="FILE", help=tr("A client certificate for the REST API.")),

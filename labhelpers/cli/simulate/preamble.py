@@ -95,8 +95,8 @@ def key_counts(spec: ClusterSpec) -> str:
     """
     counts = Counter(status for _, status in {(report.path, report.status) for report in spec.keys})
     return tr(
-        "Keys: {simulated} simulated, {irrelevant} without effect on a failover, {missing} not simulated, {ignored} "
-        "ignored by Patroni.",
+        "Keys: {simulated} simulated, {irrelevant} without effect on a failover if valid, {missing} not simulated, "
+        "{ignored} ignored by Patroni.",
         simulated=counts["simulated"],
         irrelevant=counts["irrelevant"],
         missing=counts["not-simulated"],

@@ -14,10 +14,11 @@ from labhelpers.common import schemas
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.advice.changes import Change, assignments
 from labhelpers.simulation.advice.objectives import Objectives
-from labhelpers.simulation.advice.remedies import Remedy, find_remedy
 from labhelpers.simulation.advice.search import recommend
-from labhelpers.simulation.advice.verdict import Paragraph, recommendation_paragraphs, remedy_text, verdict_paragraphs
+from labhelpers.simulation.advice.unknowns import find_unknowns
+from labhelpers.simulation.advice.verdict import Paragraph, recommendation_paragraphs, verdict_paragraphs
 from labhelpers.simulation.report.comparison import differences
+from labhelpers.simulation.report.formatting import settings_text
 from labhelpers.simulation.report.pool import Simulator, require_all
 from labhelpers.simulation.report.results import ScenarioResult, Surprise, surprises
 from labhelpers.simulation.report.scenarios import Scenario
@@ -52,37 +53,44 @@ class Report:
         self._sheet = None if as_json else text_output.Sheet(spec)
         self._results: list[ScenarioResult] = []
         self._compared: list[ScenarioResult] = []
-        self._remedies: dict[Surprise, Remedy] = {}
+        self._findings: list[Surprise] = []
         self._advice: list[Paragraph] = []
         self._document = json_output.document(spec, self._settings, simulator.seeds, [])
 
-    def table(self, scenarios: Sequence[Scenario], objectives: Objectives | None, recommends: bool) -> None:
-        """Report each scenario, the findings with their remedies, and the verdict.
+    def table(self, scenarios: Sequence[Scenario], objectives: Objectives | None) -> None:
+        """Report each scenario, the findings, and the verdict.
 
         Args:
             scenarios: The scenarios to simulate.
             objectives: The user's objectives, if any.
-            recommends: Search a change that meets the objectives, instead of a remedy for each finding.
         """
         spec, sheet = self._spec, self._sheet
         stream = self._simulator.results(spec, scenarios)
         self._results = (
             text_output.print_table(spec, self._settings, stream, self._simulator.seeds) if sheet else list(stream)
         )
-        for finding in () if recommends else surprises(self._results, self._settings.synchronous):
-            remedy = self._remedies[finding] = find_remedy(self._simulator, spec, finding)
-            self._document["surprises"].append(json_output.finding_document(spec, finding, remedy))
+        self._findings = list(surprises(self._results, self._settings.synchronous))
+        for finding in self._findings:
+            self._document["surprises"].append(json_output.finding_document(finding))
             if sheet:
                 sheet.line()
                 sheet.paragraph(f"{finding.text} ({', '.join(finding.faults)})", "! ")
-                sheet.paragraph(remedy_text(spec, remedy))
+                sheet.paragraph(settings_text(finding))
         if objectives:
-            self._document["gate"] = json_output.gate_document(objectives, list(objectives.misses(*self._results)))
-            self._advise(verdict_paragraphs(objectives, self._results))
-            if recommends and not any(result.failure for result in self._results):
-                self._recommend(objectives)
+            misses = list(objectives.misses(*self._results))
+            unknowns = [] if misses else list(find_unknowns(self._simulator, spec, objectives))
+            self._document["gate"] = json_output.gate_document(objectives, misses, unknowns)
+            self._advise(verdict_paragraphs(objectives, self._results, unknowns))
 
-    def _recommend(self, objectives: Objectives) -> None:
+    def recommend(self, objectives: Objectives, allowed: Sequence[str]) -> None:
+        """After ``table``, report a change that meets the objectives, unless a simulation has failed.
+
+        Args:
+            objectives: The user's objectives.
+            allowed: The settings that may be weakened although they protect data.
+        """
+        if any(result.failure for result in self._results):
+            return
         console, tried = Console(stderr=True, highlight=False, soft_wrap=True), set[str]()
         with console.status("") as status:
 
@@ -95,9 +103,9 @@ class Report:
                     if self._sheet and not console.is_terminal and len(tried) % 10 == 0:
                         console.print(text)
 
-            recommendation = recommend(self._simulator, self._spec, objectives, self._results, show_progress)
-        self._document["recommendation"] = json_output.recommendation_document(self._spec, recommendation)
-        self._advise(recommendation_paragraphs(self._spec, self._results, recommendation))
+            recommendation = recommend(self._simulator, self._spec, objectives, self._results, show_progress, allowed)
+        self._document["recommendation"] = json_output.recommendation_document(self._spec, objectives, recommendation)
+        self._advise(recommendation_paragraphs(self._spec, objectives, recommendation))
 
     def _advise(self, paragraphs: Iterable[Paragraph]) -> None:
         for paragraph in paragraphs:
@@ -148,7 +156,7 @@ class Report:
                 self._spec,
                 self._settings,
                 self._results,
-                remedies=self._remedies,
+                findings=self._findings,
                 advice=self._advice,
                 sources=self._sources,
                 seeds=self._simulator.seeds,

@@ -75,7 +75,8 @@ class Sheet:
         if kind == "title":
             self.line()
         if kind == "command":
-            self.line(f"  {text}")  # on one line, so that it can be copied
+            for line in text.splitlines():
+                self.line(f"    {line}")  # not wrapped, so that it can be copied
         elif kind in ("title", "heading"):
             self.paragraph(text, "", "bold")
         elif kind == "item":

@@ -5,15 +5,20 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
+
+import yaml
 
 from labhelpers.simulation.allowlist import section
+from labhelpers.simulation.settings import Settings
+from labhelpers.simulation.sources.operators import manifest_field
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
 Change: TypeAlias = Mapping[str, int | bool | str]
 """New values by their dotted path in Patroni's configuration, such as ``{"watchdog.mode": "required"}``."""
 
 PARAMETERS = "postgresql.parameters."
+SENDER_TIMEOUT = PARAMETERS + "wal_sender_timeout"
 WATCHDOG: Change = {"watchdog.mode": "required"}
 SYNCHRONOUS: Change = {"synchronous_mode": True}
 FAILSAFE: Change = {"failsafe_mode": True}
@@ -56,14 +61,75 @@ def is_local(spec: ClusterSpec, path: str) -> bool:
     return path.startswith("watchdog.") or (path.startswith(PARAMETERS) and is_overridden)
 
 
-def leader_parameters(spec: ClusterSpec) -> dict[str, Any]:
-    """Return the PostgreSQL parameters that are configured for the leader.
+def parameters_of(spec: ClusterSpec, member: str) -> dict[str, Any]:
+    """Return the PostgreSQL parameters that are configured for a member.
 
     Args:
         spec: The cluster.
+        member: The member's name.
     """
-    configs = spec.cluster.settings, spec.cluster.members[spec.leader]
+    configs = spec.cluster.settings, spec.cluster.members[member]
     return {name: value for config in configs for name, value in section(config, "postgresql", "parameters").items()}
+
+
+def weakened_settings(spec: ClusterSpec, change: Change) -> set[str]:
+    """Return the settings that protect data, and that a change weakens.
+
+    Args:
+        spec: The cluster before the change.
+        change: The new values.
+    """
+    old_mode, new_mode = Settings.from_config(spec.cluster.settings).synchronous, change.get("synchronous_mode")
+    has_own_names = any(parameters_of(spec, name).get("synchronous_standby_names") for name in spec.cluster.members)
+    is_weakened = {
+        # In quorum mode, a primary without its Patroni can still get its commits confirmed: docs/surprises.md
+        "synchronous_mode": new_mode is False or (old_mode, new_mode) == ("on", "quorum"),
+        "synchronous_mode_strict": change.get("synchronous_mode_strict") is False,
+        "synchronous_standby_names": old_mode == "off" and new_mode and has_own_names,  # Patroni overwrites it
+    }
+    return {name for name, applies in is_weakened.items() if applies}
+
+
+class Places(NamedTuple):
+    """The parts of a change, by the place in which each is made.
+
+    Attributes:
+        dynamic: The values for ``patronictl edit-config``.
+        local: The values for each member's file.
+        manifest: The values for an operator's manifest, by the dotted path of their field.
+    """
+
+    dynamic: dict[str, int | bool | str]
+    local: dict[str, int | bool | str]
+    manifest: dict[str, int | bool | str]
+
+
+def places_of(spec: ClusterSpec, change: Change) -> Places:
+    """Return where each part of a change must be made, so that nothing overrides it.
+
+    Args:
+        spec: The cluster before the change.
+        change: The new values.
+    """
+    places = Places({}, {}, {})
+    for path, value in change.items():
+        if field := manifest_field(spec.deployment, path):
+            places.manifest[field] = value
+        else:
+            (places.local if is_local(spec, path) else places.dynamic)[path] = value
+    return places
+
+
+def as_yaml(change: Change) -> str:
+    """Return a change as nested YAML, to be merged into a file.
+
+    Args:
+        change: The new values.
+    """
+    document: dict[str, Any] = {}
+    for path, value in change.items():
+        document = _with_value(document, path, value)
+    return yaml.safe_dump(document).rstrip()
 
 
 def assignments(change: Change) -> list[str]:
@@ -82,5 +148,5 @@ def edit_config_command(spec: ClusterSpec, change: Change) -> str:
         spec: The cluster before the change.
         change: The new values.
     """
-    dynamic = assignments({path: value for path, value in change.items() if not is_local(spec, path)})
+    dynamic = assignments(places_of(spec, change).dynamic)
     return " -s ".join(["patronictl edit-config", *dynamic]) if dynamic else ""

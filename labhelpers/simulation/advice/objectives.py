@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from fnmatch import fnmatchcase
 from typing import Literal
 
 from labhelpers.common.errors import UsageError
@@ -38,11 +37,13 @@ class Objectives:
         rto_seconds: The longest acceptable outage; infinite for any.
         rpo_seconds: The longest acceptable period of lost commits; infinite for any.
         scenarios: The names of the scenarios to which the RTO and the RPO apply.
+        patterns: The patterns that have selected them, if any.
     """
 
     rto_seconds: float
     rpo_seconds: float
     scenarios: tuple[str, ...]
+    patterns: tuple[str, ...] = ()
 
     def misses(self, *results: ScenarioResult) -> Iterator[Miss]:
         """Yield each way in which results miss the objectives.
@@ -75,11 +76,9 @@ def select_scenarios(spec: ClusterSpec, patterns: Sequence[str]) -> tuple[Scenar
     """
     scenarios = scenarios_for(spec)
     for pattern in patterns:
-        if not any(fnmatchcase(scenario.name, pattern) for scenario in scenarios):
+        if not any(scenario.matches(pattern) for scenario in scenarios):
             scenario_named(spec, pattern)  # raises the error that lists the names
-    return tuple(
-        scenario for scenario in scenarios if any(fnmatchcase(scenario.name, pattern) for pattern in patterns or ["*"])
-    )
+    return tuple(scenario for scenario in scenarios if any(scenario.matches(pattern) for pattern in patterns or ["*"]))
 
 
 def objectives_for(spec: ClusterSpec, rto: float | None, rpo: float | None, patterns: Sequence[str]) -> Objectives:
@@ -94,14 +93,25 @@ def objectives_for(spec: ClusterSpec, rto: float | None, rpo: float | None, patt
     Raises:
         UsageError: An objective is not a number, or no scenario counts.
     """
-    names = tuple(
-        scenario.name
-        for scenario in select_scenarios(spec, patterns)
-        if not scenario.finds_limit and (patterns or _is_single_failure(spec, scenario))
-    )
+    names = counted_scenarios(spec, patterns)
     if not names or math.isnan(rto or 0) or math.isnan(rpo or 0):
         raise UsageError(tr("--rto and --rpo need a number of seconds, and a scenario other than longest-*."))
-    return Objectives(math.inf if rto is None else rto, math.inf if rpo is None else rpo, names)
+    return Objectives(math.inf if rto is None else rto, math.inf if rpo is None else rpo, names, tuple(patterns))
+
+
+def counted_scenarios(spec: ClusterSpec, patterns: Sequence[str]) -> tuple[str, ...]:
+    """Return the names of the scenarios to which the objectives apply.
+
+    Args:
+        spec: The cluster.
+        patterns: See ``objectives_for``.
+    """
+    return tuple(
+        scenario.name
+        for scenario in scenarios_for(spec)
+        if not scenario.finds_limit
+        and (any(map(scenario.matches, patterns)) if patterns else _is_single_failure(spec, scenario))
+    )
 
 
 def _is_single_failure(spec: ClusterSpec, scenario: Scenario) -> bool:

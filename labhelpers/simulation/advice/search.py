@@ -6,7 +6,8 @@ can be left out, but another change of the same size may exist.
 
 A candidate is first tested on the runs that earlier candidates have failed, which rejects most with a single run.
 
-**Invariant.** A change is recommended only after it has met the objectives in every run of every scenario.
+**Invariant.** A change is recommended only after it has met the objectives in every run of every scenario that
+counts, and has been simulated on all the others. It weakens no protection of data unless the user has allowed that.
 """
 
 from __future__ import annotations
@@ -14,27 +15,28 @@ from __future__ import annotations
 import itertools
 import math
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.simulation.advice.changes import (
     COMMITS_WAIT,
     FAILSAFE,
-    PARAMETERS,
+    SENDER_TIMEOUT,
     SYNCHRONOUS,
     WATCHDOG,
     Change,
     apply_change,
-    leader_parameters,
+    parameters_of,
+    weakened_settings,
 )
 from labhelpers.simulation.advice.objectives import Miss, Objectives
+from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.report.pool import Simulator, require_all
 from labhelpers.simulation.report.results import ScenarioResult
-from labhelpers.simulation.report.scenarios import scenario_named
-from labhelpers.simulation.settings import Settings
+from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
+from labhelpers.simulation.settings import Settings, watchdog_mode, watchdog_timeout
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
-SENDER_TIMEOUT = PARAMETERS + "wal_sender_timeout"
 SHORTEST_TIMES = {"ttl": 20, "retry_timeout": 3, "loop_wait": 2, SENDER_TIMEOUT: 5, "primary_start_timeout": 0}
 """The lowest values that are tried, in seconds and in the order in which they are raised again. Patroni accepts no
 lower ``ttl`` or ``retry_timeout``."""
@@ -49,13 +51,17 @@ class Recommendation:
 
     Attributes:
         change: The settings to change; empty if the objectives are already met, None if no change meets them.
-        results: The result of each scenario after the change.
+        before: The result of every scenario before the change, whether it counts or not.
+        results: The result of every scenario after the change.
         obstacles: If no change meets the objectives, the misses of the best one that was tried.
+        protected: If no change meets the objectives, the settings that were not tried because they protect data.
     """
 
     change: Change | None
+    before: tuple[ScenarioResult, ...] = ()
     results: tuple[ScenarioResult, ...] = ()
     obstacles: tuple[Miss, ...] = ()
+    protected: tuple[str, ...] = ()
 
 
 def recommend(
@@ -64,6 +70,7 @@ def recommend(
     objectives: Objectives,
     results: Sequence[ScenarioResult],
     on_candidate: Callable[[Change], None],
+    allowed: Collection[str] = (),
 ) -> Recommendation:
     """Search the smallest change that meets the objectives.
 
@@ -71,15 +78,19 @@ def recommend(
         simulator: The pool that runs the simulations.
         spec: The cluster as it is.
         objectives: What it must achieve.
-        results: The results of the cluster as it is. Their scenarios are the ones that are simulated.
+        results: The results of the cluster as it is. Their scenarios are the ones that are judged.
         on_candidate: Called with each change before it is tested, to show progress.
+        allowed: The settings that may be weakened although they protect data.
 
     Raises:
         LabError: A simulation has failed.
     """
     if not any(objectives.misses(*results)):
-        return Recommendation({}, tuple(results))
-    search = _Search(simulator, spec, objectives, on_candidate)
+        return Recommendation({})
+    modes = _mode_changes(spec)
+    protected = {name for mode in modes for name in weakened_settings(spec, mode)} - set(allowed)
+    modes = [mode for mode in modes if not weakened_settings(spec, mode) & protected]
+    search = _Search(simulator, spec, objectives, modes, on_candidate)
     search.learn(results)
     while (change := search.candidate()) is not None:
         on_candidate(change)
@@ -89,22 +100,27 @@ def recommend(
         outcomes = (scenario for scenario in scenarios if not scenario.finds_limit)
         if search.learn(list(simulator.results(changed, outcomes, simulator.seeds[:2]))):
             continue
-        new_results: list[ScenarioResult] = []
         for result in simulator.results(changed, scenarios):
             if search.learn([result]):
                 simulator.cancel()
                 break
-            new_results.append(result)
         else:
-            return Recommendation(change, tuple(new_results))
-    return Recommendation(None, obstacles=search.obstacles())
+            before, after = (tuple(simulator.results(one, scenarios_for(one))) for one in (spec, changed))
+            require_all((*before, *after))
+            return Recommendation(change, before, after)
+    return Recommendation(None, obstacles=search.obstacles(), protected=tuple(sorted(protected)))
 
 
 class _Search:
     """Finds a change that passes all runs that have been failed so far."""
 
     def __init__(
-        self, simulator: Simulator, spec: ClusterSpec, objectives: Objectives, on_candidate: Callable[[Change], None]
+        self,
+        simulator: Simulator,
+        spec: ClusterSpec,
+        objectives: Objectives,
+        modes: Sequence[Change],
+        on_candidate: Callable[[Change], None],
     ) -> None:
         from patroni.utils import parse_int
 
@@ -112,7 +128,7 @@ class _Search:
         self._failed_runs: list[_Run] = []
         self._rejections: dict[object, _Run] = {}
         """The run that each rejected change has failed."""
-        settings, parameters = Settings.from_config(spec.cluster.settings), leader_parameters(spec)
+        settings, parameters = Settings.from_config(spec.cluster.settings), parameters_of(spec, spec.leader)
         sender_milliseconds = parse_int(parameters.get("wal_sender_timeout", "60s"), "ms")
         self._current = {
             "ttl": int(settings.timing.ttl_seconds),
@@ -122,7 +138,7 @@ class _Search:
             "primary_start_timeout": settings.primary_start_timeout_seconds,
         }
         self._shortest = {name: min(seconds, self._current[name]) for name, seconds in SHORTEST_TIMES.items()}
-        self._modes = _mode_changes(spec, settings)
+        self._modes = modes
 
     def learn(self, results: Sequence[ScenarioResult]) -> bool:
         """Remember the worst run for each miss in the results, and return whether there was one."""
@@ -174,7 +190,7 @@ class _Search:
     def _longest(self, modes: Change, times: dict[str, int], name: str) -> int:
         """Bisect on the scenario that limits a time, then confirm the result with all seeds of that scenario."""
         steps = range(times[name], self._current[name], _STEP_SECONDS.get(name, 1))[1:]
-        values = [seconds for seconds in steps if _is_consistent(times | {name: seconds})]
+        values = [seconds for seconds in steps if self._is_consistent(times | {name: seconds})]
         limiting_scenario = ""
 
         def fails(seconds: int, runs: Sequence[_Run] = ()) -> bool:
@@ -204,7 +220,7 @@ class _Search:
 
     def _passes(self, modes: Change, times: dict[str, int], runs: Sequence[_Run] = ()) -> bool:
         """Test a change on some runs, by default the failed ones. A run that it fails becomes the first of those."""
-        if not _is_consistent(times):
+        if not self._is_consistent(times):
             return False
         change = self._change(modes, times)
         self._on_candidate(change)
@@ -227,27 +243,38 @@ class _Search:
         streams = [self._simulator.results(spec, [scenario_named(spec, name)], [seed]) for name, seed in runs]
         return itertools.chain(*streams)
 
+    def _is_consistent(self, times: dict[str, int]) -> bool:
+        """Return whether Patroni uses the times as they are, and a watchdog leaves an HA loop cycle enough time."""
+        for config in self._spec.cluster.members.values():
+            watchdog = section(config, "watchdog")
+            old, new = (watchdog_timeout(watchdog, one["ttl"]) - one["loop_wait"] for one in (self._current, times))
+            if watchdog_mode(watchdog) != "off" and new < min(old, times["retry_timeout"]):
+                return False
+        return times["loop_wait"] + 2 * times["retry_timeout"] <= times["ttl"]
 
-def _is_consistent(times: dict[str, int]) -> bool:
-    """Return whether Patroni uses the times as they are, instead of shortening them."""
-    return times["loop_wait"] + 2 * times["retry_timeout"] <= times["ttl"]
+
+def _can_add_watchdog(spec: ClusterSpec) -> bool:
+    """Return whether a member has no watchdog, and nothing says that it cannot have the device."""
+    cluster, deployment = spec.cluster, spec.deployment
+    lacks_device = spec.options.watchdog is False or (spec.is_in_containers and not deployment.has_watchdog_device)
+    return cluster.watchdogs != set(cluster.members) and not lacks_device
 
 
-def _mode_changes(spec: ClusterSpec, settings: Settings) -> list[Change]:
-    """Return every combination of the modes that the cluster does not have yet, the smallest first."""
-    cluster = spec.cluster
+def _mode_changes(spec: ClusterSpec) -> list[Change]:
+    """Return every combination of the modes that the cluster does not have yet, the safest and smallest first."""
+    cluster, settings = spec.cluster, Settings.from_config(spec.cluster.settings)
     replication: list[Change] = [{}]
     if settings.synchronous != "on":
         replication.append(SYNCHRONOUS)
-    if settings.synchronous != "quorum" and len(cluster.members) > 2:
+    if settings.synchronous != "quorum" and len(cluster.members) > 2 and spec.deployment.operator != "zalando":
         replication.append({"synchronous_mode": "quorum"})
     if settings.synchronous != "off":
         replication.append({"synchronous_mode": False})
-    commit_level = str(leader_parameters(spec).get("synchronous_commit", "on")).lower()
+    levels = {str(parameters_of(spec, name).get("synchronous_commit", "on")).lower() for name in cluster.members}
     switches = [
-        (COMMITS_WAIT, commit_level not in ("on", "true", "remote_apply")),
+        (COMMITS_WAIT, not levels <= {"on", "true"} and "remote_apply" not in levels),
         (FAILSAFE, not settings.failsafe),
-        (WATCHDOG, cluster.watchdogs != set(cluster.members) and cluster.dcs.kind != "kubernetes"),
+        (WATCHDOG, _can_add_watchdog(spec)),
         ({"synchronous_mode_strict": False}, settings.strict),
     ]
     choices: list[tuple[Change, Change]] = [({}, switch) for switch, applies in switches if applies]
@@ -255,4 +282,6 @@ def _mode_changes(spec: ClusterSpec, settings: Settings) -> list[Change]:
         {path: value for part in parts for path, value in part.items()}
         for parts in itertools.product(*choices, replication)
     )
-    return sorted(combinations, key=len)
+    return sorted(
+        combinations, key=lambda change: (len(weakened_settings(spec, change)), len(change), "watchdog.mode" in change)
+    )

@@ -5,20 +5,19 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Literal, NamedTuple
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.advice.changes import assignments, edit_config_command, is_local
+from labhelpers.simulation.advice.changes import Change, as_yaml, assignments, edit_config_command, places_of
 from labhelpers.simulation.advice.objectives import Miss, Objectives
-from labhelpers.simulation.advice.remedies import Remedy
+from labhelpers.simulation.advice.preconditions import preconditions
+from labhelpers.simulation.advice.price import gain, price
 from labhelpers.simulation.advice.search import SHORTEST_TIMES, Recommendation
+from labhelpers.simulation.advice.unknowns import Unknown
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.spec.cluster import ClusterSpec
-
-CHANGE_SECONDS = 2.0
-"""The smallest change of a time that is listed. Unlike ``--against``, the list is not tested for chance: an omitted
-price is worse than a doubtful one."""
 
 
 class Paragraph(NamedTuple):
@@ -33,12 +32,15 @@ class Paragraph(NamedTuple):
     text: str
 
 
-def verdict_paragraphs(objectives: Objectives, results: Sequence[ScenarioResult]) -> Iterator[Paragraph]:
+def verdict_paragraphs(
+    objectives: Objectives, results: Sequence[ScenarioResult], unknowns: Sequence[Unknown]
+) -> Iterator[Paragraph]:
     """Yield whether the objectives are met, and which scenarios do not count.
 
     Args:
         objectives: The user's objectives.
         results: The result of each scenario.
+        unknowns: What keeps objectives that are met from being confirmed.
     """
     misses = list(objectives.misses(*results))
     goals = {"RTO": objectives.rto_seconds, "RPO": objectives.rpo_seconds}
@@ -46,8 +48,8 @@ def verdict_paragraphs(objectives: Objectives, results: Sequence[ScenarioResult]
     verdict = (
         tr("Objectives missed: {listed}", listed=listed) if misses else tr("Objectives met: {listed}", listed=listed)
     )
-    yield Paragraph("title", verdict)
-    for sentence in _miss_sentences(misses):
+    yield Paragraph("title", tr("Objectives not confirmed: {listed}", listed=listed) if unknowns else verdict)
+    for sentence in (*_miss_sentences(misses), *(unknown.text for unknown in unknowns)):
         yield Paragraph("warning", sentence)
     if objectives.rpo_seconds < math.inf:
         text = tr("The RPO is for replicas without lag, and leaves out what a manual failover would lose.")
@@ -73,98 +75,78 @@ def _miss_sentences(misses: Sequence[Miss]) -> Iterator[str]:
 
 
 def recommendation_paragraphs(
-    spec: ClusterSpec, results: Sequence[ScenarioResult], recommendation: Recommendation
+    spec: ClusterSpec, objectives: Objectives, recommendation: Recommendation
 ) -> Iterator[Paragraph]:
-    """Yield the change to make with its gain and its price, or why there is none.
+    """Yield the change to make with its preconditions, its gain and its price, or why there is none.
 
     Args:
         spec: The cluster before the change.
-        results: The result of each scenario before the change.
+        objectives: The user's objectives.
         recommendation: The result of the search.
     """
     change = recommendation.change
     if change is None:
         yield Paragraph("title", tr("No setting meets these objectives."))
         text = tr(
-            "The replication modes, failsafe mode and the watchdog were tried, with times down to {times}. The best "
-            "combination still misses at least these:",
+            "The modes that this deployment allows were tried, with times down to {times}. The best combination still "
+            "misses at least these:",
             times=", ".join(assignments(SHORTEST_TIMES)),
         )
         yield Paragraph("text", text)
         for sentence in _miss_sentences(recommendation.obstacles):
             yield Paragraph("warning", sentence)
+        if recommendation.protected:
+            text = tr(
+                "Not weakened: {listed}. Without that protection, commits can be acknowledged with a single copy, and "
+                "lost. If you accept that, name the setting with --allow.",
+                listed=", ".join(recommendation.protected),
+            )
+            yield Paragraph("text", text)
         return
     if not change:
-        yield Paragraph("title", tr("No change is needed."))
+        yield Paragraph("title", tr("The cluster as it was simulated needs no change."))
         return
-    yield Paragraph("title", tr("This change meets the objectives in every simulated run:"))
-    if command := edit_config_command(spec, change):
-        yield Paragraph("command", command)
-    if local := assignments({path: value for path, value in change.items() if is_local(spec, path)}):
-        yield Paragraph("text", tr("In each member's file: {listed}", listed=", ".join(local)))
-    if "watchdog.mode" in change:
-        yield Paragraph(
-            "text", tr("Each member needs a watchdog device that Patroni can open, or it cannot become leader.")
-        )
-    effects = [effect for pair in zip(results, recommendation.results, strict=True) for effect in _effects(*pair)]
-    for heading, is_gain in ((tr("Gain"), True), (tr("Price"), False)):
+    yield Paragraph("title", tr("One change meets the objectives in the simulation, perhaps without a margin."))
+    yield from _list(tr("Preconditions"), list(preconditions(spec, objectives, change)))
+    yield Paragraph("heading", tr("The change"))
+    yield from _instructions(spec, change)
+    yield from _list(tr("Gain"), gain(recommendation))
+    yield from _list(tr("Price"), price(spec, recommendation))
+    everywhere = replace(objectives, scenarios=tuple(result.scenario.name for result in recommendation.results))
+    remaining = list(everywhere.misses(*recommendation.results))
+    yield from _list(tr("Missed afterwards, in scenarios that do not count"), list(_miss_sentences(remaining)))
+
+
+def _list(heading: str, items: Sequence[str]) -> Iterator[Paragraph]:
+    if items:
         yield Paragraph("heading", heading)
-        scenarios_by_text = defaultdict(list)
-        for name, text, is_better in effects:
-            if is_better == is_gain:
-                scenarios_by_text[text].append(name)
-        for text, names in scenarios_by_text.items():
-            yield Paragraph("item", f"{text}{tr(':')} {', '.join(names)}")
-        if not is_gain and not scenarios_by_text:
-            yield Paragraph("item", tr("No simulated scenario ends worse."))
-    if any(change.get(path) for path in ("synchronous_mode", "postgresql.parameters.synchronous_commit")):
-        yield Paragraph("item", tr("Each commit waits for a standby; that delay is not simulated."))
-    if "primary_start_timeout" in change:
+        yield from (Paragraph("item", item) for item in items)
+
+
+def _instructions(spec: ClusterSpec, change: Change) -> Iterator[Paragraph]:
+    """Yield where to make each part of a change, for this kind of deployment."""
+    places = places_of(spec, change)
+    if places.manifest:
         text = tr(
-            "A crash recovery of more than {seconds} s causes a failover.", seconds=change["primary_start_timeout"]
+            "Merge this into the manifest, since the operator overwrites patronictl edit-config. The operator may "
+            "then restart the Pods, with a switchover."
         )
-        yield Paragraph("item", text)
-
-
-def _effects(before: ScenarioResult, after: ScenarioResult) -> Iterator[tuple[str, str, bool]]:
-    """Yield the scenario's name, a description, and whether it is a gain, for each figure that changes."""
-    name = before.scenario.name
-    if before.limit and after.limit and before.limit.seconds != after.limit.seconds:
-        old, new = before.limit.seconds, after.limit.seconds
-        yield name, tr("survives {new} s instead of {old} s", new=new, old=old), new > old
-    if not before.outcomes or not after.outcomes:
-        return
-    for label, old_seconds, new_seconds in (
-        (tr("Outage"), before.worst_outage_seconds, after.worst_outage_seconds),
-        (tr("Lost commits"), before.worst_lost_seconds, after.worst_lost_seconds),
-        (tr("Split brain"), before.worst_two_writers_seconds, after.worst_two_writers_seconds),
-    ):
-        is_noticeable = abs(new_seconds - old_seconds) >= CHANGE_SECONDS or 0 in (old_seconds, new_seconds)
-        if old_seconds != new_seconds and is_noticeable:
-            text = f"{label} {formatting.time_text(old_seconds)} → {formatting.time_text(new_seconds)}"
-            yield name, text, new_seconds < old_seconds
-
-
-def remedy_text(spec: ClusterSpec, remedy: Remedy) -> str:
-    """Return a finding's remedy with the simulated result, or the changes that did not help.
-
-    Args:
-        spec: The cluster before the change.
-        remedy: What the simulation of the remedies has shown.
-    """
-    if remedy.change is None:
-        rejected = "; ".join(" ".join(assignments(change)) for change in remedy.rejected)
-        return tr("Simulated, and no remedy: {listed}.", listed=rejected) if rejected else tr("No remedy is known.")
-    text = tr(
-        "Remedy: {change}. Simulated with it, this no longer happens, and the longest outage is: {outage}.",
-        change=" ".join(assignments(remedy.change)),
-        outage=formatting.time_text(max(result.worst_outage_seconds for result in remedy.results)),
-    )
-    if "maximum_lag_on_failover" in remedy.change or any(result.worst_lost_seconds for result in remedy.results):
-        lost = formatting.time_text(max(result.worst_lost_seconds for result in remedy.results))
-        text += f" {tr('Lost commits')}{tr(':')} {lost}."
-    if remedy.remaining:
-        text += " " + tr("It does not help in: {listed}.", listed=", ".join(remedy.remaining))
-    if local := [path for path in remedy.change if is_local(spec, path)]:
-        text += " " + tr("In each member's file: {listed}", listed=", ".join(local)) + "."
-    return text
+        yield from (Paragraph("text", text), Paragraph("command", as_yaml(places.manifest)))
+    if places.dynamic:
+        if spec.deployment.operator:
+            text = tr("The manifest has no field for this. Run it in a Pod, and again if the cluster is recreated:")
+        else:
+            text = tr(
+                "Run this on one member; editing bootstrap.dcs does not change a running cluster. If an operator, a "
+                "Helm chart or Ansible manages these settings, change them there instead, or it may overwrite them."
+            )
+        yield from (Paragraph("text", text), Paragraph("command", edit_config_command(spec, change)))
+    if places.local:
+        if "watchdog.mode" in change:
+            text = tr(
+                "Merge this into each member's file. A reload may not open the device, so restart Patroni on one "
+                "replica at a time, switch over, and restart it on the former leader. Each step ends sessions."
+            )
+        else:
+            text = tr("Merge this into each member's file, which overrides the DCS, and reload Patroni:")
+        yield from (Paragraph("text", text), Paragraph("command", as_yaml(places.local)))

@@ -10,7 +10,7 @@ from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.model import Span
 from labhelpers.simulation.outcomes import OutcomeSummary
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
-from labhelpers.simulation.report.results import ScenarioResult
+from labhelpers.simulation.report.results import ScenarioResult, Surprise
 from labhelpers.simulation.spec.clamping import EffectiveSettings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 from labhelpers.simulation.tolerance import SurvivalLimit
@@ -107,6 +107,15 @@ def time_text(seconds: float) -> str:
     if seconds == math.inf:
         return tr("until an operator intervenes")
     return f"{decimal(seconds, 2 if seconds % 1 else 0)} s"
+
+
+def settings_text(finding: Surprise) -> str:
+    """Return the sentence that names the settings that bear on a finding.
+
+    Args:
+        finding: The finding.
+    """
+    return tr("Settings that bear on it: {listed}.", listed=", ".join(finding.settings))
 
 
 def legend(seeds: range) -> Iterator[str]:

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
     from labhelpers.simulation.engine.world_cache import WorldCache
 
 MOST_PROCESSES = 8
+LIMIT_RUNS = 8
+"""The seeds of a search for a limit. Their number sets its safety margin, so it must not depend on ``--runs``."""
 CACHED_WORLDS = 64
 """The number of settled clusters that a worker keeps, at about 1 MB each."""
 ALLOCATIONS_PER_COLLECTION = 100_000
@@ -67,8 +69,11 @@ class Simulator:
         # A search for a limit is one long task. Short tasks must follow it, or the other workers would be idle.
         split = len(scenarios) * 2 // 3
         order = [*scenarios[:split], *sorted(scenarios[split:], key=lambda scenario: not scenario.finds_limit)]
+        limit_seeds = range(seeds[0], seeds[0] + LIMIT_RUNS)
         futures = {
-            scenario: [self._submit(spec, scenario, part) for part in ([seeds] if scenario.finds_limit else zip(seeds))]
+            scenario: [
+                self._submit(spec, scenario, part) for part in ([limit_seeds] if scenario.finds_limit else zip(seeds))
+            ]
             for scenario in order
         }
         return (_merge([future.result() for future in futures[scenario]]) for scenario in scenarios)

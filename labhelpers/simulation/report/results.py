@@ -15,6 +15,19 @@ from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.tolerance import SurvivalLimit
 from labhelpers.simulation.trace import WATCHDOG_RESET, LogLine, Outcome, Trace
 
+_SETTINGS = {
+    "nobody-leads": "synchronous_mode synchronous_node_count",
+    "two-writers": "watchdog.mode synchronous_mode synchronous_commit",
+    "synchronous-loss": "synchronous_commit synchronous_mode_strict",
+    "asynchronous-loss": "synchronous_mode maximum_lag_on_failover",
+    "watchdog-reset": "ttl loop_wait retry_timeout watchdog.safety_margin",
+    "no-dcs": "failsafe_mode retry_timeout",
+    "no-failover": "pause synchronous_mode tags.nofailover tags.nosync",
+    "lag-limit": "maximum_lag_on_failover",
+    "commits-wait": "synchronous_mode_strict synchronous_standby_names wal_sender_timeout",
+    "stranded": "use_pg_rewind",
+}
+
 
 @dataclass(frozen=True, slots=True)
 class ScenarioResult:
@@ -77,7 +90,7 @@ class Surprise:
 
     Attributes:
         kind: ``nobody-leads``, ``two-writers``, ``synchronous-loss``, ``asynchronous-loss``,
-            ``watchdog-reset``, ``no-dcs``, ``no-failover`` or ``stranded``.
+            ``watchdog-reset``, ``no-dcs``, ``no-failover``, ``lag-limit``, ``commits-wait`` or ``stranded``.
         text: The explanation for the user.
         faults: The names of the scenarios that show it.
     """
@@ -85,6 +98,11 @@ class Surprise:
     kind: str
     text: str
     faults: tuple[str, ...]
+
+    @property
+    def settings(self) -> tuple[str, ...]:
+        """The settings that bear on it. They are no advice, since each has a price in other scenarios."""
+        return tuple(_SETTINGS[self.kind].split())
 
 
 def surprises(results: Sequence[ScenarioResult], synchronous: bool) -> Iterator[Surprise]:
@@ -138,6 +156,7 @@ def _dcs_outages(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
     )
     yield from _surprise("watchdog-reset", text, filter(_has_watchdog_reset, endless))
     text = tr("Without the DCS, the leader demotes itself and nobody writes.")
+    text += " " + tr("Failsafe mode prevents that only while every member answers the leader.")
     yield from _surprise("no-dcs", text, filterfalse(_has_watchdog_reset, endless))
 
 
@@ -145,9 +164,32 @@ def _missing_failovers(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
     results_by_reason = defaultdict(list)
     for result in results:
         if _ends_without_leader(result) and not _is_about_dcs(result) and not _is_double_loss(result):
-            results_by_reason[_quote(result)].append(result)
-    for quote, alike in results_by_reason.items():
-        yield from _surprise("no-failover", f"{tr('No replica takes over.')} {quote}".strip(), alike)
+            results_by_reason[_why_nobody_writes(result)].append(result)
+    for (kind, text), alike in results_by_reason.items():
+        yield from _surprise(kind, text, alike)
+
+
+def _why_nobody_writes(result: ScenarioResult) -> tuple[str, str]:
+    """Return the kind and the text of the finding, which tells a configured protection from a failure."""
+    if _commits_wait(result):
+        return "commits-wait", tr(
+            "Commits wait for a standby that is gone. With strict mode or your own synchronous_standby_names, this is "
+            "the protection working: no commit is acknowledged with too few copies."
+        )
+    if any("exceeds maximum replication lag" in line.text for line in result.log):
+        return "lag-limit", tr(
+            "A replica that lags by more than maximum_lag_on_failover is not promoted. This is the protection "
+            "working: an operator decides whether to give up the missing WAL."
+        )
+    return "no-failover", f"{tr('No replica takes over.')} {_quote(result)}".strip()
+
+
+def _commits_wait(result: ScenarioResult) -> bool:
+    """Return whether the typical run ends with a leader that is a primary, and acknowledges nothing."""
+    trace = result.typical
+    if trace is None or trace.outcome.writers or not trace.keys:
+        return False
+    return {state.member: state.role for state in trace.states}.get(trace.keys[-1].holder or "") == "primary"
 
 
 def _stranded_members(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
@@ -164,12 +206,12 @@ def _quote(result: ScenarioResult) -> str:
 
 
 def _is_about_dcs(result: ScenarioResult) -> bool:
-    return result.scenario.name.startswith(("dcs-", "etcd-"))
+    return result.scenario.name.startswith(("dcs-", "etcd-", "machine-majority-"))
 
 
 def _is_double_loss(result: ScenarioResult) -> bool:
     losses = sum(fault.kind in ("power-cut", "freeze") for fault in result.scenario.faults)
-    return losses > 1 and not _is_about_dcs(result) and _ends_without_leader(result)
+    return losses > 1 and not _is_about_dcs(result) and _ends_without_leader(result) and not _commits_wait(result)
 
 
 def _has_split_brain(result: ScenarioResult) -> bool:

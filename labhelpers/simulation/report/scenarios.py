@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
@@ -31,12 +33,22 @@ class Scenario:
         faults: The faults to inject. They name a replica by its role, ``STANDBY``.
         finds_limit: Whether the result is the longest duration of the faults that the leader survives, instead of
             their outcome.
+        aliases: The names of the scenarios that are the same faults on this topology, and so have no row of their own.
     """
 
     name: str
     title: str
     faults: tuple[Fault, ...]
     finds_limit: bool = False
+    aliases: tuple[str, ...] = ()
+
+    def matches(self, pattern: str) -> bool:
+        """Return whether its name or an alias matches a pattern.
+
+        Args:
+            pattern: A name, which may contain the shell's wildcards.
+        """
+        return any(fnmatchcase(name, pattern) for name in (self.name, *self.aliases))
 
 
 def scenarios_for(spec: ClusterSpec) -> tuple[Scenario, ...]:
@@ -47,11 +59,10 @@ def scenarios_for(spec: ClusterSpec) -> tuple[Scenario, ...]:
     """
     leader, replicas = (spec.leader,), tuple(sorted(set(spec.cluster.members) - {spec.leader}))
     return (
-        *_incidents(spec, {"leader": leader, "postgres": leader, "replica": (STANDBY,) if replicas else ()}),
+        *_merged(_incidents(spec, {"leader": leader, "postgres": leader, "replica": (STANDBY,) if replicas else ()})),
         *_double_loss(spec, replicas),
         *_postgres_scenarios(leader),
         *(_replica_scenarios(leader, replicas, Timing.from_config(spec.cluster.settings)) if replicas else ()),
-        *_incidents(spec, _etcd_targets(spec)),
         *_dcs_scenarios(spec),
         *_site_scenarios(spec),
         *_limits(spec),
@@ -68,24 +79,33 @@ def scenario_named(spec: ClusterSpec, name: str) -> Scenario:
     Raises:
         UsageError: No scenario of that name applies to the cluster.
     """
-    scenarios = {scenario.name: scenario for scenario in scenarios_for(spec)}
+    scenarios = {known: scenario for scenario in scenarios_for(spec) for known in (scenario.name, *scenario.aliases)}
     if name not in scenarios:
         message = tr("This cluster has no fault {name!r}. They are: {listed}.", name=name, listed=", ".join(scenarios))
         raise UsageError(message + did_you_mean(name, scenarios))
     return scenarios[name]
 
 
+def _merged(scenarios: Iterable[Scenario]) -> Iterator[Scenario]:
+    """Of scenarios with the same faults, yield only the last, whose name describes the widest failure."""
+    groups = defaultdict(list)
+    for scenario in scenarios:
+        [fault] = scenario.faults
+        groups[fault.kind, frozenset(fault.nodes), fault.blocked_pairs].append(scenario)
+    for *others, last in groups.values():
+        yield replace(last, aliases=tuple(other.name for other in others))
+
+
 def _incidents(spec: ClusterSpec, targets: Mapping[TargetKind, tuple[str, ...]]) -> Iterator[Scenario]:
     """Yield the named incidents for which ``targets`` has nodes."""
     members, etcd = tuple(spec.cluster.members), spec.cluster.etcd
-    replicas, other_etcd = set(members) - {spec.leader}, set(etcd) - {spec.leader}
-    # A partition needs another side, and isolation must differ from the two smaller partitions.
-    applies = {"etcd": other_etcd, "replicas": replicas, "cluster": replicas and other_etcd and replicas != other_etcd}
     for name, incident in NAMED_INCIDENTS.items():
-        nodes = targets.get(incident.target)
-        if incident.scenario_title and nodes and (incident.other_side is None or applies[incident.other_side]):
-            title = incident.scenario_title.translate(dcs=spec.cluster.dcs.name)
-            yield Scenario(name, title, (incident.fault(members, etcd, nodes),))
+        if incident.scenario_title and (nodes := targets.get(incident.target)):
+            fault = incident.fault(members, etcd, nodes)
+            if incident.target.startswith("etcd-"):  # unlike in the lab, a member may share the machine
+                fault = replace(fault, kind="freeze-dcs")
+            if all(fault.groups):  # a partition needs another side
+                yield Scenario(name, incident.scenario_title.translate(dcs=spec.cluster.dcs.name), (fault,))
 
 
 def _double_loss(spec: ClusterSpec, replicas: tuple[str, ...]) -> Iterator[Scenario]:
@@ -121,11 +141,23 @@ def _replica_scenarios(leader: tuple[str], replicas: tuple[str, ...], timing: Ti
 
 
 def _dcs_scenarios(spec: ClusterSpec) -> Iterator[Scenario]:
-    """Yield the scenarios in which the DCS fails, and no member's machine does."""
+    """Yield the scenarios in which only the DCS fails, and the loss of its machines if members share them."""
     cluster = spec.cluster
-    if set(cluster.etcd) & set(cluster.members):
-        title = tr("{dcs} freezes on all its machines, which continue to run.", dcs=cluster.dcs.name)
-        yield Scenario("dcs-lost", title, (Fault("freeze-dcs", cluster.etcd),))
+    servers = sorted(
+        cluster.etcd,
+        key=lambda name: (name != cluster.dcs.consul_server, name in cluster.members, name == spec.leader, name),
+    )
+    majority = tuple(servers[: len(servers) - len(servers) // 2])
+    yield from _merged(
+        _incidents(spec, {"etcd-follower": majority[:1], "etcd-majority": majority, "etcd-all": tuple(servers)})
+    )
+    if set(majority) & set(cluster.members):
+        title = tr(
+            "A power cut of {names} takes the majority of {dcs} with it.",
+            names=", ".join(majority),
+            dcs=cluster.dcs.name,
+        )
+        yield Scenario("machine-majority-lost", title, (Fault("power-cut", majority),))
     if cluster.dcs.kind == "etcd":
         yield Scenario("dcs-no-leader", tr("etcd answers every request with “no leader”."), (Fault("leaderless-etcd"),))
 
@@ -142,29 +174,16 @@ def _limits(spec: ClusterSpec) -> Iterator[Scenario]:
         yield Scenario("longest-partition", title, (Fault("partition", groups=(leader, others)),), finds_limit=True)
 
 
-def _etcd_targets(spec: ClusterSpec) -> dict[TargetKind, tuple[str, ...]]:
-    """Choose etcd members, preferring those on machines of their own. A target is empty if the cluster lacks it."""
-    etcd = tuple(sorted(spec.cluster.etcd, key=lambda name: (name != spec.cluster.dcs.consul_server, name)))
-    dedicated = tuple(name for name in etcd if name not in spec.cluster.members)
-    losses_to_break_quorum = len(etcd) - len(etcd) // 2
-    candidates = tuple(name for name in dict.fromkeys((*dedicated, *etcd)) if name != spec.leader)
-    return {
-        "etcd-follower": dedicated[:1] if len(dedicated) > 1 else (),
-        "etcd-majority": candidates[:losses_to_break_quorum],
-        "etcd-all": dedicated if dedicated == etcd else (),
-    }
-
-
 def _site_scenarios(spec: ClusterSpec) -> Iterator[Scenario]:
     sites = spec.sites
     for name, machines in sites.items():
-        yield Scenario(f"{name}-lost", tr("{site} loses its power.", site=name), (Fault("power-cut", machines),))
+        yield Scenario(f"site-{name}-lost", tr("{site} loses its power.", site=name), (Fault("power-cut", machines),))
     for (site, site_machines), (other_site, other_machines) in itertools.combinations(sites.items(), 2):
         partition = Fault("partition", groups=(site_machines, other_machines))
         title = tr("{one} and {other} no longer hear each other.", one=site, other=other_site)
-        yield Scenario(f"{site}-cut-from-{other_site}", title, (partition,))
+        yield Scenario(f"site-{site}-cut-from-{other_site}", title, (partition,))
     if len(sites) > 2:
         for name, site_machines in sites.items():
             rest = tuple(machine for machine in spec.cluster.machines if machine not in site_machines)
             partition = Fault("partition", groups=(site_machines, rest))
-            yield Scenario(f"{name}-isolated", tr("{site} no longer hears the others.", site=name), (partition,))
+            yield Scenario(f"site-{name}-isolated", tr("{site} no longer hears the others.", site=name), (partition,))

@@ -94,6 +94,7 @@ class Deployment:
         restart: What happens when Patroni exits, if the sources say so.
         has_haproxy: True if the sources define an HAProxy.
         patroni_version: The version that the cluster runs, or an empty string.
+        operator: The Kubernetes operator whose manifest was read. Percona's is a fork of Crunchy Data's.
     """
 
     members: tuple[ConfiguredMember, ...] = ()
@@ -108,6 +109,12 @@ class Deployment:
     restart: RestartPolicy | None = None
     has_haproxy: bool = False
     patroni_version: str = ""
+    operator: Literal["zalando", "crunchy"] | None = None
+
+    @property
+    def not_simulated(self) -> tuple[str, ...]:
+        """The keys that may change the real result, but that the simulation leaves out."""
+        return tuple(dict.fromkeys(report.path for report in self.keys if report.status == "not-simulated"))
 
     @property
     def dcs(self) -> ConfiguredDcs | None:

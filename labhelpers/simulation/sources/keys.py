@@ -27,7 +27,7 @@ KeyStatus: TypeAlias = Literal["simulated", "irrelevant", "not-simulated", "igno
 """What becomes of a key.
 
 simulated      its value shapes the simulated cluster
-irrelevant     it cannot change how a healthy cluster reacts to a fault
+irrelevant     if its value is valid, it cannot change how a healthy cluster reacts to a fault
 not-simulated  it takes effect in the real cluster and may change the result, but the simulation leaves it out
 ignored        it has no effect in the real cluster: it is misplaced, misspelt, or unknown to this Patroni
 """
@@ -68,7 +68,10 @@ _READ_WITHOUT_SCHEMA = {
     *_paths(DYNAMIC, allowed.SETTINGS),
     *_paths(DYNAMIC, "slots permanent_slots permanent_replication_slots ignore_slots"),
     *_paths(_ETCD, "port use_proxies discovery_srv srv_domain"),
-    *_paths("postgresql.", "name config_dir pgpass replication superuser pg_rewind"),
+    *_paths(f"{_ETCD} consul.", "ca_cert namespace scope name"),
+    *_paths("", "ctl.auth kubernetes.scope kubernetes.name"),
+    *_paths("postgresql.", "config_dir pgpass"),
+    *_paths(_POSTGRESQL, "name scope replication superuser pg_rewind"),
     *_paths(_POSTGRESQL, (name for name in allowed.OF_POSTGRESQL if name != "use_slots")),
     *_paths(_POSTGRESQL, "callbacks pre_promote before_stop recovery_conf custom_conf config_base_name database"),
     *_paths(_POSTGRESQL, "create_replica_methods create_replica_method basebackup rewind krbsrvname bin_dir bin_name"),
@@ -96,24 +99,32 @@ _SIMULATED = {
     *_paths("consul.", "host url checks consistency"),
     *_paths("kubernetes.", "use_endpoints bypass_api_service"),
 }
+_ADDRESSES = _paths("restapi. postgresql.", "listen connect_address")
+_LOOPBACK = re.compile(r"((localhost|127[\d.]+|\[?::1]?),? *)+(:\d+)?")
 _IRRELEVANT = {
-    *_paths("", "scope namespace log.* ctl.* restapi.* watchdog.device thread_stack_size"),
-    *_paths("bootstrap.", "initdb method pg_hba post_bootstrap post_init users"),
-    *_paths(f"{_ETCD} consul.", "port protocol scheme username password token verify cacert cert key"),
-    *_paths("consul.", "dc register_service service_*"),
-    *_paths("kubernetes.", "namespace context cacert pod_ip ports *label*"),
-    *_paths("postgresql.", "listen proxy_address authentication.* replication superuser data_dir config_dir pgpass"),
-    *_paths(_POSTGRESQL, "pg_hba* pg_ident* bin_dir bin_name config_base_name database krbsrvname use_unix_socket*"),
+    *_paths("", "scope namespace log.*"),
+    *_paths("restapi.", "listen http_extra_headers https_extra_headers server_tokens"),
+    *_paths("bootstrap.", "initdb method post_bootstrap post_init users"),
+    *_paths(f"{_ETCD} consul.", "port protocol scheme username password token verify cacert ca_cert cert key"),
+    *_paths("kubernetes.", "namespace context cacert labels scope_label bootstrap_labels"),
+    *_paths("postgresql. postgresql.authentication.", "replication superuser"),
+    *_paths("postgresql.", "listen proxy_address data_dir config_dir pgpass"),
+    *_paths(_POSTGRESQL, "bin_dir config_base_name database krbsrvname use_unix_socket"),
 }
-"""Patterns of addresses, credentials, paths, logging, and what is used only to create a cluster."""
-_PARAMETERS_THAT_MATTER = _paths(
+"""Patterns of logging, of what only creates a cluster, and of the addresses, credentials and paths that a healthy
+cluster uses all the time. What is first used in a failover does not belong here: the members' access to each other's
+REST API, ``pg_hba``, the user for ``pg_rewind``, and the labels and services by which clients find the leader."""
+_IRRELEVANT_PARAMETERS = _paths(
     "",
-    "fsync full_page_writes restart_after_crash data_sync_retry default_transaction_read_only statement_timeout "
-    "archive_mode archive_command archive_library checkpoint_timeout max_wal_size wal_keep_size wal_keep_segments "
-    "max_slot_wal_keep_size idle_replication_slot_timeout synchronized_standby_slots max_standby_*_delay tcp_* "
-    "wal_receiver_status_interval wal_retrieve_retry_interval",
+    "log_* logging_collector syslog_* track_* compute_query_id update_process_title stats_* pg_stat_statements.* "
+    "auto_explain.* enable_* geqo* jit* *_cost *_collapse_limit default_statistics_target effective_cache_size "
+    "effective_io_concurrency constraint_exclusion plan_cache_mode max_parallel_* min_parallel_* *work_mem "
+    "hash_mem_multiplier temp_buffers autovacuum* vacuum_* lc_* datestyle intervalstyle timezone* bytea_output "
+    "extra_float_digits default_text_search_config password_encryption unix_socket_* hot_standby",
 )
-"""Patterns of PostgreSQL parameters that affect durability, replication, or the time to stop and recover."""
+"""Patterns of PostgreSQL parameters for logs, statistics, query plans, vacuum and formats. Patroni forces
+``hot_standby``."""
+_DERIVED_PARAMETERS = {"listen_addresses": "postgresql.listen", "port": "postgresql.listen", "cluster_name": "scope"}
 
 
 @cache
@@ -144,6 +155,16 @@ def _children(parent: str) -> set[str]:
     return {path.removeprefix(parent).partition(".")[0] for path in _known_paths() if path.startswith(parent)}
 
 
+def matches(path: str, patterns: Iterable[str]) -> bool:
+    """Return whether a key matches any of the patterns.
+
+    Args:
+        path: The key.
+        patterns: Keys that may contain the shell's wildcards.
+    """
+    return any(fnmatchcase(path, pattern) for pattern in patterns)
+
+
 def similar(name: object, candidates: Iterable[str]) -> str | None:
     """Return the candidate of which a key is probably a misspelling, or None.
 
@@ -151,8 +172,8 @@ def similar(name: object, candidates: Iterable[str]) -> str | None:
         name: The key.
         candidates: The valid keys.
     """
-    matches = difflib.get_close_matches(str(name).lower(), sorted(candidates), n=1, cutoff=0.8)
-    return matches[0] if matches else None
+    closest = difflib.get_close_matches(str(name).lower(), sorted(candidates), n=1, cutoff=0.8)
+    return closest[0] if closest else None
 
 
 def printable_key(name: object, value: object) -> str:
@@ -215,7 +236,7 @@ class _Accountant:
             elif is_parameter:
                 yield self._parameter(parent, name, value)
             elif path in _known_paths() and "." not in name:
-                yield self._report(path, _status(path) if value is not None else "irrelevant")
+                yield self._report(path, _status(path, value))
             else:
                 yield self._unknown(parent, name, value)
 
@@ -231,15 +252,17 @@ class _Accountant:
             return self._report(path, "simulated")
         if name in allowed.SHARED_PARAMETERS and not parent.startswith(DYNAMIC):
             return self._report(path, "ignored", tr("read only from the dynamic configuration"))
-        if name in recovery_parameters:
-            return self._report(path, "ignored", tr("belongs in {place}", place="postgresql.recovery_conf"))
-        if name in parameters:
-            matters = any(fnmatchcase(name, pattern) for pattern in _PARAMETERS_THAT_MATTER)
-            return self._report(path, "not-simulated" if matters else "irrelevant")
-        if reason := self._misplaced(parent, name) or _misspelt(name, parameters):
+        if name in _DERIVED_PARAMETERS:
+            return self._report(path, "ignored", tr("Patroni derives it from {key}", key=_DERIVED_PARAMETERS[name]))
+        # Patroni also applies recovery parameters from here, and those of extensions, which have a dot.
+        if name in parameters or name in recovery_parameters or "." in name:
+            is_irrelevant = matches(name, _IRRELEVANT_PARAMETERS) or settings.is_default_parameter(name, value)
+            path = parent + printable_key(name, value) if "." in name else path
+            return self._report(path, "irrelevant" if is_irrelevant else "not-simulated")
+        if reason := self._misplaced(parent, name) or _misspelt(name, allowed.PARAMETERS):
             return self._report(path, "ignored", reason)
-        # An extension's parameter has a dot. Any other may belong to a PostgreSQL that is newer than this Patroni.
-        return self._report(parent + printable_key(name, value), "irrelevant" if "." in name else "not-simulated")
+        # It may belong to a PostgreSQL that is newer than this Patroni.
+        return self._report(parent + printable_key(name, value), "not-simulated")
 
     def _unknown(self, parent: str, name: str, value: object) -> KeyReport:
         path, version = parent + printable_key(name, value), patroni_version()
@@ -248,8 +271,12 @@ class _Accountant:
         if isinstance(value, Mapping) and "command" in value and parent.endswith(("bootstrap.", "postgresql.")):
             # The user's own method for creating the cluster, or a replica.
             return self._report(path, "irrelevant" if parent == "bootstrap." else "not-simulated")
+        if parent in ("exhibitor.", "raft.", "zookeeper."):  # their clients read more keys than the schema has
+            return self._report(path, "not-simulated")
         if reason := self._misplaced(parent, name) or _misspelt(name, _children(parent)):
             return self._report(parent + name, "ignored", reason)
+        if isinstance(value, Mapping) and parent.endswith("postgresql."):  # a method's command defaults to its name
+            return self._report(path, "not-simulated")
         if parent == "tags.":  # Patroni publishes any other tag, and does nothing else with it
             return self._report(path, "irrelevant")
         return self._report(path, "ignored", tr("this Patroni ({version}) does not know the key", version=version))
@@ -280,7 +307,9 @@ def _misspelt(name: str, candidates: Iterable[str]) -> str:
     return tr("misspelt; Patroni reads {key}", key=match) if match else ""
 
 
-def _status(path: str) -> KeyStatus:
-    if path in _SIMULATED:
+def _status(path: str, value: object) -> KeyStatus:
+    if path in _ADDRESSES and _LOOPBACK.fullmatch(str(value)):  # a member on another machine could not connect
+        return "not-simulated"
+    if path in _SIMULATED or (path, value) == ("watchdog.device", "/dev/watchdog"):
         return "simulated"
-    return "irrelevant" if any(fnmatchcase(path, pattern) for pattern in _IRRELEVANT) else "not-simulated"
+    return "irrelevant" if value is None or matches(path, _IRRELEVANT) else "not-simulated"

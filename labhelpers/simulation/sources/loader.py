@@ -26,6 +26,9 @@ from labhelpers.simulation.sources.keys import KeyReport
 from labhelpers.simulation.sources.member_files import Fragment
 from labhelpers.simulation.sources.rest_api import TlsFiles, read_rest_api
 
+_ANSIBLE_PREFIXES = ("ansible_", "patroni_", "postgresql_", "postgres_", "etcd_")
+_HELM_KEYS = ("replicaCount", "nameOverride", "fullnameOverride", "image", "persistence", "persistentVolume", "rbac")
+
 
 @dataclass(slots=True)
 class _Sources:
@@ -109,8 +112,10 @@ def _add_file(sources: _Sources, path: Path, in_directory: bool = False) -> None
     kind = sources_member_files.document_kind(document)
     if document is not None and compose.is_compose_file(document):
         sources.compose_files.append((path, document))
+    elif (reason := _why_tool_input(document)) and not (kind and {"restapi", "ttl"} & set(section(document))):
+        raise UnusableSourceError(path, reason)
     elif document is None or (kind is None and not (in_directory and isinstance(document, Mapping))):
-        raise UnusableSourceError(path, _why_foreign(document))
+        raise UnusableSourceError(path, _why_foreign())
     elif kind == "local" or in_directory:
         sources.fragments.append(sources_member_files.fragment_of(document, source, text))
     else:
@@ -121,19 +126,31 @@ def _add_file(sources: _Sources, path: Path, in_directory: bool = False) -> None
         sources.dynamic.append(Fragment(source, document, reports))
 
 
-def _why_foreign(document: object) -> str:
+def _why_tool_input(document: object) -> str:
+    """Return why a document is taken for Ansible variables or Helm values; empty if it is not."""
     for name, value in section(document).items():
-        if (isinstance(value, Mapping) and "patroni" in str(name).lower()) or section(value, "bootstrap", "dcs"):
-            return tr(
-                "Patroni does not read this file; {key} looks like input for a Helm chart or an Ansible role, which "
-                "adds settings of its own. Give the patroni.yml that it produces, or the output of patronictl "
-                "show-config.",
-                key=keys.printable_key(name, value),
-            )
+        if str(name).startswith(_ANSIBLE_PREFIXES) or {"vars", "children"} & set(section(value)):
+            kind = tr("Ansible variables")
+        elif name in _HELM_KEYS:
+            kind = tr("the values of a Helm chart")
+        elif (isinstance(value, Mapping) and "patroni" in str(name).lower()) or section(value, "bootstrap", "dcs"):
+            kind = tr("input for a Helm chart or an Ansible role")
+        else:
+            continue
+        return tr(
+            "this looks like {kind} ({key}), which Patroni does not read. Give the patroni.yml that is made from it, "
+            "or the output of patronictl show-config.",
+            kind=kind,
+            key=keys.printable_key(name, value),
+        )
+    return ""
+
+
+def _why_foreign() -> str:
     return tr(
         "there is no Patroni setting in it. Give a member's patroni.yml or directory, PATRONI_* variables, a Compose "
-        "file, a manifest of Zalando's or Crunchy Data's operator, the output of patronictl show-config, or the "
-        "address of a REST API."
+        "file, a manifest of Zalando's, Crunchy Data's or Percona's operator, the output of patronictl show-config, or "
+        "the address of a REST API."
     )
 
 
@@ -165,7 +182,7 @@ def _combine(sources: _Sources) -> Deployment:
         fragments = _with_environments(member_files, sources.environments)
         reports = tuple(report for fragment in fragments for report in fragment.keys)
         if not sources.dynamic and not any(_has_setting(fragment) for fragment in fragments):
-            raise UnusableSourceError(fragments[0].source, _why_foreign(None))
+            raise UnusableSourceError(fragments[0].source, _why_foreign())
         members = [configured_member(fragment.config, fragment.source) for fragment in fragments]
         deployment = Deployment(one_cluster(members), keys=reports)
     deployment = replace(deployment, caveats=(*sources.caveats, *deployment.caveats))
@@ -213,16 +230,15 @@ def _with_environments(
 
 def _with_dynamic(deployment: Deployment, dynamic: Fragment) -> Deployment:
     """Let the current dynamic configuration replace ``bootstrap.dcs``, or the settings of a manifest."""
-    superseded = (
-        keys.DYNAMIC,
-        "spec.patroni.",
-        "spec.postgresql.parameters.",
-        "spec.config.parameters.",
-    )
-    reports = (
-        replace(report, status="irrelevant") if report.path.startswith(superseded) and not report.reason else report
-        for report in deployment.keys
-    )
+
+    def superseded(report: KeyReport) -> KeyReport:
+        if report.path.startswith(keys.DYNAMIC) and not report.reason:
+            return replace(report, status="irrelevant")
+        is_setting = report.path.startswith(("spec.patroni.", "spec.postgresql.", "spec.config."))
+        # Unlike bootstrap.dcs, a manifest is applied again.
+        return replace(report, status="not-simulated") if is_setting and report.status == "simulated" else report
+
+    reports = map(superseded, deployment.keys)
     return replace(
         deployment, settings=dynamic_settings(dynamic.config, dynamic.source), keys=(*reports, *dynamic.keys)
     )

@@ -1,4 +1,4 @@
-"""Reads the manifests of Zalando's and Crunchy Data's Kubernetes operators, with the defaults that each one adds."""
+"""Reads the manifests of Zalando's, Crunchy Data's and Percona's operators, with the defaults that each one adds."""
 
 from __future__ import annotations
 
@@ -25,6 +25,8 @@ from labhelpers.simulation.sources.keys import KeyReport, KeyStatus
 from labhelpers.simulation.sources.member_files import Fragment, merged
 
 _ZALANDO, _CRUNCHY = ("acid.zalan.do", "postgresql"), ("postgres-operator.crunchydata.com", "PostgresCluster")
+_PERCONA = ("pgv2.percona.com", "PerconaPGCluster")
+"""Percona's operator copies ``spec.patroni`` and ``spec.instances`` into a cluster of Crunchy Data's."""
 _ZALANDO_SETTINGS = (
     "ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "slots", "synchronous_mode",
     "synchronous_mode_strict", "synchronous_node_count", "failsafe_mode",
@@ -37,7 +39,7 @@ _IRRELEVANT = (
     "enableLogicalBackup", "logicalBackupSchedule", "podAnnotations", "serviceAnnotations", "enableShmVolume",
     "additionalVolumes", "image", "imagePullPolicy", "imagePullSecrets", "postgresVersion", "port", "dataSource",
     "databaseInitSQL", "monitoring", "customTLSSecret", "customReplicationTLSSecret", "userInterface", "metadata",
-    "openshift", "version", "initdb", "pg_hba", "logging", "name", "dataVolumeClaimSpec", "walVolumeClaimSpec",
+    "openshift", "version", "initdb", "crVersion", "logging", "name", "dataVolumeClaimSpec", "walVolumeClaimSpec",
 )  # fmt: skip
 """Fields of either operator for storage, credentials and the creation of a cluster."""
 
@@ -63,12 +65,14 @@ def read_manifests(documents: Sequence[Any], source: str) -> Deployment:
     """
     lists = (section(document).get("items") for document in documents)
     objects = [*documents, *(item for items in lists if isinstance(items, list) for item in items)]
-    clusters = [manifest for manifest in filter(is_manifest, objects) if _type_of(manifest) in (_ZALANDO, _CRUNCHY)]
+    clusters = [
+        manifest for manifest in filter(is_manifest, objects) if _type_of(manifest) in (_ZALANDO, _CRUNCHY, _PERCONA)
+    ]
     if len(clusters) != 1:
         reason = tr(
-            "it must define exactly one postgresql (Zalando) or PostgresCluster (Crunchy Data), and defines {count}. "
-            "For any other deployment: kubectl exec POD -- patronictl show-config > now.yml, then simulate now.yml "
-            "with --dcs kubernetes.",
+            "it must define exactly one postgresql (Zalando), PostgresCluster (Crunchy Data) or PerconaPGCluster, and "
+            "defines {count}. For any other deployment: kubectl exec POD -- patronictl show-config > now.yml, then "
+            "simulate now.yml with --dcs kubernetes.",
             count=len(clusters),
         )
         raise UnusableSourceError(source, reason)
@@ -95,7 +99,28 @@ def read_manifests(documents: Sequence[Any], source: str) -> Deployment:
         lists_all_members=True,
         platform="containers",
         restart="always",
+        operator="zalando" if is_zalando else "crunchy",
     )
+
+
+def manifest_field(deployment: Deployment, path: str) -> str | None:
+    """Return the field of the manifest from which an operator overwrites a dynamic setting, or None if none does.
+
+    Args:
+        deployment: What the sources say.
+        path: The setting's dotted path.
+    """
+    if deployment.operator is None:
+        return None
+    if deployment.operator == "zalando":
+        if path.startswith("postgresql.parameters."):
+            return f"spec.{path}"
+        return f"spec.patroni.{path}" if path in _ZALANDO_SETTINGS else None
+    if path in _CRUNCHY_TIMES:
+        return f"spec.patroni.{_CRUNCHY_TIMES[path][0]}"
+    overriding = "spec.config." + path.removeprefix("postgresql.")
+    is_overridden = any(report.path == overriding for report in deployment.keys)
+    return overriding if is_overridden else f"spec.patroni.dynamicConfiguration.{path}"
 
 
 def _type_of(manifest: Mapping[Any, Any]) -> tuple[str, str]:

@@ -115,7 +115,7 @@ def choose_watchdogs(
 def choose_restart(
     deployment: Deployment, dcs: DcsSettings, options: ClusterOptions
 ) -> tuple[RestartPolicy, Assumption]:
-    """Return what happens when Patroni exits. The default is that of a Pod, or of Patroni's example unit: ``no``.
+    """Return what happens when Patroni exits. The default is that of a Pod, or of Debian's unit: ``no``.
 
     Args:
         deployment: What the sources say.
@@ -126,6 +126,8 @@ def choose_restart(
     restart = options.restart or deployment.restart or ("always" if is_pod else "no")
     if restart == "no":
         text = tr("Restart=no: a Patroni that crashes is not started again.")
+        if not (options.restart or deployment.restart):
+            text += " " + tr("That is Debian's unit; Patroni's example unit has on-failure.")
     else:
         text = tr("Restart={policy}: a Patroni that crashes is started again.", policy=restart)
     if is_pod or deployment.platform == "containers":
@@ -245,6 +247,12 @@ def caveats_for(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[C
     if is_on(cluster.settings.get("pause")):
         yield Caveat("paused", tr("The cluster is paused: no failover until patronictl resume."))
     yield from _replication_caveats(cluster)
+    if is_on(cluster.settings.get("failsafe_mode")) and "restapi.allowlist" in deployment.not_simulated:
+        text = tr(
+            "The table assumes that restapi.allowlist itself covers every member. If not, POST /failsafe gets 403, "
+            "even with allowlist_include_members, and the leader demotes itself when the DCS fails."
+        )
+        yield Caveat("failsafe-allowlist", text)
     if deployment.patroni_version not in ("", patroni_version()):
         text = tr(
             "The cluster runs Patroni {real}, but {simulated} is simulated.",

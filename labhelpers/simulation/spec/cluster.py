@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from labhelpers.common.errors import UnknownNodeError
 from labhelpers.simulation import SimulatedCluster
@@ -36,6 +37,7 @@ class ClusterSpec:
         assumptions: Each fact that the results depend on, with its origin and the option that changes it.
         caveats: What else the user must know in order to trust the results.
         deployment: What the sources say.
+        options: The user's options.
     """
 
     cluster: SimulatedCluster
@@ -44,6 +46,7 @@ class ClusterSpec:
     assumptions: tuple[Assumption, ...] = ()
     caveats: tuple[Caveat, ...] = ()
     deployment: Deployment = field(default_factory=Deployment)
+    options: ClusterOptions = field(default_factory=ClusterOptions)
 
     @property
     def keys(self) -> tuple[KeyReport, ...]:
@@ -53,7 +56,20 @@ class ClusterSpec:
     @property
     def not_simulated(self) -> tuple[str, ...]:
         """The keys that may change the real result, but that the simulation leaves out."""
-        return tuple(dict.fromkeys(report.path for report in self.keys if report.status == "not-simulated"))
+        return self.deployment.not_simulated
+
+    @property
+    def is_in_containers(self) -> bool:
+        """True if the members are known to run in containers or Pods."""
+        return self.deployment.platform == "containers" or self.cluster.dcs.kind == "kubernetes"
+
+    def with_options(self, **changes: Any) -> ClusterSpec:
+        """Return the cluster that the same sources describe with other options. Raises the errors of ``describe``.
+
+        Args:
+            **changes: Fields of ``ClusterOptions``.
+        """
+        return _build_spec(self.deployment, replace(self.options, **changes))
 
 
 def describe(sources: Sequence[str], options: ClusterOptions) -> ClusterSpec:
@@ -142,4 +158,6 @@ def _build_spec(deployment: Deployment, options: ClusterOptions) -> ClusterSpec:
         *settings_caveats,
         *deployment.caveats,
     )
-    return ClusterSpec(cluster, leader, options.sites, all_assumptions, tuple(dict.fromkeys(caveats)), deployment)
+    return ClusterSpec(
+        cluster, leader, options.sites, all_assumptions, tuple(dict.fromkeys(caveats)), deployment, options
+    )

@@ -55,6 +55,7 @@ class ClusterOptions:
         crash_recovery: See ``Durations``.
         shutdown: See ``Durations``.
         promotion: See ``Durations``.
+        harmless: Patterns of keys that are not simulated, and that the user knows not to change the verdict.
         cacert: See ``TlsFiles``.
         cert: See ``TlsFiles``.
         key: See ``TlsFiles``.
@@ -74,6 +75,7 @@ class ClusterOptions:
     crash_recovery: Span | None = None
     shutdown: Span | None = None
     promotion: Span | None = None
+    harmless: tuple[str, ...] = ()
     cacert: Path | None = None
     cert: Path | None = None
     key: Path | None = None

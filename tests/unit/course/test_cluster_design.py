@@ -49,7 +49,7 @@ def test_the_solution_is_accepted(name: str) -> None:
     ("name", "answer", "reason"),
     [
         ("task.either-site", "3", "names no setting"),
-        ("task.either-site", "synchronous_node_count: 2", "paris-lost, no member accepts writes"),
+        ("task.either-site", "synchronous_node_count: 2", "site-paris-lost, no member accepts writes"),
         ("task.either-site", "synchronous_mode=off", "commits are lost"),
         ("task.timeouts", "ttl: 50, retry_timeout: 20", "lasts up to 52 s"),
         ("task.timeouts", "ttl: 30, retry_timeout: 25", "survives a partition of only"),  # Patroni reduces it

@@ -1,4 +1,4 @@
-"""``workshop simulate`` as a gate, with its remedies, its recommendation and its comparison."""
+"""``workshop simulate`` as a gate, with its findings, its recommendation and its comparison."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ from labhelpers.simulation.advice.changes import (
     WATCHDOG,
     apply_change,
     edit_config_command,
+    weakened_settings,
 )
 from labhelpers.simulation.advice.objectives import Miss, Objectives, objectives_for
 from labhelpers.simulation.outcomes import effects
@@ -30,6 +31,7 @@ from labhelpers.simulation.tolerance import SurvivalLimit
 from tests.support.documents import read_document
 
 SPEC = ClusterSpec(SimulatedCluster({"a": {}, "b": {}, "c": {}}), "a", {"eu-1": ("a", "e1")})
+TOPOLOGY = "--members 3 --dcs etcd --dcs-nodes 3 --dcs-placement dedicated --no-watchdog"
 Simulate = Callable[..., tuple[int, str]]
 
 
@@ -72,7 +74,7 @@ def test_a_failed_simulation_never_passes() -> None:
 
 def test_single_failures_and_sites_count_by_default() -> None:
     names = set(objectives_for(SPEC, 30, None, ()).scenarios)
-    assert {"primary-frozen", "primary-isolated", "eu-1-lost"} <= names
+    assert {"primary-frozen", "primary-isolated", "site-eu-1-lost"} <= names
     assert not {"dcs-lost", "replica-then-primary", "longest-partition"} & names
     assert objectives_for(SPEC, 30, None, ["dcs-l*"]).scenarios == ("dcs-lost",)
     for pattern in ("longest-*", "primary-forzen"):
@@ -116,18 +118,17 @@ def test_the_table_fits_into_80_columns(
 
 
 @pytest.mark.slow
-def test_an_endless_outage_fails_the_gate_and_has_a_simulated_remedy(simulate: Simulate) -> None:
+def test_an_endless_outage_fails_the_gate_and_nothing_is_prescribed(simulate: Simulate) -> None:
     status, output = simulate("ttl: 30", "--rto 30 --scenario dcs-lost --runs 2 --seed 5 --json")
     document: Any = read_document(output, schemas.SimulateJson)
     assert (status, document["seed"], document["settings"]["ttl"]) == (3, 5, 30) and "null" not in output
     assert document["faults"][0]["worst_outage_seconds"] == 1e9
-    remedy = document["surprises"][0]["remedy"]
-    assert remedy["dynamic"] == {"failsafe_mode": True} and remedy["faults"][0]["worst_outage_seconds"] == 0
+    assert "failsafe_mode" in document["surprises"][0]["settings"] and "edit-config" not in output
 
 
 @pytest.mark.slow
 def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simulate) -> None:
-    gate = "--rto 30 --rpo 0 --scenario primary-power-cut --runs 2"
+    gate = f"--rto 30 --rpo 0 --scenario primary-power-cut --runs 2 {TOPOLOGY}"
     status, output = simulate("ttl: 30", f"{gate} --recommend --json")
     change = json.loads(output)["recommendation"]["dynamic"]
     assert status == 3 and simulate(json.dumps(change), gate)[0] == 0
@@ -136,13 +137,14 @@ def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simul
 
 
 @pytest.mark.slow
-def test_a_recommendation_names_its_price_even_after_one_run(simulate: Simulate, tmp_path: Path) -> None:
+def test_a_recommendation_names_its_price_in_scenarios_that_do_not_count(simulate: Simulate, tmp_path: Path) -> None:
     page = tmp_path / "page.html"
-    options = f"--rpo 0 --scenario primary-frozen --scenario replica-frozen --runs 1 --recommend --html {page}"
+    options = f"--rpo 0 --scenario primary-frozen --runs 1 --recommend --html {page}"
     _, output = simulate("ttl: 30", options)
     for text in (output, page.read_text(encoding="utf-8")):
         assert "Objectives missed: RPO 0 s" in text and "patronictl edit-config -s synchronous_mode=true" in text
         assert "→" in next(line for line in text.split("Price")[1].splitlines() if "replica-frozen" in line)
+        assert text.index("Preconditions") < text.index("patronictl edit-config") < text.index("Commit latency")
 
 
 @pytest.mark.slow
@@ -167,3 +169,74 @@ def test_the_deciding_lines_come_first_and_the_page_names_its_input(simulate: Si
     _, output = simulate("ttl: 30", f"--tell primary-frozen --runs 1 --html {page}")
     assert "promoted self to leader" in "".join(output.splitlines()[:10])
     assert "now.yml" in page.read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize(
+    ("settings", "mode", "weakened"),
+    [
+        ({}, True, set()),
+        ({"synchronous_mode": "quorum"}, True, set()),
+        ({"synchronous_mode": True}, "quorum", {"synchronous_mode"}),
+        ({"synchronous_mode": True}, False, {"synchronous_mode"}),
+        ({"postgresql": {"parameters": {"synchronous_standby_names": "*"}}}, True, {"synchronous_standby_names"}),
+    ],
+)
+def test_a_change_of_mode_may_weaken_a_protection(
+    settings: dict[str, Any], mode: bool | str, weakened: set[str]
+) -> None:
+    spec = ClusterSpec(SimulatedCluster({"a": {}}, settings=settings), "a")
+    assert weakened_settings(spec, {"synchronous_mode": mode}) == weakened
+
+
+@pytest.mark.slow
+def test_strict_mode_is_turned_off_only_if_the_user_allows_it(simulate: Simulate) -> None:
+    strict = "{synchronous_mode: true, synchronous_mode_strict: true}"
+    options = "--members 2 --rto 60 --rpo 0 --scenario primary-power-cut --runs 1 --recommend --json"
+    document = json.loads(simulate(strict, options)[1])
+    assert not document["recommendation"]["exists"] and "protection working" in document["surprises"][0]["text"]
+    change = json.loads(simulate(strict, f"{options} --allow synchronous_mode_strict")[1])["recommendation"]
+    assert change["dynamic"] == {"synchronous_mode_strict": False} and "single copy" in change["price"][0]
+
+
+@pytest.mark.slow
+def test_a_watchdog_is_recommended_with_its_precondition_and_never_without_a_device(simulate: Simulate) -> None:
+    config = "ttl: 30"  # synchronous mode would end the split brain too, but with a longer outage in the partition
+    options = "--rto 12 --scenario primary-cut-from-replicas --scenario patroni-frozen --runs 1 --recommend --json"
+    change = json.loads(simulate(config, options)[1])["recommendation"]
+    assert change["local"] == WATCHDOG and "without a leader" in change["preconditions"][0]
+    for option in ("--no-watchdog", "--dcs kubernetes"):
+        output = simulate(config, f"{options} {option}")[1]
+        assert "watchdog.mode" not in json.loads(output)["recommendation"]["local"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("text", "scenario", "option", "answer"),
+    [
+        ("etcd3: {hosts: 'x,y,z'}", "primary-power-cut", "--members", "--members 3"),
+        ("etcd3: {host: x}", "etcd-node-lost", "--dcs-nodes", "--dcs-nodes 3"),
+        (
+            "watchdog: {mode: automatic}",
+            f"patroni-frozen {TOPOLOGY.removesuffix('--no-watchdog')}",
+            "--watchdog/--no-watchdog",
+            "--watchdog",
+        ),
+        ("postgresql: {pre_promote: fence}", f"primary-frozen {TOPOLOGY}", "--harmless", "--harmless *.pre_promote"),
+    ],
+)
+def test_the_gate_names_the_option_that_its_verdict_depends_on(
+    simulate: Simulate, text: str, scenario: str, option: str, answer: str
+) -> None:
+    config = f"name: n1\nbootstrap: {{dcs: {{ttl: 30, failsave_mode: true}}}}\n{text}"
+    options = f"--rto 60 --runs 1 --json --scenario {scenario}"
+    status, output = simulate(config, options)
+    document = json.loads(output)
+    assert (status, [unknown["option"] for unknown in document["gate"]["unknowns"]]) == (3, [option])
+    assert [key["path"] for key in document["ignored"]] == ["bootstrap.dcs.failsave_mode"]
+    assert simulate(config, f"{options} {answer}")[0] == 0
+
+
+@pytest.mark.slow
+def test_a_limit_does_not_depend_on_the_number_of_runs(simulate: Simulate) -> None:
+    few, many = (simulate("ttl: 30", f"--scenario longest-dcs-outage --json --runs {runs}")[1] for runs in (1, 16))
+    assert json.loads(few)["limits"] == json.loads(many)["limits"]

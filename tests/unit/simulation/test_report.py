@@ -98,7 +98,9 @@ def test_the_files_of_all_members_are_one_cluster(tmp_path: Path) -> None:
 def test_sites_can_be_lost_and_cut_off(tmp_path: Path) -> None:
     sites = {"paris": ("pg-1", "e1"), "lyon": ("pg-2", "e2"), "tours": ("e3",)}
     names = [scenario.name for scenario in scenarios_for(described(tmp_path, "ttl: 30", sites=sites, members=5))]
-    assert {"paris-lost", "paris-cut-from-lyon", "tours-isolated"} <= set(names) and len(names) == len(set(names))
+    assert {"site-paris-lost", "site-paris-cut-from-lyon", "site-tours-isolated"} <= set(names) and len(names) == len(
+        set(names)
+    )
     with pytest.raises(UnknownNodeError, match="pg-9"):
         described(tmp_path, "ttl: 30", sites={"paris": ("pg-9",)})
 

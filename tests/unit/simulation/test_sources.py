@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 import shlex
+from importlib.resources import files
 from itertools import permutations
 from pathlib import Path
 from typing import Any
@@ -12,9 +14,13 @@ import pytest
 from labhelpers.cli.simulate import preamble
 from labhelpers.cli.simulate.command import simulate
 from labhelpers.common.errors import UsageError
+from labhelpers.simulation.advice.changes import places_of
+from labhelpers.simulation.advice.objectives import Objectives, select_scenarios
+from labhelpers.simulation.advice.unknowns import unsettled_keys
 from labhelpers.simulation.model import Durations, HealthCheck
-from labhelpers.simulation.report.scenarios import scenario_named
+from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
 from labhelpers.simulation.settings import schema_paths
+from labhelpers.simulation.sources.keys import account_local
 from labhelpers.simulation.spec.clamping import effective_settings
 from labhelpers.simulation.spec.cluster import ClusterSpec, describe
 from labhelpers.simulation.spec.options import Assumption, ClusterOptions
@@ -34,6 +40,9 @@ spec:
   instances: [{replicas: 2}]
   patroni: {leaderLeaseDurationSeconds: 50, dynamicConfiguration: {ttl: 99, synchronous_mode: true}}
 """
+PERCONA = CRUNCHY.replace("postgres-operator.crunchydata.com/v1beta1", "pgv2.percona.com/v2").replace(
+    "PostgresCluster", "PerconaPGCluster"
+)
 COMPOSE = """
 services:
   store: {image: etcd}
@@ -80,6 +89,9 @@ def warnings_of(spec: ClusterSpec) -> str:
         ("scope: bank\nname: @HOSTNAME@", "unrendered template"),
         ("scope: bank\nbootstrap: {dcs: {ttl: '{{ ttl }}'}}", "unrendered template"),
         ("patroni: {bootstrap: {dcs: {ttl: 30}}}", "Helm chart"),
+        ("{replicaCount: 3, etcd: {host: store}, kubernetes: {labels: {}}}", "values of a Helm chart"),
+        ("{patroni_ttl: 30, synchronous_mode: true}", "Ansible variables"),
+        ("all: {vars: {ttl: 30}}", "Ansible variables"),
         ("{apiVersion: apps/v1, kind: StatefulSet}", "show-config"),
         ("services: {web: {image: nginx}}", "no service"),
         (SPILO.replace("SCOPE: bank", "STANDBY_HOST: far"), "standby cluster"),
@@ -99,7 +111,7 @@ def test_etcd_in_place_of_zookeeper_is_announced() -> None:
     )
 
 
-@pytest.mark.parametrize("manifest", [ZALANDO, CRUNCHY], ids=["zalando", "crunchy"])
+@pytest.mark.parametrize("manifest", [ZALANDO, CRUNCHY, PERCONA], ids=["zalando", "crunchy", "percona"])
 def test_an_operators_manifest_gives_members_settings_and_dcs(manifest: str) -> None:
     cluster = spec_of(manifest).cluster
     assert (len(cluster.members), cluster.dcs.kind) == (2, "kubernetes")
@@ -256,3 +268,87 @@ def test_the_consul_server_that_is_lost_is_the_one_that_patroni_uses(host: str) 
 def test_patroni_in_a_pod_is_restarted() -> None:
     spec = spec_of("ttl: 30", dcs="kubernetes")
     assert spec.cluster.restart == "always" and "evicts" in assumption(spec, "dcs_model").text
+
+
+def status_of(path: str, value: object = "x") -> str:
+    config: Any = value
+    for name in reversed(path.split(".", 2)):
+        config = {name: config}
+    [report] = account_local(config, "")
+    return report.status
+
+
+@pytest.mark.parametrize(
+    ("path", "value"),
+    [
+        ("restapi.verify_client", "required"),
+        ("restapi.listen", "127.0.0.1:8008"),
+        ("ctl.cacert", "ca.pem"),
+        ("postgresql.pg_hba", ["local all all peer"]),
+        ("postgresql.parameters.recovery_min_apply_delay", "1h"),
+        ("postgresql.parameters.restore_command", "cp"),
+        ("postgresql.parameters.cron.log_statement", "on"),
+        ("postgresql.parameters.transaction_read_only", "on"),
+        ("kubernetes.role_label", "role"),
+    ],
+)
+def test_a_key_that_may_matter_is_not_simulated(path: str, value: object) -> None:
+    assert status_of(path, value) == "not-simulated"
+
+
+@pytest.mark.parametrize(
+    ("module", "section", "not_from_the_section"),
+    [
+        ("api.py", "restapi", ""),
+        ("log.py", "log", ""),
+        ("dcs/etcd.py", "etcd3", "ttl retry_timeout"),
+        ("dcs/consul.py", "consul", "ttl retry_timeout consul"),
+        ("dcs/kubernetes.py", "kubernetes", "ttl retry_timeout"),
+        ("postgresql/__init__.py", "postgresql", "retry_timeout"),
+        ("postgresql/config.py", "postgresql", "authentication parameters"),
+        ("postgresql/rewind.py", "postgresql", ""),
+    ],
+)
+def test_no_key_that_patronis_source_reads_is_called_ignored(
+    module: str, section: str, not_from_the_section: str
+) -> None:
+    source = files("patroni").joinpath(module).read_text(encoding="utf-8")
+    names = set(re.findall(r"\b_?config(?:\.get\(|\.pop\(|\[)'(\w+)'", source)) - set(not_from_the_section.split())
+    assert names and [name for name in names if status_of(f"{section}.{name}") == "ignored"] == []
+
+
+@pytest.mark.parametrize("failsafe", [False, True])
+def test_an_allowlist_matters_in_failsafe_mode(failsafe: bool) -> None:
+    spec = spec_of(MEMBER + "restapi: {allowlist: [127.0.0.1]}", f"failsafe_mode: {failsafe}")
+    assert bool(unsettled_keys(spec, Objectives(5, 0, ()))) == ("403" in warnings_of(spec)) == failsafe
+
+
+@pytest.mark.parametrize(
+    ("manifest", "fields", "dynamic"),
+    [
+        (ZALANDO, ["ttl"], ["primary_start_timeout"]),
+        (PERCONA, ["leaderLeaseDurationSeconds", "dynamicConfiguration.primary_start_timeout"], []),
+    ],
+    ids=["zalando", "percona"],
+)
+def test_what_an_operator_overwrites_is_changed_in_its_manifest(
+    manifest: str, fields: list[str], dynamic: list[str]
+) -> None:
+    places = places_of(spec_of(manifest), {"ttl": 20, "primary_start_timeout": 10})
+    assert (list(places.manifest), list(places.dynamic)) == ([f"spec.patroni.{field}" for field in fields], dynamic)
+
+
+@pytest.mark.parametrize("etcd", [("a", "b", "c"), ("a", "b", "x"), ("x", "y", "z"), ("x",), ("b",)])
+def test_scenario_names_are_unique_and_the_same_for_every_topology(etcd: tuple[str, ...]) -> None:
+    def names(servers: tuple[str, ...]) -> list[str]:
+        spec = spec_of(
+            "ttl: 30", members=tuple("abc"), etcd=servers, sites={"primary": ("a",), "dcs": ("b",), "etcd": ("c",)}
+        )
+        return [name for scenario in scenarios_for(spec) for name in (scenario.name, *scenario.aliases)]
+
+    assert sorted(name for name in names(etcd) if name != "machine-majority-lost") == sorted(set(names(tuple("uvw"))))
+
+
+def test_equal_partitions_are_one_row() -> None:
+    scenarios = select_scenarios(spec_of("ttl: 30", dcs_placement="shared"), ["primary-cut-*"])
+    assert [scenario.name for scenario in scenarios] == ["primary-isolated"]

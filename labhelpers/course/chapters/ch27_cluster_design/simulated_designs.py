@@ -53,7 +53,7 @@ class Design:
         """Return the outcomes of several runs of a scenario.
 
         Args:
-            scenario: The scenario's name, such as ``paris-lost``.
+            scenario: The scenario's name, such as ``site-paris-lost``.
         """
         spec = self._spec()
         named = scenario_named(spec, scenario)

@@ -1,0 +1,154 @@
+"""Says what a recommended change gains and costs: in the simulated scenarios, and in what no scenario measures.
+
+Unlike ``--against``, the differences are not tested for chance: an omitted price is worse than a doubtful one.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from labhelpers.common.i18n import tr
+from labhelpers.simulation.advice.changes import COMMITS_WAIT, SENDER_TIMEOUT, Change, apply_change, weakened_settings
+from labhelpers.simulation.advice.search import Recommendation
+from labhelpers.simulation.allowlist import section
+from labhelpers.simulation.report.formatting import time_text
+from labhelpers.simulation.report.results import ScenarioResult
+from labhelpers.simulation.settings import Settings, watchdog_timeout
+from labhelpers.simulation.spec.cluster import ClusterSpec
+from labhelpers.simulation.trace import WATCHDOG_RESET
+
+SMALLEST_GAIN_SECONDS = 2.0
+
+
+def gain(recommendation: Recommendation) -> list[str]:
+    """Return a translated line for each figure that clearly gets better, with its scenarios.
+
+    Args:
+        recommendation: The result of the search.
+    """
+    return _changed_rows(recommendation, is_gain=True)
+
+
+def price(spec: ClusterSpec, recommendation: Recommendation) -> list[str]:
+    """Return a translated line for each figure that gets worse, and for each cost that is not simulated.
+
+    Args:
+        spec: The cluster before the change.
+        recommendation: The result of the search.
+    """
+    change = recommendation.change or {}
+    changed = apply_change(spec, change)
+    return [
+        *_weakened_protections(spec, change),
+        *_changed_rows(recommendation, is_gain=False),
+        *_mode_costs(changed, change),
+        *_time_costs(changed, change),
+    ]
+
+
+def _changed_rows(recommendation: Recommendation, is_gain: bool) -> list[str]:
+    names_by_text = defaultdict(list)
+    for before, after in zip(recommendation.before, recommendation.results, strict=True):
+        for text, is_better in _differences(before, after):
+            if is_better == is_gain:
+                names_by_text[text].append(before.scenario.name)
+    return [f"{text}{tr(':')} {', '.join(names)}" for text, names in names_by_text.items()]
+
+
+def _differences(before: ScenarioResult, after: ScenarioResult) -> Iterator[tuple[str, bool]]:
+    """Yield a description of each difference, and whether it is a gain."""
+    if before.limit and after.limit and before.limit.seconds != after.limit.seconds:
+        text = tr("The leader survives {new} s instead of {old} s", new=after.limit.seconds, old=before.limit.seconds)
+        yield text, after.limit.seconds > before.limit.seconds
+    for label, old, new in (
+        (tr("Outage"), before.worst_outage_seconds, after.worst_outage_seconds),
+        (tr("Lost commits"), before.worst_lost_seconds, after.worst_lost_seconds),
+        (tr("Split brain"), before.worst_two_writers_seconds, after.worst_two_writers_seconds),
+    ):
+        if new > old or old - new >= SMALLEST_GAIN_SECONDS or old > new == 0:
+            yield f"{label} {time_text(old)} → {time_text(new)}", new < old
+    old_count, new_count = (sum(run.outage_seconds is None for run in one.outcomes) for one in (before, after))
+    if new_count > old_count > 0:
+        yield tr("More runs need an operator"), False
+    for event in sorted(_events(after) - _events(before)):
+        yield event, False
+
+
+def _events(result: ScenarioResult) -> set[str]:
+    """Return what disturbs a cluster without showing in its figures."""
+    happens = {
+        tr("The watchdog resets the leader's machine"): any(line.text == WATCHDOG_RESET for line in result.log),
+        tr("A failover where there was none"): any(run.kind in ("another", "both") for run in result.outcomes),
+        tr("A member no longer follows the leader"): any(run.stranded for run in result.outcomes),
+    }
+    return {text for text, applies in happens.items() if applies}
+
+
+def _weakened_protections(spec: ClusterSpec, change: Change) -> Iterator[str]:
+    weakened = weakened_settings(spec, change)
+    if change.get("synchronous_mode") is False:
+        yield tr("Every commit is acknowledged with a single copy, and any failover can lose commits.")
+    elif "synchronous_mode_strict" in weakened:
+        yield _single_copy()
+    if "synchronous_standby_names" in weakened:
+        yield tr("Patroni overwrites your synchronous_standby_names, and may choose fewer standbys or other ones.")
+
+
+def _single_copy() -> str:
+    return tr(
+        "Without strict mode, commits are acknowledged with a single copy while there is no standby. If the leader's "
+        "disk fails then, they are lost, whatever the RPO."
+    )
+
+
+def _mode_costs(changed: ClusterSpec, change: Change) -> Iterator[str]:
+    settings = Settings.from_config(changed.cluster.settings)
+    if change.get("synchronous_mode") or change.keys() & COMMITS_WAIT.keys():
+        yield tr("Commit latency rises: a synchronous commit waits for the network and for a standby's disk.")
+        yield tr("Strict mode is set: without a standby, all commits wait.") if settings.strict else _single_copy()
+    if change.get("synchronous_mode"):
+        yield tr("Only a standby that is known to have every commit is promoted. If there is none, nobody leads.")
+    if change.get("synchronous_mode") == "quorum" and not changed.cluster.watchdogs:
+        yield tr("In quorum mode, commits can be lost if the leader's Patroni dies while a replica has lost the DCS.")
+    if "failsafe_mode" in change:
+        yield tr(
+            "Failsafe mode keeps the leader only while every member answers it within 2 s. The leader key may expire "
+            "meanwhile; a former leader that wakes from a freeze can then take it, and commits are lost."
+        )
+    if changed.cluster.watchdogs and change.keys() & {"watchdog.mode", "ttl"}:
+        watchdogs = (section(changed.cluster.members[name], "watchdog") for name in changed.cluster.watchdogs)
+        timeout = min(watchdog_timeout(watchdog, int(settings.timing.ttl_seconds)) for watchdog in watchdogs)
+        yield tr(
+            "The watchdog resets the leader's machine, with all else that runs on it, if Patroni is killed or an HA "
+            "loop cycle is {seconds:g} s late.",
+            seconds=timeout - settings.timing.loop_wait_seconds,
+        )
+
+
+def _time_costs(changed: ClusterSpec, change: Change) -> Iterator[str]:
+    settings = Settings.from_config(changed.cluster.settings)
+    if change.keys() & {"ttl", "retry_timeout"}:
+        yield tr("A shorter stall of the leader, the network or the DCS causes a demotion, which ends every session.")
+    if "loop_wait" in change:
+        yield tr("Each member queries the DCS and PostgreSQL more often.")
+    if SENDER_TIMEOUT in change:
+        yield tr(
+            "A standby, a logical subscriber or a backup's WAL stream that is silent for {time} is disconnected, also "
+            "if it is only busy.",
+            time=change[SENDER_TIMEOUT],
+        )
+    if change.keys() & {"ttl", SENDER_TIMEOUT} and settings.synchronous != "off" and not settings.strict:
+        yield tr("The leader gives up on a silent standby sooner, and without another it commits with a single copy.")
+    if change.get("primary_start_timeout") == 0:
+        yield tr("Every crash of PostgreSQL causes a failover, without an attempt to restart it.")
+    elif "primary_start_timeout" in change:
+        yield tr(
+            "A crash recovery of more than {seconds} s is aborted, and causes a failover. A busy database often needs "
+            "minutes (--recovery-time).",
+            seconds=change["primary_start_timeout"],
+        )
+    if change.keys() & {"ttl", "retry_timeout", "primary_start_timeout"}:
+        if settings.synchronous == "off":
+            yield tr("Each additional failover loses the commits that the new leader had not received.")
+        yield tr("After each additional failover, the former leader may need pg_rewind or a new copy of the data.")
