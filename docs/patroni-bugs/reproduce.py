@@ -214,9 +214,10 @@ def exit_without_quorum(cluster: Cluster) -> bool:
     cluster.start_patroni(1)
     patroni = cluster.processes["pg-1"]
     if becomes_true(lambda: patroni.poll() is not None, seconds=60):
-        last_line = (cluster.folder / "pg-1.log").read_text().splitlines()[-1]
-        report(f"Patroni has exited with status {patroni.returncode}: {last_line}")
-        return "EtcdConnectionFailed" in last_line
+        lines = (cluster.folder / "pg-1.log").read_text().splitlines()  # queued messages may follow the traceback
+        error = next((line for line in reversed(lines) if line.startswith("etcd.")), lines[-1])
+        report(f"Patroni has exited with status {patroni.returncode}: {error}")
+        return "EtcdConnectionFailed" in error
     report("Patroni is still waiting; etcd-2 starts again")
     cluster.start_etcd(2, size=3)
     wait_until("pg-1 is the leader", lambda: read_key("leader") == "pg-1")
