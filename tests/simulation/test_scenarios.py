@@ -170,3 +170,11 @@ def test_a_commit_stays_lost_when_another_member_reuses_its_timeline_number() ->
     faults = [Fault("power-cut", ("a",), until=100), Fault("power-cut", ("b",), at=80)]
     trace = simulate(cluster, faults, InitialState("a"), watch_seconds=220)
     assert trace.outcome.lost >= len(trace.acknowledged["b"]) > 0
+
+
+@pytest.mark.parametrize(("site", "kind"), [(("db1", "e1", "e2"), "no-dcs"), (("db1", "db2", "e1"), "no-failover")])
+def test_a_lost_site_is_blamed_on_the_dcs_only_if_it_had_the_majority(site: tuple[str, ...], kind: str) -> None:
+    spec = ClusterSpec(configured(synchronous_mode=True), "db1", {"a": site})
+    with Simulator(range(1)) as simulator:
+        results = list(simulator.results(spec, [scenario_named(spec, "site-a-lost")]))
+    assert [finding.kind for finding in surprises(results, synchronous=True)] == [kind]

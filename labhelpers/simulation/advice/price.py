@@ -106,7 +106,8 @@ def _mode_costs(changed: ClusterSpec, change: Change) -> Iterator[str]:
     settings = Settings.from_config(changed.cluster.settings)
     if change.get("synchronous_mode") or change.keys() & COMMITS_WAIT.keys():
         yield tr("Commit latency rises: a synchronous commit waits for the network and for a standby's disk.")
-        yield tr("Strict mode is set: without a standby, all commits wait.") if settings.strict else _single_copy()
+        can_commit_alone = settings.synchronous != "off" and not settings.strict
+        yield _single_copy() if can_commit_alone else tr("Without enough standbys, all commits wait.")
     if change.get("synchronous_mode"):
         yield tr("Only a standby that is known to have every commit is promoted. If there is none, nobody leads.")
     if change.get("synchronous_mode") == "quorum" and not changed.cluster.watchdogs:

@@ -200,8 +200,9 @@ def test_strict_mode_is_turned_off_only_if_the_user_allows_it(simulate: Simulate
 
 @pytest.mark.slow
 def test_a_watchdog_is_recommended_with_its_precondition_and_never_without_a_device(simulate: Simulate) -> None:
-    config = "ttl: 30"  # synchronous mode would end the split brain too, but with a longer outage in the partition
-    options = "--rto 12 --scenario primary-cut-from-replicas --scenario patroni-frozen --runs 1 --recommend --json"
+    # No other change ends this split brain: after a failover, commits that wait would lack their second standby.
+    config = "postgresql: {parameters: {synchronous_standby_names: 'ANY 2 (*)', synchronous_commit: local}}"
+    options = "--rto 60 --scenario patroni-frozen --runs 1 --recommend --json"
     change = json.loads(simulate(config, options)[1])["recommendation"]
     assert change["local"] == WATCHDOG and "without a leader" in change["preconditions"][0]
     for option in ("--no-watchdog", "--dcs kubernetes"):

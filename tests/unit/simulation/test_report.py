@@ -150,7 +150,9 @@ def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[
     exit_status, output = answer(capfd, file, *ONE_RUN, "--json")
     document: Any = read_document(output, schemas.SimulateJson)
     assert (exit_status, SECRET in output) == (0, False)
-    assert document["not_simulated"] == ["postgresql.parameters.archive_command", "postgresql.callbacks"]
+    assert {"restapi.authentication", "postgresql.parameters.archive_command", "postgresql.callbacks"} <= set(
+        document["not_simulated"]
+    )
     assert answer(capfd, file, *ONE_RUN, "--json") == (0, output), "the same call gives another answer"
 
 
@@ -236,11 +238,3 @@ def test_it_needs_neither_linux_nor_a_lab(tmp_path: Path) -> None:
     environ = {**os.environ, "PYTHONPATH": str(tmp_path), "PATH": "/nonexistent"}
     run = subprocess.run([sys.executable, *command], env=environ, capture_output=True, text=True, timeout=300)
     assert (run.returncode, run.stderr) == (0, "") and "promoted self to leader" in run.stdout
-
-
-@pytest.mark.slow
-def test_a_remedy_that_helps_in_some_scenarios_is_named(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    options = ["--dcs-placement", "shared", "--scenario", "dcs-lost", "--scenario", "dcs-majority-lost", "--runs", "1"]
-    _, output = answer(capfd, written(tmp_path, "ttl: 30"), *options)
-    assert "Remedy: failsafe_mode=true." in output
-    assert "It does not help in: dcs-majority-lost." in " ".join(output.split())

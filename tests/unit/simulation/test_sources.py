@@ -313,7 +313,7 @@ def test_no_key_that_patronis_source_reads_is_called_ignored(
     module: str, section: str, not_from_the_section: str
 ) -> None:
     source = files("patroni").joinpath(module).read_text(encoding="utf-8")
-    names = set(re.findall(r"\b_?config(?:\.get\(|\.pop\(|\[)'(\w+)'", source)) - set(not_from_the_section.split())
+    names = set(re.findall(r"\b_?config(?:\.get\(|\.pop\(|\[)'([a-z_]+)'", source)) - set(not_from_the_section.split())
     assert names and [name for name in names if status_of(f"{section}.{name}") == "ignored"] == []
 
 
