@@ -215,7 +215,8 @@ class _Run:
             if not world.dcs.majority and all(server.standby for server in world.servers.values()):
                 world.run(PAUSE_SECONDS)  # a leader that has just been demoted would still count as a writer
                 return  # nobody is promoted without the DCS
-            if not world.writers and world.is_in_transition and world.seconds < last_event + LONGEST_SECONDS:
+            is_awaited = not world.writers or self._active_faults.are_over  # a member that recovers is not stranded
+            if is_awaited and world.is_in_transition and world.seconds < last_event + LONGEST_SECONDS:
                 deadline = max(deadline, world.seconds + world.takeover_seconds)
             elif not world.writers and any(server.writable for server in world.servers.values()):
                 deadline = max(deadline, last_event + world.standby_wait_seconds)

@@ -178,3 +178,8 @@ def test_a_lost_site_is_blamed_on_the_dcs_only_if_it_had_the_majority(site: tupl
     with Simulator(range(1)) as simulator:
         results = list(simulator.results(spec, [scenario_named(spec, "site-a-lost")]))
     assert [finding.kind for finding in surprises(results, synchronous=True)] == [kind]
+
+
+def test_a_member_in_a_long_crash_recovery_is_not_stranded() -> None:
+    cluster = replace(configured(postgresql={"use_pg_rewind": True}), durations=Durations(crash_recovery=(90, 90)))
+    assert effect(cluster, "primary-returns", runs=1).stranded == ()

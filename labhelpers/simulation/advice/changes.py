@@ -11,6 +11,7 @@ import yaml
 
 from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.settings import Settings
+from labhelpers.simulation.sources.deployment import NAME
 from labhelpers.simulation.sources.operators import manifest_field
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
@@ -149,4 +150,6 @@ def edit_config_command(spec: ClusterSpec, change: Change) -> str:
         change: The new values.
     """
     dynamic = assignments(places_of(spec, change).dynamic)
-    return " -s ".join(["patronictl edit-config", *dynamic]) if dynamic else ""
+    # With the cluster's name, a patronictl that is set up for another cluster does not change that one.
+    scope = next((f" {member.scope}" for member in spec.deployment.members if NAME.fullmatch(member.scope)), "")
+    return " -s ".join([f"patronictl edit-config{scope}", *dynamic]) if dynamic else ""

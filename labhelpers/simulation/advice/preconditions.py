@@ -22,6 +22,11 @@ def preconditions(spec: ClusterSpec, objectives: Objectives, change: Change) -> 
     """
     changed = apply_change(spec, change)
     yield from _mode_preconditions(changed, change)
+    if "ttl" in change and spec.cluster.dcs.kind == "consul":
+        yield tr(
+            "The cluster is paused during the change (patronictl pause --wait), and resumed two HA loop cycles after "
+            "it. On Consul, a new ttl makes the leader delete and recreate its key, which can start a leader race."
+        )
     if any(path.startswith(PARAMETERS) for path in change):
         yield tr("No ALTER SYSTEM, and no member's file that was not given here, overrides the PostgreSQL parameters.")
     if keys := unsettled_keys(changed, objectives):
@@ -49,8 +54,8 @@ def _mode_preconditions(changed: ClusterSpec, change: Change) -> Iterator[str]:
     )
     if settings.failsafe:
         yield tr(
-            "Each member accepts POST /failsafe from every other: passwords and client certificates match, and any "
-            "restapi.allowlist itself covers all members. allowlist_include_members is not enough."
+            "Each member accepts POST /failsafe from every other: passwords and client certificates match. A member "
+            "needs no restapi.allowlist, but if it has one, that list itself must cover all members."
         )
     if change.get("synchronous_mode"):
         yield tr(

@@ -104,18 +104,29 @@ def _single_copy() -> str:
 
 def _mode_costs(changed: ClusterSpec, change: Change) -> Iterator[str]:
     settings = Settings.from_config(changed.cluster.settings)
-    if change.get("synchronous_mode") or change.keys() & COMMITS_WAIT.keys():
+    commits_wait = change.get("synchronous_mode") or change.keys() & COMMITS_WAIT.keys()
+    if commits_wait:
         yield tr("Commit latency rises: a synchronous commit waits for the network and for a standby's disk.")
         can_commit_alone = settings.synchronous != "off" and not settings.strict
         yield _single_copy() if can_commit_alone else tr("Without enough standbys, all commits wait.")
     if change.get("synchronous_mode"):
         yield tr("Only a standby that is known to have every commit is promoted. If there is none, nobody leads.")
+    if commits_wait and changed.cluster.watchdogs != set(changed.cluster.members):
+        yield tr(
+            "Synchronous replication is not fencing. A primary whose Patroni dies or hangs stays open after the "
+            "failover, which no figure shows: its clients read stale data and hang in COMMIT, and a cancelled commit "
+            "seems to succeed but is lost. A watchdog stops that primary; Restart=on-failure helps after a crash."
+        )
     if change.get("synchronous_mode") == "quorum" and not changed.cluster.watchdogs:
         yield tr("In quorum mode, commits can be lost if the leader's Patroni dies while a replica has lost the DCS.")
     if "failsafe_mode" in change:
         yield tr(
             "Failsafe mode keeps the leader only while every member answers it within 2 s. The leader key may expire "
             "meanwhile; a former leader that wakes from a freeze can then take it, and commits are lost."
+        )
+        yield tr(
+            "Whoever can send POST /failsafe can delay a failover. restapi.authentication guards it, and "
+            "allowlist_include_members does not."
         )
     if changed.cluster.watchdogs and change.keys() & {"watchdog.mode", "ttl"}:
         watchdogs = (section(changed.cluster.members[name], "watchdog") for name in changed.cluster.watchdogs)
@@ -133,6 +144,13 @@ def _time_costs(changed: ClusterSpec, change: Change) -> Iterator[str]:
         yield tr("A shorter stall of the leader, the network or the DCS causes a demotion, which ends every session.")
     if "loop_wait" in change:
         yield tr("Each member queries the DCS and PostgreSQL more often.")
+    if changed.deployment.operator == "crunchy" and change.keys() & {"ttl", "loop_wait"}:
+        yield tr(  # internal/patroni/config.go, probeTiming
+            "The operator derives the Pods' probes from these times. A primary that takes more than {timeout:g} s to "
+            "answer them for about {ttl:g} s is restarted.",
+            timeout=max(settings.timing.loop_wait_seconds // 2, 1),
+            ttl=settings.timing.ttl_seconds,
+        )
     if SENDER_TIMEOUT in change:
         yield tr(
             "A standby, a logical subscriber or a backup's WAL stream that is silent for {time} is disconnected, also "
@@ -152,4 +170,15 @@ def _time_costs(changed: ClusterSpec, change: Change) -> Iterator[str]:
     if change.keys() & {"ttl", "retry_timeout", "primary_start_timeout"}:
         if settings.synchronous == "off":
             yield tr("Each additional failover loses the commits that the new leader had not received.")
-        yield tr("After each additional failover, the former leader may need pg_rewind or a new copy of the data.")
+        yield _rejoining_cost(changed)
+
+
+def _rejoining_cost(spec: ClusterSpec) -> str:
+    shared = section(spec.cluster.settings, "postgresql")
+    configs = ({**shared, **section(config, "postgresql")} for config in spec.cluster.members.values())
+    if all(one.get("use_pg_rewind") or one.get("remove_data_directory_on_diverged_timelines") for one in configs):
+        return tr("After each additional failover, the former leader may need pg_rewind or a new copy of the data.")
+    return tr(
+        "use_pg_rewind is off, so a former leader that has diverged does not rejoin until an operator repairs it. Each "
+        "additional failover can cost a standby; in strict mode, the loss of the last one stops all writes."
+    )

@@ -31,6 +31,7 @@ from labhelpers.simulation.advice.changes import (
 )
 from labhelpers.simulation.advice.objectives import Miss, Objectives
 from labhelpers.simulation.allowlist import section
+from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.report.pool import Simulator, require_all
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
@@ -98,9 +99,9 @@ def recommend(
         scenarios = [scenario_named(changed, result.scenario.name) for result in results]
         # Two runs of each scenario find most side effects of a change, in a fraction of the time.
         outcomes = (scenario for scenario in scenarios if not scenario.finds_limit)
-        if search.learn(list(simulator.results(changed, outcomes, simulator.seeds[:2]))):
+        if search.learn(list(simulator.results(changed, outcomes, search.seeds[:2]))):
             continue
-        for result in simulator.results(changed, scenarios):
+        for result in simulator.results(changed, scenarios, search.seeds):
             if search.learn([result]):
                 simulator.cancel()
                 break
@@ -125,6 +126,8 @@ class _Search:
         from patroni.utils import parse_int
 
         self._simulator, self._spec, self._objectives, self._on_candidate = simulator, spec, objectives, on_candidate
+        self.seeds = range(simulator.seeds.start, simulator.seeds.start + max(len(simulator.seeds), RUNS))
+        """Never fewer than a gate's default, or a change would fit only some moments of the HA loop cycle."""
         self._failed_runs: list[_Run] = []
         self._rejections: dict[object, _Run] = {}
         """The run that each rejected change has failed."""
@@ -152,7 +155,7 @@ class _Search:
                 }.get(miss.kind, math.inf if outcome.kind == "both" else outcome.two_writers_seconds)
                 for outcome in result.outcomes
             ]
-            run = miss.scenario, self._simulator.seeds[severities.index(max(severities))]
+            run = miss.scenario, self.seeds[severities.index(max(severities))]
             if run not in self._failed_runs:
                 self._failed_runs.insert(0, run)
         return bool(misses)
@@ -207,7 +210,7 @@ class _Search:
                 continue
             results = self._results(self._change(modes, times | {name: seconds}), self._failed_runs)
             scenario = limiting_scenario or max(results, key=lambda result: result.worst_outage_seconds).scenario.name
-            if not fails(seconds, [(scenario, seed) for seed in self._simulator.seeds]):
+            if not fails(seconds, [(scenario, seed) for seed in self.seeds]):
                 return seconds
         return times[name]
 

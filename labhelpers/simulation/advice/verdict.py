@@ -15,6 +15,7 @@ from labhelpers.simulation.advice.preconditions import preconditions
 from labhelpers.simulation.advice.price import gain, price
 from labhelpers.simulation.advice.search import SHORTEST_TIMES, Recommendation
 from labhelpers.simulation.advice.unknowns import Unknown
+from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.spec.cluster import ClusterSpec
@@ -112,6 +113,9 @@ def recommendation_paragraphs(
     yield from _instructions(spec, change)
     yield from _list(tr("Gain"), gain(recommendation))
     yield from _list(tr("Price"), price(spec, recommendation))
+    if len(recommendation.results[0].outcomes) < RUNS:
+        text = tr("With fewer than {runs} runs (--runs), a gain may be chance, and a price may be missing.", runs=RUNS)
+        yield Paragraph("warning", text)
     everywhere = replace(objectives, scenarios=tuple(result.scenario.name for result in recommendation.results))
     remaining = list(everywhere.misses(*recommendation.results))
     yield from _list(tr("Missed afterwards, in scenarios that do not count"), list(_miss_sentences(remaining)))
@@ -128,17 +132,21 @@ def _instructions(spec: ClusterSpec, change: Change) -> Iterator[Paragraph]:
     places = places_of(spec, change)
     if places.manifest:
         text = tr(
-            "Merge this into the manifest, since the operator overwrites patronictl edit-config. The operator may "
-            "then restart the Pods, with a switchover."
+            "Merge this into the manifest: for these settings, the operator overwrites patronictl edit-config. Expect "
+            "it to restart the Pods, with a switchover."
         )
         yield from (Paragraph("text", text), Paragraph("command", as_yaml(places.manifest)))
     if places.dynamic:
         if spec.deployment.operator:
-            text = tr("The manifest has no field for this. Run it in a Pod, and again if the cluster is recreated:")
+            text = tr(
+                "The manifest has no field for the following, so the operator leaves it alone. Run this in a Pod, and "
+                "again if the cluster is recreated:"
+            )
         else:
             text = tr(
-                "Run this on one member; editing bootstrap.dcs does not change a running cluster. If an operator, a "
-                "Helm chart or Ansible manages these settings, change them there instead, or it may overwrite them."
+                "Run this on one member, with PATRONICTL_CONFIG_FILE set to that member's file. Editing bootstrap.dcs "
+                "does not change a running cluster. If an operator, a Helm chart or Ansible manages these settings, "
+                "change them there instead, or it may overwrite them."
             )
         yield from (Paragraph("text", text), Paragraph("command", edit_config_command(spec, change)))
     if places.local:

@@ -127,7 +127,7 @@ class Server:
         self._received_at = self._replayed_at = 0.0
         self._upstream = ""
         self._reconnects_at: float | None = None
-        self._releases_commits_at = 0.0
+        self._releases_commits_at = self._single_user_until = 0.0
 
     def become(self, timeline: int, of: int, bytes_behind: int = 0) -> None:
         """Set the server's initial timeline, history and position.
@@ -157,7 +157,9 @@ class Server:
 
     @property
     def is_in_transition(self) -> bool:
-        """True while a start, a shutdown or a promotion is in progress."""
+        """True while a start, a crash recovery, a shutdown or a promotion is in progress."""
+        if self.scheduler.now < self._single_user_until:
+            return True
         return self.runs and self.process.runs and (not self.accepts or (self.is_promoting and self.replays))
 
     def _later(self, seconds: float, call: Callable[[], None]) -> None:
@@ -320,7 +322,9 @@ class Server:
 
     def _single(self, arguments: Sequence[str]) -> CommandResult:
         if "--single" in arguments:  # recovers and exits
-            self.scheduler.sleep(self.scheduler.random.uniform(*self.durations.crash_recovery))
+            seconds = self.scheduler.random.uniform(*self.durations.crash_recovery)
+            self._single_user_until = self.scheduler.now + seconds
+            self.scheduler.sleep(seconds)
             self.state, self._checkpoint_timeline = "shut down", self.timeline
         return 0, "", ""
 

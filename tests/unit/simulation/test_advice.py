@@ -128,8 +128,8 @@ def test_an_endless_outage_fails_the_gate_and_nothing_is_prescribed(simulate: Si
 
 @pytest.mark.slow
 def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simulate) -> None:
-    gate = f"--rto 30 --rpo 0 --scenario primary-power-cut --runs 2 {TOPOLOGY}"
-    status, output = simulate("ttl: 30", f"{gate} --recommend --json")
+    gate = f"--rto 30 --rpo 0 --scenario primary-power-cut {TOPOLOGY}"
+    status, output = simulate("ttl: 30", f"{gate} --runs 1 --recommend --json")
     change = json.loads(output)["recommendation"]["dynamic"]
     assert status == 3 and simulate(json.dumps(change), gate)[0] == 0
     for name in ("synchronous_mode", "ttl"):

@@ -14,8 +14,11 @@ import pytest
 from labhelpers.cli.simulate import preamble
 from labhelpers.cli.simulate.command import simulate
 from labhelpers.common.errors import UsageError
-from labhelpers.simulation.advice.changes import places_of
+from labhelpers.simulation.advice.changes import edit_config_command, places_of
 from labhelpers.simulation.advice.objectives import Objectives, select_scenarios
+from labhelpers.simulation.advice.preconditions import preconditions
+from labhelpers.simulation.advice.price import price
+from labhelpers.simulation.advice.search import Recommendation
 from labhelpers.simulation.advice.unknowns import unsettled_keys
 from labhelpers.simulation.model import Durations, HealthCheck
 from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
@@ -352,3 +355,22 @@ def test_scenario_names_are_unique_and_the_same_for_every_topology(etcd: tuple[s
 def test_equal_partitions_are_one_row() -> None:
     scenarios = select_scenarios(spec_of("ttl: 30", dcs_placement="shared"), ["primary-cut-*"])
     assert [scenario.name for scenario in scenarios] == ["primary-isolated"]
+
+
+@pytest.mark.parametrize(
+    ("change", "words", "concerned", "spared"),
+    [
+        ({"synchronous_mode": True}, "not fencing", MEMBER, MEMBER + "watchdog: {mode: required}"),
+        ({"ttl": 20}, "pause --wait", MEMBER + "consul: {host: x}", MEMBER),
+        ({"loop_wait": 2}, "more than 1 s", CRUNCHY, ZALANDO),
+        ({"ttl": 20}, "does not rejoin", MEMBER, MEMBER + "postgresql: {use_pg_rewind: true}"),
+        ({"ttl": 20}, "edit-config bank -s", MEMBER, "ttl: 30"),
+    ],
+    ids=["fencing", "consul", "probes", "rewind", "scope"],
+)
+def test_the_advice_fits_the_deployment(change: dict[str, Any], words: str, concerned: str, spared: str) -> None:
+    def advice(spec: ClusterSpec) -> str:
+        conditions = preconditions(spec, Objectives(30, 0, ()), change)
+        return " ".join([*conditions, edit_config_command(spec, change), *price(spec, Recommendation(change))])
+
+    assert words in advice(spec_of(concerned)) and words not in advice(spec_of(spared))
