@@ -181,20 +181,9 @@ def _why_nobody_writes(result: ScenarioResult) -> tuple[str, str]:
             "A replica that lags by more than maximum_lag_on_failover is not promoted. This is the protection "
             "working: an operator decides whether to give up the missing WAL."
         )
-    if _no_member_reaches_dcs(result):
+    if result.scenario.breaks_quorum:
         return "no-dcs", tr("No running member reaches a majority of the DCS, so none can be promoted.")
     return "no-failover", f"{tr('No replica takes over.')} {_quote(result)}".strip()
-
-
-def _no_member_reaches_dcs(result: ScenarioResult) -> bool:
-    """Return whether every member that ran an HA loop cycle after the fault has last reported the DCS's failure."""
-    lines = result.typical.lines if result.typical else ()
-    is_cut_off = {
-        line.member: "DCS is not accessible" in line.text
-        for line in lines
-        if line.at > 0 and ("DCS is not accessible" in line.text or line.text.startswith(("Lock owner", "following")))
-    }
-    return bool(is_cut_off) and all(is_cut_off.values())
 
 
 def _commits_wait(result: ScenarioResult) -> bool:

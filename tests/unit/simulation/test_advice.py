@@ -126,7 +126,7 @@ def test_an_endless_outage_fails_the_gate_and_nothing_is_prescribed(simulate: Si
     assert "failsafe_mode" in document["surprises"][0]["settings"] and "edit-config" not in output
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simulate) -> None:
     gate = f"--rto 30 --rpo 0 --scenario primary-power-cut {TOPOLOGY}"
     status, output = simulate("ttl: 30", f"{gate} --runs 1 --recommend --json")
@@ -188,7 +188,7 @@ def test_a_change_of_mode_may_weaken_a_protection(
     assert weakened_settings(spec, {"synchronous_mode": mode}) == weakened
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_strict_mode_is_turned_off_only_if_the_user_allows_it(simulate: Simulate) -> None:
     strict = "{synchronous_mode: true, synchronous_mode_strict: true}"
     options = "--members 2 --rto 60 --rpo 0 --scenario primary-power-cut --runs 1 --recommend --json"
@@ -198,7 +198,7 @@ def test_strict_mode_is_turned_off_only_if_the_user_allows_it(simulate: Simulate
     assert change["dynamic"] == {"synchronous_mode_strict": False} and "single copy" in change["price"][0]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_watchdog_is_recommended_with_its_precondition_and_never_without_a_device(simulate: Simulate) -> None:
     # No other change ends this split brain: after a failover, commits that wait would lack their second standby.
     config = "postgresql: {parameters: {synchronous_standby_names: 'ANY 2 (*)', synchronous_commit: local}}"
@@ -210,7 +210,7 @@ def test_a_watchdog_is_recommended_with_its_precondition_and_never_without_a_dev
         assert "watchdog.mode" not in json.loads(output)["recommendation"]["local"]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("text", "scenario", "option", "answer"),
     [
@@ -237,7 +237,7 @@ def test_the_gate_names_the_option_that_its_verdict_depends_on(
     assert simulate(config, f"{options} {answer}")[0] == 0
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_limit_does_not_depend_on_the_number_of_runs(simulate: Simulate) -> None:
     few, many = (simulate("ttl: 30", f"--scenario longest-dcs-outage --json --runs {runs}")[1] for runs in (1, 16))
     assert json.loads(few)["limits"] == json.loads(many)["limits"]
