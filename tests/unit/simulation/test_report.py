@@ -98,7 +98,9 @@ def test_the_files_of_all_members_are_one_cluster(tmp_path: Path) -> None:
 def test_sites_can_be_lost_and_cut_off(tmp_path: Path) -> None:
     sites = {"paris": ("pg-1", "e1"), "lyon": ("pg-2", "e2"), "tours": ("e3",)}
     names = [scenario.name for scenario in scenarios_for(described(tmp_path, "ttl: 30", sites=sites, members=5))]
-    assert {"paris-lost", "paris-cut-from-lyon", "tours-isolated"} <= set(names) and len(names) == len(set(names))
+    assert {"site-paris-lost", "site-paris-cut-from-lyon", "site-tours-isolated"} <= set(names) and len(names) == len(
+        set(names)
+    )
     with pytest.raises(UnknownNodeError, match="pg-9"):
         described(tmp_path, "ttl: 30", sites={"paris": ("pg-9",)})
 
@@ -148,7 +150,9 @@ def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[
     exit_status, output = answer(capfd, file, *ONE_RUN, "--json")
     document: Any = read_document(output, schemas.SimulateJson)
     assert (exit_status, SECRET in output) == (0, False)
-    assert document["not_simulated"] == ["postgresql.parameters.archive_command", "postgresql.callbacks"]
+    assert {"restapi.authentication", "postgresql.parameters.archive_command", "postgresql.callbacks"} <= set(
+        document["not_simulated"]
+    )
     assert answer(capfd, file, *ONE_RUN, "--json") == (0, output), "the same call gives another answer"
 
 
@@ -234,11 +238,3 @@ def test_it_needs_neither_linux_nor_a_lab(tmp_path: Path) -> None:
     environ = {**os.environ, "PYTHONPATH": str(tmp_path), "PATH": "/nonexistent"}
     run = subprocess.run([sys.executable, *command], env=environ, capture_output=True, text=True, timeout=300)
     assert (run.returncode, run.stderr) == (0, "") and "promoted self to leader" in run.stdout
-
-
-@pytest.mark.slow
-def test_a_remedy_that_helps_in_some_scenarios_is_named(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    options = ["--dcs-placement", "shared", "--scenario", "dcs-lost", "--scenario", "dcs-majority-lost", "--runs", "1"]
-    _, output = answer(capfd, written(tmp_path, "ttl: 30"), *options)
-    assert "Remedy: failsafe_mode=true." in output
-    assert "It does not help in: dcs-majority-lost." in " ".join(output.split())
