@@ -8,10 +8,13 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from http import HTTPStatus
 from typing import Any
 
-from labhelpers.common.errors import PatroniUnreachableError
+from labhelpers.common.errors import PatroniUnreachableError, ServiceUnreachableError
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.course.toolkit.check_helpers import ReadFailedError
 from labhelpers.lab.lab import Lab
 
 Condition = Callable[[Lab, str], object]
@@ -22,8 +25,44 @@ Lookup = Callable[[Lab, str], Iterable[object] | None]
 SHOP = "$version-shop"
 """The second cluster of chapters 18 and 19, for ``Topology.fill``."""
 
-_NO_VALUE = (PatroniUnreachableError, ValueError, LookupError, TypeError, AttributeError)
-"""The errors that mean: the node gives no JSON answer, or the answer lacks the value or has it with another type."""
+_NO_VALUE = (ValueError, LookupError, TypeError, AttributeError)
+"""The errors that mean: the answer is not JSON, lacks the value, or has it with another type."""
+
+
+@dataclass(frozen=True, slots=True)
+class _ApiValue:
+    path: str
+    extract: Callable[[Any], Any]
+
+    def __call__(self, lab: Lab, node: str) -> Any:
+        with suppress_and_log(PatroniUnreachableError):
+            return self.read(lab, node)
+        return None
+
+    def read(self, lab: Lab, node: str) -> Any:
+        if self.path in ("config", "history"):
+            lab.patroni.get(node, "cluster")  # makes Patroni read the DCS; these two come from its last reading
+        with suppress_and_log(*_NO_VALUE):
+            return self.extract(json.loads(lab.patroni.get(node, self.path)))
+        return None
+
+
+def evaluate(source: Callable[[Lab, str], Any], lab: Lab, node: str) -> Any:
+    """Return the result of a condition or a lookup, without taking a failed request for an empty answer.
+
+    Args:
+        source: The condition or the lookup.
+        node: The node to ask.
+
+    Raises:
+        ReadFailedError: The request failed. A health check's status 503 is an answer, and gives None.
+    """
+    try:
+        return source.read(lab, node) if isinstance(source, _ApiValue) else source(lab, node)
+    except ServiceUnreachableError as error:
+        if isinstance(error, PatroniUnreachableError) and error.status == HTTPStatus.SERVICE_UNAVAILABLE:
+            return None
+        raise ReadFailedError(node, error.reason) from error
 
 
 def api(path: str, extract: Callable[[Any], Any] = lambda document: True) -> Callable[[Lab, str], Any]:
@@ -36,15 +75,7 @@ def api(path: str, extract: Callable[[Any], Any] = lambda document: True) -> Cal
     Returns:
         A condition or a lookup. Its result is None if the request fails or the answer lacks the value.
     """
-
-    def read(lab: Lab, node: str) -> Any:
-        with suppress_and_log(*_NO_VALUE):
-            if path in ("config", "history"):
-                lab.patroni.get(node, "cluster")  # makes Patroni read the DCS; these two come from its last reading
-            return extract(json.loads(lab.patroni.get(node, path)))
-        return None
-
-    return read
+    return _ApiValue(path, extract)
 
 
 def members_with(role: str, field: str = "name") -> Callable[[Lab, str], list[Any] | None]:

@@ -10,15 +10,14 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from labhelpers.common.errors import LabError, ServiceUnreachableError, failure_reason
+from labhelpers.common.errors import LabError, failure_reason
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.output_buffer import shortened
 from labhelpers.course.toolkit.answers import match_answer
 from labhelpers.course.toolkit.check import TASK, Check
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, ReadFailedError, lxc_option, run_probes
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.rest_conditions import LEADS, Condition, Lookup
+from labhelpers.course.toolkit.rest_conditions import LEADS, Condition, Lookup, evaluate
 from labhelpers.lab.lab import Lab
 
 TOOLS = """\
@@ -40,6 +39,7 @@ Goal = Callable[["Lab"], list[str]]
 Observation = Callable[["Lab"], str]
 """A function that describes the lab's present state in a translated clause, such as "pg-3 is the leader"."""
 
+_CONNECTION_ERROR = "psql: error:"
 LONGEST_QUOTED_ANSWER = 60
 WRONG_ANSWER = "wrong-answer"
 """The key of the finding for an answer that is not accepted."""
@@ -49,11 +49,11 @@ WRONG_ANSWER = "wrong-answer"
 class _DescribedGoal:
     """A goal that can describe the lab from its failing nodes, for a task that has no observation of its own."""
 
-    failing_nodes: Goal
-    describe: Callable[[Lab, list[str]], str]
+    failing_nodes: Callable[[Lab], dict[str, str]]
+    describe: Callable[[Lab, dict[str, str]], str]
 
     def __call__(self, lab: Lab) -> list[str]:
-        return self.failing_nodes(lab)
+        return list(self.failing_nodes(lab))
 
 
 def on(nodes: str, *conditions: str | Condition) -> Goal:
@@ -68,17 +68,20 @@ def on(nodes: str, *conditions: str | Condition) -> Goal:
         A function that returns the nodes on which a condition fails or that do not answer.
     """
 
-    def failing_nodes(lab: Lab) -> list[str]:
-        names = passing = list(lab.topology.expand(nodes.split()))
+    def failing_nodes(lab: Lab) -> dict[str, str]:
+        names, failing = lab.topology.expand(nodes.split()), dict[str, str]()
         for condition in conditions:
-            passing = passing and _nodes_where(lab, passing, condition)
-        return [node for node in names if node not in passing]
+            if passing := [node for node in names if node not in failing]:
+                failing.update(_failures(lab, passing, condition))
+        return {node: failing[node] for node in names if node in failing}
 
-    def describe(lab: Lab, failing: list[str]) -> str:
+    def describe(lab: Lab, failing: dict[str, str]) -> str:
         if absent := [node for node in failing if lab.containers.state(node) != "running"]:
             return _describe_states(lab, absent)
         if LEADS in conditions and (leader := lab.patroni.leader()) not in failing:
             return describe_leader(leader)
+        if unread := next((node for node, error in failing.items() if error), None):
+            return f"{unread}: {failing[unread]}"
         if passing := [node for node in lab.topology.expand(nodes.split()) if node not in failing]:
             return tr("done on {done}, not yet on {open}", done=", ".join(passing), open=", ".join(failing))
         return tr("not done yet (checked on {nodes})", nodes=", ".join(failing))
@@ -106,7 +109,7 @@ def script_output(lab: Lab, node: str, script: str) -> str:
         ReadFailedError: The node does not answer, or ``psql`` could not connect and nothing was printed.
     """
     result = lab.nodes[node].try_run(lab.topology.fill(TOOLS + script), timeout=PROBE_SECONDS)
-    if result.exited is None or (not result.stdout and "psql: error:" in result.stderr):
+    if result.exited is None or (not result.stdout and _CONNECTION_ERROR in result.stderr):
         raise ReadFailedError(node, failure_reason(result))
     return result.stdout.strip()
 
@@ -117,16 +120,22 @@ def _describe_states(lab: Lab, nodes: list[str]) -> str:
     return ", ".join(clauses.get(lab.containers.state(node), other).translate(node=node) for node in nodes)
 
 
-def _nodes_where(lab: Lab, nodes: list[str], condition: str | Condition) -> list[str]:
+def _failures(lab: Lab, nodes: list[str], condition: str | Condition) -> Iterator[tuple[str, str]]:
+    """Yield each node on which a condition does not hold, with the error if it could not be tested."""
     if isinstance(condition, str):
-        facts, _ = run_probes(lab, nodes, {"test": lab.topology.fill(TOOLS + condition)})
-        return [node for node, fact in facts.items() if fact.ok("test")]
-    passing = []
+        facts, findings = run_probes(lab, nodes, {"test": lab.topology.fill(TOOLS + condition)})
+        yield from ((finding.node, finding.observed) for finding in findings)
+        for node, fact in facts.items():
+            if not fact.ok("test"):
+                error = fact.errors.get("test", "")
+                yield node, error if _CONNECTION_ERROR in error else ""
+        return
     for node in nodes:
-        with suppress_and_log(ServiceUnreachableError):
-            if condition(lab, node):
-                passing.append(node)
-    return passing
+        try:
+            if not evaluate(condition, lab, node):
+                yield node, ""
+        except ReadFailedError as failure:
+            yield node, str(failure)
 
 
 def task(
@@ -149,7 +158,8 @@ def task(
 
     def body(lab: Lab) -> Iterator[Finding]:
         tool_for_lab = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), tool)
-        if not (failing := goal(lab)):
+        failing = goal.failing_nodes(lab) if isinstance(goal, _DescribedGoal) else dict.fromkeys(goal(lab), "")
+        if not failing:
             return
         if observe:
             observed = observe(lab)
@@ -186,8 +196,7 @@ class LookupTask:
             output = script_output(lab, self.node, self.source)
             values = () if output == "null" else output.splitlines()
         else:
-            with suppress_and_log(ServiceUnreachableError):
-                values = self.source(lab, self.node) or ()
+            values = evaluate(self.source, lab, self.node) or ()
         answers = [str(value) for value in values if value is not None]
         if not answers:
             raise LabError(tr("The lab has no answer to this question now. Run the cells above it first."))

@@ -6,7 +6,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from labhelpers.common.errors import PatroniUnreachableError
+from labhelpers.common.i18n import LazyText
 from labhelpers.course.checks import run_check
+from labhelpers.course.toolkit.observations import MEMBER_ROLES
+from labhelpers.course.toolkit.rest_conditions import STREAMS
+from labhelpers.course.toolkit.tasks import on, task
 from tests.support import scripted_lab
 
 ERROR = "psql: error: FATAL: sorry, too many clients already"
@@ -23,3 +28,13 @@ def test_failed_query_is_not_an_empty_answer(check: str, probe: str) -> None:
 
     [finding] = run_check(scripted_lab.lab(reply, patroni=SimpleNamespace(leader=lambda: "pg-1")), check).findings
     assert finding.node == "pg-1" and ERROR in finding.observed
+
+
+def test_task_card_shows_the_error_of_a_failed_request() -> None:
+    def get(node: str, path: str) -> str:
+        raise PatroniUnreachableError(node, "connection refused")
+
+    lab = scripted_lab.lab(lambda node, command: (0, "", ""), patroni=SimpleNamespace(get=get))
+    [finding] = task("streams", LazyText("title"), on("pg-2", STREAMS), LazyText("hint"), "").run(lab).findings
+    assert "connection refused" in finding.observed
+    assert "connection refused" in MEMBER_ROLES(lab)
