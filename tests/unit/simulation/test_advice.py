@@ -136,7 +136,7 @@ def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simul
         assert simulate(json.dumps({key: change[key] for key in change.keys() - {name}}), gate)[0] == 3
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_recommendation_names_its_price_in_scenarios_that_do_not_count(simulate: Simulate, tmp_path: Path) -> None:
     page = tmp_path / "page.html"
     options = f"--rpo 0 --scenario primary-frozen --runs 1 --recommend --html {page}"
