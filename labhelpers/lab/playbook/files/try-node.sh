@@ -16,6 +16,7 @@ if [ -z "${TRIAL:-}" ]; then
 fi
 
 export STATE="$TRIAL" LXC_PATH="$TRIAL/lxc" NODES=e1 BRIDGE=trial-br PREFIX=trial NETWORK=10.0.3 ADDRESS_e1=10.0.3.101
+export EDITION=trial
 mkdir "$STATE/images" "$STATE/sys"
 # LXC looks for the bridge in /sys, which still shows the machine's own network.
 mount -t sysfs sysfs "$STATE/sys"
