@@ -36,10 +36,10 @@ class _ApiValue:
 
     def __call__(self, lab: Lab, node: str) -> Any:
         with suppress_and_log(PatroniUnreachableError):
-            return self.read(lab, node)
+            return self.request(lab, node)
         return None
 
-    def read(self, lab: Lab, node: str) -> Any:
+    def request(self, lab: Lab, node: str) -> Any:
         if self.path in ("config", "history"):
             lab.patroni.get(node, "cluster")  # makes Patroni read the DCS; these two come from its last reading
         with suppress_and_log(*_NO_VALUE):
@@ -58,7 +58,7 @@ def evaluate(source: Callable[[Lab, str], Any], lab: Lab, node: str) -> Any:
         ReadFailedError: The request failed. A health check's status 503 is an answer, and gives None.
     """
     try:
-        return source.read(lab, node) if isinstance(source, _ApiValue) else source(lab, node)
+        return source.request(lab, node) if isinstance(source, _ApiValue) else source(lab, node)
     except ServiceUnreachableError as error:
         if isinstance(error, PatroniUnreachableError) and error.status == HTTPStatus.SERVICE_UNAVAILABLE:
             return None

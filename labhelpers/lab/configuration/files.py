@@ -25,7 +25,8 @@ _CONTENTS = """
 _OWNERS = """
 /etc/patroni{,/*,/*/*} /etc/postgresql/$instance{,/conf.d} /etc/pgbackrest /etc/ssl/private{,/*}
 /var/lib/postgresql{,/*,/.ssh,/.ssh/*} $data{,/*,/global/pg_control} /run/postgresql /var/log/postgresql{,/*.log}
-/var/lib/etcd{,/*,/*/member,/*/member/*} /var/lib/pgbackrest{,/*,/*/*,/*/*/*.info} /{tmp,var/log,var/spool}/pgbackrest
+/var/lib/etcd{,/*,/*/member{,/*,/snap/db,/wal/*.wal}}
+/var/lib/pgbackrest{,/*,/*/*,/*/*/*.info} /{tmp,var/log,var/spool}/pgbackrest
 """
 """Of these paths, only the owner and the mode are read."""
 _READER = """\

@@ -19,7 +19,7 @@ from labhelpers.simulation.settings import Settings
 _REFUSALS = {
     r"pg_hba\.conf": LazyText(
         "in postgresql.pg_hba (patronictl edit-config {scope}), put this before any line that rejects it: "
-        "host app app {subnet} scram-sha-256"
+        "host app app {subnet} scram-sha-256. If it is there already, correct the node's pg_hba.conf, and reload"
     ),
     "too many|connection slots": LazyText(
         "end idle sessions (pg_stat_activity, pg_terminate_backend), or raise max_connections or the CONNECTION LIMIT "
@@ -27,9 +27,12 @@ _REFUSALS = {
     ),
     "password authentication failed": LazyText("give the role app the lab's password again; this shows how: {check}"),
     "No space left": LazyText("free some room (df -h)"),
+    '(role|database) "': LazyText(
+        "in psql, see whether the role app may log in to the database app: \\du app, \\l app"
+    ),
 }
 """The remedy for each of PostgreSQL's reasons to refuse a connection."""
-_OTHER_REFUSAL = LazyText("in psql, see whether the role app may log in to the database app: \\du app, \\l app")
+_OTHER_REFUSAL = LazyText("correct what this error names")
 _EVERY_ADDRESS = {"*", "0.0.0.0"}
 
 

@@ -304,7 +304,9 @@ def _unreachable_problem(
     else:
         text = tr("etcd does not run ({active})", active=report.active or "?")
     remedy = "systemctl restart etcd"
-    if report.active == "failed" and report.line:
+    if report.active == "active":
+        remedy = tr("check ETCD_LISTEN_CLIENT_URLS in /etc/default/etcd and the firewall, then: systemctl restart etcd")
+    elif report.active == "failed" and report.line:
         remedy = tr("correct what this line names, then: systemctl restart {unit}", unit="etcd")
     return Problem("etcd-down", node, text, log, report.line, remedy, endangers_failover=True)
 

@@ -106,8 +106,8 @@ LOG_PATTERNS = (
         "no-valid-data", re.compile("data dir for the cluster is not empty|exists but is not empty"),
         LazyText("Patroni does not recognize the content of its data directory"),
         LazyText(
-            "check data_dir and bin_dir in {file}. Only if both are right, move the data directory away: Patroni then "
-            "copies the leader"
+            "check data_dir and bin_dir in {file}, and that postgres owns every file of the data directory. Only if "
+            "all that is right, move the directory away: Patroni then copies the leader"
         ),
     ),
     LogPattern(

@@ -134,6 +134,9 @@ def why_not_following(
         return problem
     if member.state in BUSY:
         return with_unreadable_logs(Problem("busy", node, str(BUSY[member.state])), report)
+    if status.get("replication_state") == "streaming" and member.state != "streaming":
+        text = tr("its Patroni reports that it streams, but the DCS still lists it as {state}", state=member.state)
+        return Problem("not-following", node, text)
     text = tr(
         "{state}, not streaming from {leader}; {timelines}", state=member.state, leader=leader.name, timelines=timelines
     )
@@ -240,7 +243,8 @@ def failed_start_line(report: NodeReport) -> LogLine | None:
 def _start_remedy(scope: str) -> str:
     """Return the remedy for a failed start, which Patroni retries by itself in each HA loop cycle."""
     return tr(
-        "correct what this line names (a setting: patronictl edit-config {scope}); Patroni then starts it by itself",
+        "correct what this line names (a setting: in the node's file that has it, or with patronictl edit-config "
+        "{scope}); Patroni then starts it by itself",
         scope=scope,
     )
 

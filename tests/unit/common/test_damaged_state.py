@@ -30,6 +30,7 @@ from labhelpers.course.oncall import state
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.journal import Journal, new_incident
 from labhelpers.lab.clients.commit_probe import UsedXids, next_xid_without_test_commits
+from labhelpers.lab.configuration import baseline
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import LabConfig, LabConfigDamagedError, load_topology, read_lab_config
 from labhelpers.lab.playbook.files import preflight
@@ -167,6 +168,11 @@ FILES = [
     Kept(f"journal/{ENTRY.id}.json", ENTRY, lambda paths: Journal(paths.journal).entries(), [ENTRY], []),
     Kept("shift.json", state.ShiftState(1, 45, ("07",), False, "0a1b2c3d", "mine", 6), state.last),
     Kept("current/case-study.json", Baseline("11", 1e9, {"ttl": 30}, [], {"pg-1": {}}), read_baseline),
+    Kept(
+        "baseline.json",
+        baseline.Baseline(1e9, "salt", (), {"pg-1": {}}),
+        lambda paths: baseline.read_baseline(Lab(load_topology(paths.lab))),
+    ),
     Kept("challenge.json", CHALLENGE, read_challenge),
     Kept("recordings/moved.json", LabChange("goto"), change_seen, damaged=LabChange("down", done=True)),
     Kept("test-commits-17-main.json", UsedXids("1.5", 700, 704), next_xid, 700, 704),

@@ -60,6 +60,11 @@ def test_log_line_explains_a_divergence_but_does_not_prove_it(words: str) -> Non
     assert "postgresql-17-main.log" in problem.log and "reinit 17-main pg-1" in problem.remedy
 
 
+def test_replica_that_has_just_begun_to_stream_is_not_said_not_to() -> None:
+    assert "not streaming" in why(report()).text
+    assert "the DCS still lists it as running" in why(report(), own={"replication_state": "streaming"}).text
+
+
 def test_failed_rewind_does_not_prove_a_divergence() -> None:
     problem = why(report("2026-12-01 11:59:50,1 ERROR: Failed to rewind from healthy primary: pg-2"))
     assert not problem.diverged and "journalctl" in problem.log
