@@ -265,6 +265,7 @@ def _run_as_root(argv: list[str], tick: Callable[[], None], on_line: Callable[[s
     settings = {
         "WORKSHOP_LANGUAGE": language(),
         "ANSIBLE_CONFIG": str(PLAYBOOK / "ansible.cfg"),
+        "STATE": str(STATE),
         "ANSIBLE_NOCOLOR": "1",
         "ANSIBLE_HOME": str(STATE / "ansible"),
         **C_LOCALE,

@@ -24,16 +24,16 @@ echo 'PAGER DEFAULT=cat' >>"$root/etc/security/pam_env.conf"
 
 apt_in() { chroot "$root" apt-get -y -qq "$@"; }
 
-# PostgreSQL's own repository: https://wiki.postgresql.org/wiki/Apt. Its key comes with Debian's postgresql-common, whose
+# PostgreSQL's own repository: https://wiki.postgresql.org/wiki/Apt. Its key comes with a package of Debian, whose
 # signature apt has checked. Its Patroni is always the newest, so the nodes keep Debian's, which the chapters describe.
 add_pgdg() {
   local key=/etc/apt/keyrings/pgdg.asc
-  apt_in --download-only install postgresql-common
+  apt_in --download-only install postgresql-client-common
   if [ -n "${WORKSHOP_PGDG_KEY:-}" ]; then
     cat "$WORKSHOP_PGDG_KEY" || { echo "E: WORKSHOP_PGDG_KEY must be the absolute path of a readable file" >&2; exit 1; }
   else
-    dpkg-deb --fsys-tarfile "$root"/var/cache/apt/archives/postgresql-common_*.deb |
-      tar -xO ./usr/share/postgresql-common/pgdg/apt.postgresql.org.asc
+    dpkg-deb --fsys-tarfile "$root"/var/cache/apt/archives/postgresql-client-common_*.deb |
+      tar -xO ./usr/share/postgresql-client-common/pgdg/apt.postgresql.org.asc
   fi >"$root$key"
   echo "deb [signed-by=$key] ${WORKSHOP_PGDG_MIRROR:-https://apt.postgresql.org/pub/repos/apt} $suite-pgdg main" \
     >"$root/etc/apt/sources.list.d/pgdg.list"
