@@ -16,9 +16,12 @@ from labhelpers.simulation.report.formatting import time_text
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.settings import Settings, watchdog_timeout
 from labhelpers.simulation.spec.cluster import ClusterSpec
+from labhelpers.simulation.tolerance import SurvivalLimit
 from labhelpers.simulation.trace import WATCHDOG_RESET
 
 SMALLEST_GAIN_SECONDS = 2.0
+BRIEF_FAULT_SECONDS = 5
+"""A leader that survives less is at risk in routine events, such as an election in the DCS."""
 
 
 def gain(recommendation: Recommendation) -> list[str]:
@@ -42,8 +45,10 @@ def price(spec: ClusterSpec, recommendation: Recommendation) -> list[str]:
     return [
         *_weakened_protections(spec, change),
         *_changed_rows(recommendation, is_gain=False),
+        *_shorter_limits(changed, recommendation),
         *_mode_costs(changed, change),
         *_time_costs(changed, change),
+        *_missing_fencing(changed, change),
     ]
 
 
@@ -58,9 +63,17 @@ def _changed_rows(recommendation: Recommendation, is_gain: bool) -> list[str]:
 
 def _differences(before: ScenarioResult, after: ScenarioResult) -> Iterator[tuple[str, bool]]:
     """Yield a description of each difference, and whether it is a gain."""
-    if before.limit and after.limit and before.limit.seconds != after.limit.seconds:
-        text = tr("The leader survives {new} s instead of {old} s", new=after.limit.seconds, old=before.limit.seconds)
-        yield text, after.limit.seconds > before.limit.seconds
+    if (
+        before.limit
+        and after.limit
+        and (_is_shorter(before.limit, after.limit) or _is_shorter(after.limit, before.limit))
+    ):
+        text = tr(
+            "The leader survives {new} s instead of {old} s",
+            new=_limit_text(after.limit),
+            old=_limit_text(before.limit),
+        )
+        yield text, _is_shorter(before.limit, after.limit)
     for label, old, new in (
         (tr("Outage"), before.worst_outage_seconds, after.worst_outage_seconds),
         (tr("Lost commits"), before.worst_lost_seconds, after.worst_lost_seconds),
@@ -111,12 +124,6 @@ def _mode_costs(changed: ClusterSpec, change: Change) -> Iterator[str]:
         yield _single_copy() if can_commit_alone else tr("Without enough standbys, all commits wait.")
     if change.get("synchronous_mode"):
         yield tr("Only a standby that is known to have every commit is promoted. If there is none, nobody leads.")
-    if commits_wait and changed.cluster.watchdogs != set(changed.cluster.members):
-        yield tr(
-            "Synchronous replication is not fencing. A primary whose Patroni dies or hangs stays open after the "
-            "failover, which no figure shows: its clients read stale data and hang in COMMIT, and a cancelled commit "
-            "seems to succeed but is lost. A watchdog stops that primary; Restart=on-failure helps after a crash."
-        )
     if change.get("synchronous_mode") == "quorum" and not changed.cluster.watchdogs:
         yield tr("In quorum mode, commits can be lost if the leader's Patroni dies while a replica has lost the DCS.")
     if "failsafe_mode" in change:
@@ -138,13 +145,49 @@ def _mode_costs(changed: ClusterSpec, change: Change) -> Iterator[str]:
         )
 
 
+def _missing_fencing(changed: ClusterSpec, change: Change) -> Iterator[str]:
+    """Also for a cluster that was already synchronous, since the verdict relies on that."""
+    is_synchronous = Settings.from_config(changed.cluster.settings).synchronous != "off"
+    commits_wait = is_synchronous or change.keys() & COMMITS_WAIT.keys()
+    if commits_wait and changed.cluster.watchdogs != set(changed.cluster.members):
+        yield tr(
+            "Synchronous replication is not fencing. A primary whose Patroni dies or hangs stays open after the "
+            "failover, which no figure shows: its clients read stale data and hang in COMMIT, and a cancelled commit "
+            "seems to succeed but is lost. A watchdog stops that primary; Restart=on-failure helps after a crash."
+        )
+
+
+def _shorter_limits(changed: ClusterSpec, recommendation: Recommendation) -> Iterator[str]:
+    limits = [
+        after.limit.seconds
+        for before, after in zip(recommendation.before, recommendation.results, strict=True)
+        if before.limit and after.limit and _is_shorter(after.limit, before.limit)
+    ]
+    if not limits:
+        return
+    yield tr("A shorter stall of the leader, the network or the DCS causes a demotion, which ends every session.")
+    if min(limits) < BRIEF_FAULT_SECONDS and not Settings.from_config(changed.cluster.settings).failsafe:
+        yield tr(
+            "An election in the DCS can be enough for that. Consider a longer RTO, or compare with failsafe_mode or a "
+            "shorter loop_wait (--against)."
+        )
+
+
+def _is_shorter(limit: SurvivalLimit, other: SurvivalLimit) -> bool:
+    """A lower bound only says where the search for a limit has ended."""
+    return not limit.is_lower_bound and (other.is_lower_bound or limit.seconds < other.seconds)
+
+
+def _limit_text(limit: SurvivalLimit) -> str:
+    return f"≥ {limit.seconds}" if limit.is_lower_bound else str(limit.seconds)
+
+
 def _time_costs(changed: ClusterSpec, change: Change) -> Iterator[str]:
     settings = Settings.from_config(changed.cluster.settings)
-    if change.keys() & {"ttl", "retry_timeout"}:
-        yield tr("A shorter stall of the leader, the network or the DCS causes a demotion, which ends every session.")
     if "loop_wait" in change:
         yield tr("Each member queries the DCS and PostgreSQL more often.")
     if changed.deployment.operator == "crunchy" and change.keys() & {"ttl", "loop_wait"}:
+        yield tr("Expect the operator to restart the Pods for these times, with a switchover.")
         yield tr(  # internal/patroni/config.go, probeTiming
             "The operator derives the Pods' probes from these times. A primary that takes more than {timeout:g} s to "
             "answer them for about {ttl:g} s is restarted.",

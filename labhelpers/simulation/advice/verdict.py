@@ -131,10 +131,7 @@ def _instructions(spec: ClusterSpec, change: Change) -> Iterator[Paragraph]:
     """Yield where to make each part of a change, for this kind of deployment."""
     places = places_of(spec, change)
     if places.manifest:
-        text = tr(
-            "Merge this into the manifest: for these settings, the operator overwrites patronictl edit-config. Expect "
-            "it to restart the Pods, with a switchover."
-        )
+        text = tr("Merge this into the manifest: for these settings, the operator overwrites patronictl edit-config.")
         yield from (Paragraph("text", text), Paragraph("command", as_yaml(places.manifest)))
     if places.dynamic:
         if spec.deployment.operator:

@@ -365,8 +365,10 @@ def test_equal_partitions_are_one_row() -> None:
         ({"loop_wait": 2}, "more than 1 s", CRUNCHY, ZALANDO),
         ({"ttl": 20}, "does not rejoin", MEMBER, MEMBER + "postgresql: {use_pg_rewind: true}"),
         ({"ttl": 20}, "edit-config bank -s", MEMBER, "ttl: 30"),
+        ({"ttl": 20}, "not fencing", "synchronous_mode: quorum", "ttl: 30"),
+        ({"ttl": 20}, "restart the Pods", CRUNCHY, ZALANDO),
     ],
-    ids=["fencing", "consul", "probes", "rewind", "scope"],
+    ids=["fencing", "consul", "probes", "rewind", "scope", "already-synchronous", "restart"],
 )
 def test_the_advice_fits_the_deployment(change: dict[str, Any], words: str, concerned: str, spared: str) -> None:
     def advice(spec: ClusterSpec) -> str:
