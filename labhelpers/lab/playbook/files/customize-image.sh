@@ -33,7 +33,7 @@ add_pgdg() {
     cat "$WORKSHOP_PGDG_KEY" || { echo "E: WORKSHOP_PGDG_KEY must be the absolute path of a readable file" >&2; exit 1; }
   else
     dpkg-deb --fsys-tarfile "$root"/var/cache/apt/archives/postgresql-client-common_*.deb |
-      tar -xO ./usr/share/postgresql-client-common/pgdg/apt.postgresql.org.asc
+      tar -xO ./usr/share/postgresql-common/pgdg/apt.postgresql.org.asc
   fi >"$root$key"
   echo "deb [signed-by=$key] ${WORKSHOP_PGDG_MIRROR:-https://apt.postgresql.org/pub/repos/apt} $suite-pgdg main" \
     >"$root/etc/apt/sources.list.d/pgdg.list"
