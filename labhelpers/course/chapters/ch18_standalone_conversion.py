@@ -92,11 +92,8 @@ def _explain_identifier(lab: Lab, answer: str) -> str | None:
 
 
 def _has_forgotten_shop(lab: Lab, node: str) -> bool:
-    return (
-        lab.etcd.contents(node)
-        .keys()
-        .isdisjoint(patroni_key(lab.topology.fill(SHOP), name) for name in ("initialize", "config"))
-    )
+    scope = lab.topology.fill(SHOP)
+    return lab.etcd.contents(node).keys().isdisjoint(patroni_key(scope, name) for name in ("initialize", "config"))
 
 
 CHAPTER = ChapterSpec(

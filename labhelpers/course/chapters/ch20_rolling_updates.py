@@ -44,14 +44,16 @@ _POSTGRES_KEPT_RUNNING = f'holds "select pg_postmaster_start_time() < {_INSTALLE
 _VERSIONS = listing(LazyText("the running versions of Patroni: {values}"), "postgres", _RUNNING_VERSION)
 
 
+def _minor_version(lab: Lab, node: str) -> str | None:
+    return next((version.rpartition(".")[0] for version in _RUNNING_VERSION(lab, node) or ()), None)
+
+
 def _runs_course_patroni(lab: Lab, node: str) -> bool:
-    prefix = f"{lab.topology.edition.patroni_version}."
-    return any(version.startswith(prefix) for version in _RUNNING_VERSION(lab, node) or ())
+    return _minor_version(lab, node) == lab.topology.edition.patroni_version
 
 
 def _runs_new_patroni(lab: Lab, node: str) -> bool:
-    prefix = f"{lab.topology.edition.patroni_version}."
-    return any(not version.startswith(prefix) for version in _RUNNING_VERSION(lab, node) or ())
+    return _minor_version(lab, node) not in (None, lab.topology.edition.patroni_version)
 
 
 def _explain_version(lab: Lab, answer: str) -> str | None:

@@ -198,11 +198,8 @@ def set_up(lab: Lab) -> None:
         LabError: A command fails on the backup server, or HAProxy does not route to the leader in time.
     """
     node = lab.nodes[lab.topology.backup[0]]
-    node.run(
-        lab.topology.fill("apt-get install -y -qq haproxy pgbouncer postgresql-client-$version"),
-        login=True,
-        timeout=300,
-    )
+    client = f"postgresql-client-{lab.topology.postgres_version}"
+    node.run(f"apt-get install -y -qq haproxy pgbouncer {client}", login=True, timeout=300)
     for name in ("haproxy.cfg", "pgbouncer.ini"):
         text = (resources.files(__package__) / "proxies" / name).read_text(encoding="utf-8")
         node.write(f"/etc/{name.partition('.')[0]}/{name}", text)
