@@ -70,7 +70,8 @@ def writers(lab: Lab) -> Findings:
     )
     command = on_cell(
         "postgres",
-        "systemctl is-active $patroni_unit; curl -s http://$(hostname):8008/patroni | jq -c '{role, state}'",
+        f"systemctl is-active {lab.topology.patroni_unit}; "
+        "curl -s http://$(hostname):8008/patroni | jq -c '{role, state}'",
     )
     yield Finding("writers", leader or lab.topology.postgres[0], observed, expected, hint, remedy, command)
 
