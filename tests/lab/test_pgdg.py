@@ -88,7 +88,7 @@ def workshop(repository: Path) -> Iterator[Workshop]:
 
         def run(*arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
             argv = [sys.executable, "-m", "labhelpers.cli", *arguments]
-            return subprocess.run(argv, env=environment | variables, capture_output=True, text=True, check=False)
+            return subprocess.run(argv, env={**environment, **variables}, capture_output=True, text=True, check=False)
 
         yield run
         run("down", "--yes").check_returncode()
