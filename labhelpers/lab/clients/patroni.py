@@ -384,7 +384,7 @@ class Patroni:
             last_state = str(cluster)
             return condition(cluster)
 
-        return wait_until(poll, goal=description, timeout=timeout, last_state=lambda: last_state)
+        return wait_until(poll, goal=description, timeout=timeout, every=0.1, last_state=lambda: last_state)
 
     def _get_any(self, path: str, via: tuple[str, ...], read: Callable[[Any], T]) -> T:
         """Return the answer to a GET request, from a node that is up to date.

@@ -20,7 +20,7 @@ from labhelpers.lab.nodes.host import RootCommandFailedError
 from labhelpers.lifecycle.playbook import ssh_answers
 
 READY_SECONDS = 120.0
-POLL_SECONDS = 0.1
+POLL_SECONDS = 0.05
 LAST_ATTEMPT, RETRY_SECONDS = 5, 5.0
 """A node that is stopped again after so many starts, which took at least so long, will never start."""
 

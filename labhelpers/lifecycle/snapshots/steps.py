@@ -141,7 +141,8 @@ class Transition:
         with locked(lab.name, say_waiting):
             self.resume()
             require_room(lab, self._free)
-            warn_of_unlogged_tables(lab)
+            if kind != "state":  # the course creates none
+                warn_of_unlogged_tables(lab)
             snapshot = new_snapshot(lab, name, kind, expectations(lab), state=state)
             step = tr("Taking the snapshot {name}", name=name)
             self._stop(command, snapshot.expected, partial(self._shut_down, step))
@@ -245,8 +246,10 @@ class Transition:
         if leader := lab.patroni.known_leader():
             lab.nodes[leader].try_run("psql -Xwc checkpoint", user="postgres", timeout=OPTIONAL_STEP_SECONDS)
         # A leader that stops asks its replicas how far they are. One that is off would keep it waiting.
+        # A Patroni that has begun to stop joins no leader race, so the leader need not wait for its end.
         for members in groups[:-1]:
-            lab.nodes.try_run(members, "systemctl stop 'patroni@*'", timeout=STOP_SECONDS)
+            lab.nodes.try_run(members, "systemctl stop --no-block 'patroni@*'", timeout=STOP_SECONDS)
+        lab.nodes.try_run(lab.topology.postgres, "systemctl stop 'patroni@*'", timeout=STOP_SECONDS)
         # etcd's leader comes last: it would wait seven seconds for a follower that is stopping to take its place.
         etcd_leader = lab.etcd.leader()
         rest = [node for node in groups[-1] if node != etcd_leader]
@@ -259,9 +262,9 @@ class Transition:
         lab = self._lab
         generations.switch(lab.paths.root, generation)
         with ThreadPoolExecutor() as pool:
-            jobs: list[Future[Any]] = [pool.submit(call, lab.paths, "collect", {})]
+            jobs: list[Future[Any]] = []
             with self._failure_is_final():
-                self._start()
+                self._start(lambda: jobs.append(pool.submit(call, lab.paths, "collect", {})))
                 self._confirm()
             if is_good:
                 jobs.append(pool.submit(self._record_baseline))
@@ -271,8 +274,11 @@ class Transition:
         if new and new.kind == "automatic":
             _prune(lab)
 
-    def _start(self) -> None:
+    def _start(self, while_waiting: Callable[[], None] = lambda: None) -> None:
         """Start the nodes, and wait until SSH answers on each.
+
+        Args:
+            while_waiting: Starts background work. Called when the processor becomes free, during etcd's election.
 
         Raises:
             WaitTimeoutError: A node or a service does not come up.
@@ -283,7 +289,7 @@ class Transition:
         leader = self._expected().first
         replicas = lab.topology.replicas(leader) if leader else ()
         with NodeStarter(lab) as nodes:
-            first = _started_first(lab, leader)
+            first = lab.topology.etcd if leader else lab.topology.names
             with self._timed("start"):
                 nodes.start(first)
                 if leader and lab.containers.state(leader) == "stopped":
@@ -294,6 +300,8 @@ class Transition:
                         nodes.start_until(first, lambda: _etcd_listens(lab), tr("etcd's majority"))
                     nodes.start([leader])
                     nodes.hold(replicas)
+                nodes.start(lab.topology.backup)
+            while_waiting()
             if self._expected().etcd:
                 with self._timed("etcd"):
                     nodes.start_until(first, lab.etcd.has_quorum, tr("etcd's majority"))
@@ -312,7 +320,7 @@ class Transition:
         if replicas is not None:
             goal = tr("{wanted} replicas that the leader sees streaming", wanted=replicas)
             with self._timed("streaming"):
-                _connect(lab, lab.topology.postgres)
+                _connect(lab, lab.topology.names)
                 wait_until(lambda: _streaming(lab) >= replicas, goal=goal, timeout=READY_SECONDS, every=POLL_SECONDS)
             with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
                 lab.patroni.wait_for_healthy(timeout=READY_SECONDS, replicas=replicas)
@@ -373,11 +381,6 @@ def _stop_order(lab: Lab) -> list[list[str]]:
     return [list(group) for group in groups if group]
 
 
-def _started_first(lab: Lab, leader: str | None) -> list[str]:
-    """Return the nodes to start first: all or, if there will be a leader, all but the PostgreSQL nodes."""
-    return [node for node in lab.topology.names if leader is None or node not in lab.topology.postgres]
-
-
 def _connect(lab: Lab, nodes: Sequence[str]) -> None:
     """Use a wait to open the SSH connections that the fingerprint and the baseline will need."""
     lab.nodes.try_run(nodes, "true", timeout=OPTIONAL_STEP_SECONDS)
@@ -415,6 +418,8 @@ def _prune(lab: Lab) -> None:
     Without a new one, none is deleted: the state that was just left may be one of them.
     """
     position = read_position(lab.paths)
-    for snapshot in records.outdated(records.read_snapshots(lab.paths), position.snapshot_id if position else None):
+    outdated = records.outdated(records.read_snapshots(lab.paths), position.snapshot_id if position else None)
+    for snapshot in outdated:
         records.record_path(lab.paths, snapshot).unlink(missing_ok=True)
+    if outdated:
         call(lab.paths, "collect", {})

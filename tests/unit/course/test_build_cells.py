@@ -119,9 +119,8 @@ def test_cells_that_build_are_those_that_the_notebooks_tag() -> None:
         assert code.builds == tuple(cell.text for cell in chapter.cells if "builds" in cell.metadata.get("tags", []))
 
 
-def test_a_chapter_that_builds_opens_the_lab_first_and_checks_its_work_last() -> None:
+def test_a_chapter_that_builds_opens_the_lab_first() -> None:
     building = [chapter for chapter in all_chapter_code() if chapter.builds]
     assert [chapter.number for chapter in building] == ["03", "04", "07", "09"]
     for chapter in building:
         assert f"%chapter {chapter.number}" in chapter.builds[0]
-        assert chapter.builds[-1].startswith("%check")

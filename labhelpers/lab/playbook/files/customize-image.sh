@@ -78,6 +78,8 @@ rm -f "$root/etc/apt/apt.conf.d/70debconf"
 echo '_link_manpages() { :; }' >>"$root/usr/share/postgresql-common/maintscripts-functions"
 printf "# For the lab only: initdb does not wait for the disk.\ninitdb_options = '--no-sync'\n" \
   >"$root/etc/postgresql-common/createcluster.d/workshop.conf"
+# After pg_ctl has waited for the server, pg_ctlcluster probes it four times, each after half a second.
+sed -i 's/undef, undef, undef, 0\.5/undef, undef, undef, 0.1/' "$root/usr/bin/pg_ctlcluster"
 
 # A node does not know its user's language. The host's terminal has a similar function (jupyter/settings.py).
 cat >>"$root/root/.bashrc" <<'SCRIPT'
