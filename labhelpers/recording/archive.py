@@ -40,6 +40,11 @@ class PastSession:
     settings: Settings
     accounts: list[Account]
 
+    @property
+    def has_lost_commits(self) -> bool:
+        """Whether an acknowledged commit was missing on the leader."""
+        return any(account.lost for account in self.accounts)
+
     def outage(self, mark: Mark | None = None) -> Outage | None:
         """Return the outage after an incident, by default the latest; None if there was no fault."""
         return measure_outage(self.recording, mark)

@@ -224,25 +224,19 @@ def finish(session: Session) -> Cost:
     return cost
 
 
-def recall(lab: Lab, name: str) -> PastSession | None:
-    """Show the chart of an earlier recording, or print that the lab has no such recording.
+def recall(lab: Lab, *names: str) -> PastSession | None:
+    """Read an earlier recording, preferably one in which commits were lost.
 
     Args:
         lab: The lab that was recorded.
-        name: The name passed to ``start``. The latest recording of that name is shown.
+        *names: Names passed to ``start``. Only the latest recording of each is considered.
 
     Returns:
-        The recording, for ``compare``; None if there is none, or if it ended before its commits were counted.
+        The first of these recordings that lost commits, or else the first; None if none had its commits counted.
     """
-    path = latest_file(lab.paths.recordings, name)
-    session = load_session(path, name) if path else None
-    if session is None:
-        print(tr("This lab has no finished recording {name!r}. You can go on without it.", name=name))
-        return None
-    outage = session.outage()
-    figure = charts.incident_figure(session.recording, outage, session.accounts)
-    charts.show_frozen(figure, outage.sentence() if outage else name)
-    return session
+    paths = {name: latest_file(lab.paths.recordings, name) for name in names}
+    sessions = [session for name, path in paths.items() if path and (session := load_session(path, name))]
+    return max(sessions, key=lambda session: session.has_lost_commits, default=None)
 
 
 def explain(session: Session) -> None:

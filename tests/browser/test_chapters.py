@@ -93,7 +93,7 @@ def test_switchover_as_planned(begin: Begin, lab: Lab) -> None:
     task = trainee.task(1)
     photograph(task, "05-task")
     expect(trainee.type(task, AS_POSTGRES + "patronictl list")).to_contain_text("Leader")
-    trainee.answer(task, "pg-1")
+    trainee.answer(task, lab.topology.node("pg-1").address)
     trainee.finish(task)
     photograph(trainee.stop("open", "by 1"), "05-prediction")
     trainee.predict("by 1")
@@ -119,8 +119,8 @@ def test_switchover_as_planned(begin: Begin, lab: Lab) -> None:
 def test_failover_as_planned(begin: Begin, lab: Lab) -> None:
     trainee, names = begin("07_failover"), lab.topology.variables
     trainee.press("Make pg-1 the leader")
-    expect(trainee.type(task := trainee.task(1), AS_POSTGRES + "patronictl show-config")).to_contain_text("ttl: 30")
-    trainee.answer(task, "30")
+    expect(trainee.type(task := trainee.task(1), AS_POSTGRES + "patronictl show-config")).to_contain_text("1048576")
+    trainee.answer(task, "1 MB")
     trainee.finish(task)
     trainee.predict("more than fifteen")
     trainee.predict("yes, at least one")
@@ -158,10 +158,10 @@ def test_switchover_with_mistakes_a_closed_tab_and_a_restart(begin: Begin, lab: 
     expect(output).to_contain_text("The command failed on pg-2.")
     assert output.inner_text().count("No such command") == 1
     trainee.type(task, AS_POSTGRES + "patronictl list")
-    trainee.answer(task, "pg-3")
+    trainee.answer(task, lab.topology.node("pg-3").address)
     expect(task).to_contain_text(re.compile(r"not accepted: .*pg-3"))
     trainee.finish(task, "Skip")
-    expect(trainee.notebook).to_contain_text("The answer: pg-1")
+    expect(trainee.notebook).to_contain_text(f"The answer: {lab.topology.node('pg-1').address}")
     trainee.predict("by 1")
     task = trainee.task(2)
     expect(trainee.type(task, AS_POSTGRES + "patronictl switchover")).to_contain_text("a cell cannot answer it")

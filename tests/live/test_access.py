@@ -87,14 +87,14 @@ def test_task_cards_judge_a_cluster_whose_rest_api_is_not_the_usual_one(lab: Lab
     def passes(name: str, answer: object = "", timeout: float = 30) -> bool:
         return run_check(lab, name, timeout=timeout, answers={name: str(answer)}).passed
 
-    ttl = lab.patroni.config()["ttl"]
+    lag = lab.patroni.config()["maximum_lag_on_failover"]
     lab.nodes.run(lab.topology.postgres, f"cp -p {CONFIG} /root/before-test.yml\n{change}\n{RELOAD}")
     try:
         for node in lab.topology.postgres:
             lab.nodes[node].run("while curl -sf -m 2 $(hostname):8008/liveness; do sleep 0.5; done", timeout=60)
         assert passes("task.cluster-back")
-        assert passes("task.leader", leader) and passes("task.ttl", ttl)
-        assert not passes("task.ttl", ttl + 1, timeout=0) and not passes("task.paused", timeout=0)
+        assert passes("task.leader-address", lab.topology.node(leader).address) and passes("task.candidate-lag", lag)
+        assert not passes("task.candidate-lag", lag + 1, timeout=0) and not passes("task.paused", timeout=0)
     finally:
         lab.nodes.run(lab.topology.postgres, f"mv /root/before-test.yml {CONFIG}; {RELOAD}")
         for node in lab.topology.postgres:

@@ -12,7 +12,7 @@ from labhelpers.course.chapters.shared_faults import PAUSED, PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import postgres_cell
-from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.rest_conditions import api, members_with
 from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.lab import Lab
@@ -100,6 +100,11 @@ def leader(lab: Lab) -> Findings:
         yield Finding("leader-elsewhere", actual, observed, expectation, hint, remedy, command)
 
 
+def _whose_address(lab: Lab, answer: str) -> str | None:
+    node = next((node.name for node in lab.topology.nodes if node.address == answer), None)
+    return node and tr("that is the address of {node}, which is not the leader", node=node)
+
+
 def timeline_at(lines: Sequence[HistoryLine], moment: datetime) -> int:
     """Return the timeline on which the cluster wrote at a given time.
 
@@ -170,7 +175,14 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy"),
     checks=(timelines, history, leader),
     tasks=(
-        shared_tasks.LEADER,
+        question(
+            "leader-address",
+            LazyText("Find the leader's IP address"),
+            LookupTask("pg-2", members_with("leader", "host")),
+            LazyText("Any member that runs can list the cluster, as the user postgres."),
+            "patronictl list",
+            explain=_whose_address,
+        ),
         shared_tasks.PG_2_LEADS,
         question(
             "row-timeline",

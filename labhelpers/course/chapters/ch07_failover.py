@@ -20,11 +20,13 @@ from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, api, has_hba_rule
-from labhelpers.course.toolkit.tasks import on, task
+from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 
 HOME = "pg-1"
+DEFAULT_LAG_BYTES = 1024**2
+"""Patroni's default for ``maximum_lag_on_failover``."""
 UNDEFINED_TABLE = "42P01"
 """The SQLSTATE of a missing table: https://www.postgresql.org/docs/current/errcodes-appendix.html"""
 
@@ -261,7 +263,15 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy"),
     checks=(cluster_findings.alias("07.cluster"), home, rewind_findings, one_history),
     tasks=(
-        shared_tasks.TTL,
+        question(
+            "candidate-lag",
+            LazyText("Find the largest lag with which a replica may be promoted, in bytes"),
+            LookupTask(
+                "pg-2", api("config", lambda config: [config.get("maximum_lag_on_failover", DEFAULT_LAG_BYTES)])
+            ),
+            LazyText("One command of patronictl shows the dynamic configuration. Look for lag in its output."),
+            "patronictl show-config",
+        ),
         shared_tasks.PG_1_FROZEN,
         shared_tasks.PROMOTION_LINE,
         task(

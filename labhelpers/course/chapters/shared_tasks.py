@@ -22,17 +22,6 @@ def _role_of(lab: Lab, answer: str) -> str | None:
     return tr("{node} has the role {role}", node=answer, role=member.role.replace("_", " "))
 
 
-def _other_timer(lab: Lab, answer: str) -> str | None:
-    """Say which of Patroni's other timers has the value of a wrong answer."""
-    if not answer.isdecimal():
-        return None
-    config = lab.patroni.config()
-    names = [name for name in ("loop_wait", "retry_timeout") if str(config.get(name)) == answer]
-    if not names:
-        return None
-    return tr("{answer} is the value of {names}, not the length of the lease", answer=answer, names=", ".join(names))
-
-
 def explain_slot(lab: Lab, answer: str) -> str | None:
     """Say how a slot is named, if the answer to a question about a slot is a member's name."""
     if answer not in lab.topology.postgres:
@@ -103,14 +92,6 @@ PROMOTION_LINE = question(
     "journalctl -u $patroni_unit | grep promoted",
     objection=_other_log_line,
 )
-LEADER = question(
-    "leader",
-    LazyText("Find the leader"),
-    LookupTask("pg-2", members_with("leader")),
-    LazyText("Any member that runs can list the cluster, as the user postgres."),
-    "sudo -iu postgres patronictl list",
-    explain=_role_of,
-)
 PG_2_LEADS = task(
     "pg-2-leads",
     LazyText("pg-2 is the leader"),
@@ -118,14 +99,6 @@ PG_2_LEADS = task(
     LazyText("A planned change of leader is a switchover. A cell cannot answer prompts, and --force skips them."),
     "patronictl switchover --candidate … --force",
     observe=current_leader,
-)
-TTL = question(
-    "ttl",
-    LazyText("Find the length of the lease, in seconds"),
-    LookupTask("pg-2", api("config", lambda config: [config["ttl"]])),
-    LazyText("The setting is ttl, in the dynamic configuration."),
-    "sudo -iu postgres patronictl show-config",
-    explain=_other_timer,
 )
 SYNCHRONOUS = task(
     "synchronous",

@@ -68,11 +68,11 @@ def test_a_chapter_declares_the_tasks_of_its_cards_in_their_order() -> None:
         assert [task.name for task in load_chapter(chapter.number).tasks] == list(dict.fromkeys(cards)), chapter.name
 
 
-@pytest.mark.parametrize(("given", "right"), [("30", True), ("30 s", True), ("30 secondes", True), ("30 ms", False)])
+@pytest.mark.parametrize(("given", "right"), [("1048576 bytes", True), ("1 MB", True), ("1 Mo", True), ("1 kB", False)])
 def test_an_answer_may_have_its_unit(given: str, right: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(LookupTask, "answers", lambda *_: ["30"])
-    assert run_check(scripted_lab.lab(), "task.ttl", answers={"task.ttl": given}).passed == right
-    assert not run_check(scripted_lab.lab(), "task.ttl").passed  # the answer is not kept
+    monkeypatch.setattr(LookupTask, "answers", lambda *_: ["1048576"])
+    assert run_check(scripted_lab.lab(), "task.candidate-lag", answers={"task.candidate-lag": given}).passed == right
+    assert not run_check(scripted_lab.lab(), "task.candidate-lag").passed  # the answer is not kept
 
 
 def test_a_task_that_cannot_fail_and_an_answer_that_nothing_shows_are_noticed() -> None:

@@ -12,8 +12,11 @@ import pytest
 
 from labhelpers.common.errors import LabError
 from labhelpers.recording import experiment
+from labhelpers.recording.analysis.audit import Account
+from labhelpers.recording.archive import save_audit
 from labhelpers.recording.records import Mark, NodeChange, to_json
 from labhelpers.recording.storage import Follower, Recording, RecordingWriter, latest_file
+from labhelpers.simulation.settings import Settings
 from tests.support import scenes
 
 
@@ -35,13 +38,22 @@ def test_recording_loads_what_was_written(tmp_path: Path) -> None:
     assert loaded_recording.marks == original.marks
 
 
-def test_a_recording_is_recalled_by_its_whole_name(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_recording_is_recalled_by_its_whole_name(tmp_path: Path) -> None:
     for stem in ("07-freeze-20260101-100000", "07-freeze-20260102-090000", "07-freeze-again-20260103-100000"):
         (tmp_path / f"{stem}.jsonl").touch()
     assert latest_file(tmp_path, "07 freeze") == tmp_path / "07-freeze-20260102-090000.jsonl"
     lab: Any = SimpleNamespace(paths=SimpleNamespace(recordings=tmp_path))
-    experiment.recall(lab, "07")
-    assert "no finished recording '07'" in capsys.readouterr().out
+    assert experiment.recall(lab, "07") is None
+
+
+@pytest.mark.parametrize(("lost", "expected"), [((), "first"), ((7, 8), "second")])
+def test_a_recording_that_lost_commits_is_preferred(tmp_path: Path, lost: tuple[int, ...], expected: str) -> None:
+    for name, sequences in (("first", ()), ("second", lost)):
+        write(path := tmp_path / f"{name}-20260101-100000.jsonl", *scenes.frozen_primary())
+        save_audit(path, Settings(), [Account("app-1", "pg-2", 90, sequences, 0, 0, 0, {})])
+    lab: Any = SimpleNamespace(paths=SimpleNamespace(recordings=tmp_path))
+    session = experiment.recall(lab, "absent", "first", "second")
+    assert session is not None and session.name == expected
 
 
 def test_damaged_lines_are_passed_over(tmp_path: Path) -> None:
