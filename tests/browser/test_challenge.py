@@ -24,7 +24,9 @@ def other_leader(lab: Lab) -> Iterator[None]:
     operations.goto(lab, snapshot.id, keep=False)
 
 
-def test_challenge_begins_with_any_leader_and_is_solved_in_its_own_terminal(page: Page, jupyterlab: JupyterLab) -> None:
+def test_challenge_begins_with_any_leader_and_is_solved_in_its_own_terminal(
+    page: Page, jupyterlab: JupyterLab, lab: Lab
+) -> None:
     def enter(command: str, answer: str) -> None:
         page.keyboard.type(f"{command}\n")
         wait_until(lambda: page.evaluate(TERMINAL_SAYS, answer), goal=answer, timeout=240, every=0.5)
@@ -35,7 +37,10 @@ def test_challenge_begins_with_any_leader_and_is_solved_in_its_own_terminal(page
     page.locator(".jp-Terminal").first.click()
     enter("workshop challenge", "A chapter's symptoms")
     page.screenshot(path=SCREENSHOTS / "challenge-list.png")
+    lab.nodes["pg-3"].run("touch /root/own-work")
     enter("workshop challenge after-the-maintenance", "Find the cause")
+    lab.nodes.close()
+    assert lab.nodes["pg-3"].try_run("test -e /root/own-work").ok, "the lab was reset for want of a switchover"
     enter("ssh -t pg-2 sudo -iu postgres", "postgres@pg-2")
     repair = "patronictl resume --wait; until patronictl switchover --candidate pg-1 --force | grep Succ; do :; done"
     enter(repair, "- The cluster is in maintenance mode")

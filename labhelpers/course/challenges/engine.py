@@ -6,7 +6,7 @@ import secrets
 import shutil
 import textwrap
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
@@ -38,13 +38,15 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.lifecycle.snapshots.results import RestoreResult, notify
+from labhelpers.lifecycle.snapshots.results import RestoreResult, naming_kept_snapshot, notify
 from labhelpers.recording.impact import Cost, cost_of
 from labhelpers.recording.session import Session
 
 Say = Callable[[str], None]
 
 LOCK = "challenge.lock"
+OTHER_LEADER = ("leader-elsewhere", "not-home")
+"""The findings that a switchover to the first node repairs."""
 HEALTHY_TIMEOUT_SECONDS = 20.0
 """Seconds that a healthy lab may need until all checks pass."""
 EFFECT_TIMEOUT_SECONDS = 60.0
@@ -113,10 +115,17 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
         raise LabError(exam.reminder())
     if previous is not None:
         raise _busy_error(previous.name, lab.name)
-    _prepare(lab, challenge, progress)
+    if not lab.paths.exists:
+        raise LabNotFoundError(lab.name)
+    if reason := load_chapter(challenge.chapter).why_unavailable(lab.topology.edition):
+        raise LabError(reason)
+    failure = _obstacle(lab, challenge, progress)
+    snapshot = operations.keep_to_return(lab, progress=progress)
+    if failure:
+        with naming_kept_snapshot(lab.paths, snapshot):
+            _prepare(lab, challenge, failure, progress)
     seed = secrets.randbelow(10_000) if seed is None else seed
     leader = lab.patroni.known_leader()
-    snapshot = operations.keep_to_return(lab, progress=progress)
     record = ChallengeRecord(
         id=secrets.token_hex(4),
         name=name,
@@ -140,26 +149,22 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
     return record
 
 
-def _prepare(lab: Lab, challenge: Challenge, progress: ProgressCallback) -> None:
-    """Make the challenge's checks pass: in the lab as it is, else in a start state, else by executing the chapter."""
+def _prepare(lab: Lab, challenge: Challenge, failed_check: CheckResult, progress: ProgressCallback) -> None:
+    """Make the challenge's checks pass: by a switchover, else in a start state, else by executing the chapter."""
     from labhelpers.course.execution import start_states
 
-    def find_failure() -> CheckResult | None:
-        progress(tr("Checking the lab"), lab.containers.states())
-        return _persistent_failure(lab, challenge)
-
-    if not lab.paths.exists:
-        raise LabNotFoundError(lab.name)
-    if reason := load_chapter(challenge.chapter).why_unavailable(lab.topology.edition):
-        raise LabError(reason)
-    if find_failure() is None:
-        return
-    result = start_states.goto_start(lab, start_states.first_with_work_of(challenge.chapter), progress=progress)
-    notify(f"{tr('This challenge needs another state of the lab.')} {result}")
-    if find_failure() is None:
+    if failed_check.findings[0].key in OTHER_LEADER:
+        with suppress_and_log(LabError):  # the start state is tried next
+            lab.patroni.switchover(lab.topology.postgres[0])
+            lab.patroni.wait_for_healthy()
+        if _obstacle(lab, challenge, progress) is None:
+            return
+    notify(tr("This challenge needs another state of the lab. You can return to the present one afterwards."))
+    start_states.goto_start(lab, start_states.first_with_work_of(challenge.chapter), progress=progress)
+    if _obstacle(lab, challenge, progress) is None:
         return
     start_states.execute_chapter(lab, challenge.chapter, progress=progress)
-    if failure := find_failure():
+    if failure := _obstacle(lab, challenge, progress):
         message = tr(
             "The lab could not be prepared for this challenge ({problem}). Try another one.",
             problem=failure.findings[0].summary,
@@ -167,14 +172,20 @@ def _prepare(lab: Lab, challenge: Challenge, progress: ProgressCallback) -> None
         raise LabError(message)
 
 
-def _persistent_failure(lab: Lab, challenge: Challenge) -> CheckResult | None:
-    """Return the check that still fails after the lab had time to settle (at once if a node is down), or None."""
+def _obstacle(lab: Lab, challenge: Challenge, progress: ProgressCallback) -> CheckResult | None:
+    """Return the failed check that keeps a challenge from beginning, or None."""
+    progress(tr("Checking the lab"), lab.containers.states())
+    return _persistent_failure(lab, challenge, final_keys=(*NODE_AWAY, *OTHER_LEADER))
+
+
+def _persistent_failure(lab: Lab, challenge: Challenge, final_keys: Collection[str] = NODE_AWAY) -> CheckResult | None:
+    """Return the check that still fails after the lab had time to settle (at once for a final finding), or None."""
     failure: CheckResult | None = None
 
     def is_decided() -> bool:
         nonlocal failure
         failure = first_failure(lab, challenge)
-        return failure is None or failure.findings[0].key in NODE_AWAY
+        return failure is None or failure.findings[0].key in final_keys
 
     with suppress_and_log(WaitTimeoutError):
         wait_until(is_decided, goal=challenge.name, timeout=HEALTHY_TIMEOUT_SECONDS, every=1.0)
