@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 UPDATE_SECONDS = 0.5
 DRAW_TIMEOUT_SECONDS = 2.0
 """Seconds that an update waits for the previous one to be drawn; a busy kernel may miss the browser's reply."""
+UNSEEN_SECONDS = 600.0
+"""The updates are suspended when no browser has drawn one for so long: a closed notebook leaves its kernel running."""
 FIRST_SIZE = (350, 440)
 """The width and height that are assumed until a browser reports them: those in the panel of a 1024×768 window."""
 
@@ -46,10 +48,12 @@ class LiveFigure:
         fills: Whether the figure fills the height that its container gives it.
         every: Seconds between two updates.
         draw_timeout: Seconds that an update waits for a browser to draw the previous one.
+        suspend_after: Seconds without any drawing after which the updates wait for a browser.
 
     Attributes:
         widget: The widget, to display in a cell, a sidecar or another widget.
         chart_data: The data read so far.
+        is_suspended: Whether the updates wait for a browser to show the figure again.
     """
 
     def __init__(
@@ -59,19 +63,31 @@ class LiveFigure:
         fills: bool = False,
         every: float = UPDATE_SECONDS,
         draw_timeout: float = DRAW_TIMEOUT_SECONDS,
+        suspend_after: float = UNSEEN_SECONDS,
     ) -> None:
         from labhelpers.recording.charts.widget import ChartWidget, Drawing
 
         self.chart_data = ChartData()
         self._follower = Follower(path) if path is not None else None
         self._fills, self._every, self._draw_timeout = fills, every, draw_timeout
+        self._suspend_after, self._drawn_at, self.is_suspended = suspend_after, time.monotonic(), False
         self._stopping = threading.Event()
         self._thread: threading.Thread | None = None
         self._lock = threading.Lock()
         self.drawing = Drawing(_empty_figure(Headline(), Size(*FIRST_SIZE)))
         self.widget = ChartWidget(self.drawing, fills=fills)
         self._awake = threading.Event()
-        self.drawing.observe(lambda _: self._awake.set(), "drawn")
+        self.drawing.observe(self._on_drawn, "drawn")
+
+    def _on_drawn(self, _change: object) -> None:
+        self._drawn_at = time.monotonic()
+        self._awake.set()
+
+    def _suspend(self) -> None:
+        """Wait until a browser draws the figure, or ``stop`` is called."""
+        self.is_suspended = True
+        self._awake.wait()
+        self.is_suspended = False
 
     def start(self) -> None:
         """Start a thread that updates the figure until ``stop`` is called."""
@@ -91,7 +107,12 @@ class LiveFigure:
             self._awake.clear()
             if self._stopping.is_set():  # after clear(): otherwise a concurrent stop() could be lost
                 return
-            if not self.drawing.is_drawn:
+            if self.drawing.is_drawn:
+                self._drawn_at = time.monotonic()
+            elif time.monotonic() - self._drawn_at > self._suspend_after:
+                self._suspend()
+                continue
+            else:
                 self._awake.wait(self._draw_timeout)
             begin = time.monotonic()
             try:

@@ -101,9 +101,11 @@ def loss_words(node: str) -> str:
 
 
 def _cause(marks: list[Mark], at: float) -> Mark | None:
-    """Return the latest incident before a time, unless it was both old and over by then."""
+    """Return the latest incident before a time, unless it was old by then, or a freeze that had ended."""
     mark = next((mark for mark in reversed(marks) if mark.is_incident and mark.at <= at), None)
-    return mark if mark and (mark.until is None or at <= max(mark.until, mark.at + CONSEQUENCE_SECONDS)) else None
+    if mark is None or at > mark.at + CONSEQUENCE_SECONDS:
+        return None
+    return None if _is_freeze(mark) and mark.until is not None and mark.until < at else mark
 
 
 def _end_words(mark: Mark) -> str:

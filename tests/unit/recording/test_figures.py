@@ -167,9 +167,10 @@ def test_virtual_ip_has_a_lane_and_the_prediction_names_what_it_left_out() -> No
     assert "Not simulated: callbacks (pg-1, pg-2, pg-3)." in figure.layout.meta
 
 
-def test_delay_is_not_counted_from_an_old_incident_that_is_over() -> None:
-    mark = Mark(Z + 5, "m", "replica-frozen", ("pg-3",), until=Z + 20)
-    keys = [KeyEvent(Z, "held", "pg-1"), KeyEvent(Z + 140, "absent")]
+@pytest.mark.parametrize(("thawed_at", "gone_at"), [(Z + 20, Z + 140), (Z + 10, Z + 50), (None, Z + 500)])
+def test_delay_is_not_counted_from_an_incident_that_is_old_or_over(thawed_at: float | None, gone_at: float) -> None:
+    mark = Mark(Z + 5, "m", "replica-frozen", ("pg-3",), until=thawed_at)
+    keys = [KeyEvent(Z, "held", "pg-1"), KeyEvent(gone_at, "absent")]
     assert markers_of(chart_data_of([scenes.header(), mark, *keys]))[-1].text == "leader key gone"
 
 
@@ -412,6 +413,19 @@ def test_change_waits_until_the_browser_has_drawn_the_one_before(tmp_path: Path)
     finally:
         live.stop()
     assert "has stopped" not in live.drawing.figure["layout"]["meta"]
+
+
+def test_figure_that_no_browser_draws_is_suspended_until_one_does() -> None:
+    live = LiveFigure(None, every=0.02, draw_timeout=0.02, suspend_after=0.1)
+    live.start()
+    try:
+        wait_until(lambda: live.is_suspended, goal="the suspension", timeout=10)
+        number = live.drawing.figure["number"]
+        live.chart_data.feed(scenes.frozen_primary(end=30, thaw=29))
+        live.drawing.drawn = number
+        wait_until(lambda: live.drawing.figure["number"] > number, goal="the next update", timeout=10)
+    finally:
+        live.stop()
 
 
 def test_chart_that_cannot_be_drawn_says_so_until_it_can(tmp_path: Path) -> None:

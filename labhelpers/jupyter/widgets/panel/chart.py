@@ -47,6 +47,11 @@ class PanelChart(LiveFigure):
         with self._lock:
             self._stop_monitor()
 
+    def _suspend(self) -> None:
+        with self._lock:
+            self._stop_monitor()
+        super()._suspend()
+
     def _stop_monitor(self) -> None:
         if self._monitor is not None:
             self._monitor.stop()

@@ -249,7 +249,8 @@ class Panel:
                     return
                 if polls % 5 == 0:
                     incidents.auto_undo.ensure(self.lab, os.getpid())
-                self.refresh()
+                if self._chart is None or not self._chart.is_suspended:
+                    self.refresh()
             except Exception as error:  # a failed poll is reported, and the thread continues
                 self.view.show_message(escape(error))
             polls += 1
