@@ -36,7 +36,7 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
         click.option(
             "--chapters",
             metavar="LIST",
-            help=tr("Only their faults, such as 03-09,11. Default: the chapters done; for a class, 03-12,14,16,17."),
+            help=tr("Only their faults, such as 03-09,11. Default: the chapters done; for a class, the three days."),
         ),
         seed_option,
         click.option(

@@ -29,7 +29,7 @@ from labhelpers.recording.comparison import compare, writers
 from labhelpers.recording.impact import Cost, await_commit, cost_of
 from labhelpers.recording.parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
 from labhelpers.recording.records import Mark
-from labhelpers.recording.session import Session
+from labhelpers.recording.session import Session, latest_session
 from labhelpers.recording.storage import Recording, latest_file
 from labhelpers.simulation.model import Fault, FaultKind
 from labhelpers.simulation.patroni_versions import patroni_version
@@ -82,7 +82,7 @@ def start(
     after this function returns, because a client that has never committed cannot measure an outage.
 
     Args:
-        lab: The lab to record. A lab has one recording at a time.
+        lab: The lab to record. A lab has one recording at a time: an earlier one of this process is stopped.
         name: The name of the recording in tables and in its file name.
         pinned_to: A node for an additional client that keeps its connection to that node and has no timeout.
         waiting_at: Replicas at each of which an additional client retries until the replica is promoted.
@@ -92,13 +92,15 @@ def start(
         The running recording. Call its ``stop`` method, or use it as a context manager.
 
     Raises:
-        BusyError: Another recording of this lab is running.
+        BusyError: Another process is recording this lab.
         UnknownNodeError: A client names a node that does not exist.
         WaitTimeoutError: A client has not made its first commits after 60 seconds.
     """
     specs = [_ordinary] + ([ClientSpec(pinned_to=pinned_to, rate=PINNED_CLIENT_RATE)] if pinned_to else [])
     specs += [ClientSpec(pinned_to=node, rate=RATE) for node in waiting_at]
     specs += others
+    if earlier_session := latest_session(lab.name):  # of a cell that failed or was interrupted
+        earlier_session.stop()
     session = Session(lab, name, specs).start()
     charts.show(session)
 

@@ -62,7 +62,11 @@ def take_lock(directory: Path, lab: str) -> IO[bytes]:
     lock = take(directory / LOCK, "recording")
     if lock is None:
         raise BusyError(
-            tr("A recording of the lab {lab!r} is under way. End it first: rec.stop(), or close its notebook.", lab=lab)
+            tr(
+                "A recording of the lab {lab!r} is under way. Finish that experiment, or restart the kernel of its "
+                "notebook, then try again.",
+                lab=lab,
+            )
         )
     return lock
 

@@ -231,6 +231,11 @@ def test_second_recording_is_told_that_one_is_under_way(lab: Lab) -> None:
     recording.Session(lab, "third", []).start().stop()
 
 
+def test_experiment_that_is_tried_again_ends_its_earlier_recording(lab: Lab) -> None:
+    with experiment.start(lab, "first") as first, experiment.start(lab, "second") as second:
+        assert first.stopped and not second.stopped
+
+
 def test_client_in_its_own_network_can_be_cut_off_alone(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
     with recording.Session(lab, "own-network", [recording.ClientSpec(own_network=True)]).start() as session:

@@ -253,6 +253,5 @@ def streaming_by_postgresql(lab: Lab) -> int:
 
 @pytest.mark.parametrize("path", ["two-hours", "tutorial"])
 def test_a_short_path_passes_as_a_batch(lab: Lab, path: str, tmp_path: Path) -> None:
-    """The longer ones are the course in its own order."""
     argv = [*WORKSHOP, "run", "--path", path, "--lab", lab.name, "--output", str(tmp_path / "run")]
     subprocess.run(argv, check=True, timeout=RUN_SECONDS)

@@ -14,7 +14,7 @@ from labhelpers.course.toolkit.check import TASK
 from labhelpers.lab.progress import CheckEntry, Line, SolutionEntry
 
 MINUTES, MINUTES_A_CALL = 45, 7.5
-FIRST_YEAR = "03-12,14,16,17"
+FIRST_YEAR = "03-12,14,16,17,20,23,26"
 """The chapters of a class's shift by default. All trainees get the same pages, whatever each has done."""
 _OUTAGE, _LATENT = "outage", "latent"
 _MIX = (_OUTAGE, _LATENT, _OUTAGE, FALSE_ALERT, _OUTAGE, _LATENT)

@@ -23,6 +23,7 @@ from labhelpers.course import checks as course_checks
 from labhelpers.course.authoring.build_cells import FIRST_THAT_CHANGES
 from labhelpers.course.authoring.catalogue import chapter_numbers
 from labhelpers.course.authoring.errors import UnknownChapterError
+from labhelpers.course.challenges.state import current as current_challenge
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.changes import describe_changes, note_passed_chapter
 from labhelpers.course.chapters.loader import load_chapter
@@ -38,6 +39,7 @@ from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import WrongStateError
 from labhelpers.jupyter.widgets.display import GOOD, MUTED, WARN, NotebookCanvas, card, escape
 from labhelpers.lab import progress
+from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lifecycle.snapshots.results import unfinished_text
 from labhelpers.recording.lock import is_recorded_elsewhere
 
@@ -96,8 +98,8 @@ def wrong_state(
     node, problem, goto = first.node, first.observed, command_hint(f"goto {chapter}")
     if first.key == ALREADY_DONE:
         message = tr(
-            "The lab is past the start of chapter {chapter}: {found}. If you have begun this chapter, continue where "
-            "you stopped. Otherwise prepare the lab ({goto} in a terminal).",
+            "The lab has changes that chapter {chapter} does not start with: {found}. If you have begun this chapter, "
+            "continue where you stopped. Otherwise prepare the lab ({goto} in a terminal).",
             found=problem,
             chapter=chapter,
             goto=goto,
@@ -138,8 +140,29 @@ def wrong_state(
     return WrongStateError(message)
 
 
+def start_warning(results: Sequence[CheckResult], *, has_experiment: bool) -> str | None:
+    """Return what may get in the way of a chapter that goes on nevertheless, or None.
+
+    Args:
+        results: The results of the start checks. In a resumed chapter, the trainee's own work may make one fail.
+        has_experiment: True if another process is recording the lab.
+    """
+    if has_experiment:
+        return tr("Another chapter is running an experiment on this lab. Finish it before you begin one here.")
+    first = next((finding for result in results for finding in result.findings), None)
+    if first is None or first.key == ALREADY_DONE:
+        return None
+    return tr(
+        "{node}: {found}. Unless this chapter caused that, start the chapter again: it then offers to prepare the lab.",
+        node=first.node,
+        found=first.observed,
+    )
+
+
 def _prepare_button(chapter: str) -> str:
     """Return the HTML of the button that the course's JupyterLab extension shows and handles (``preparation.js``)."""
+    if chapter < FIRST_THAT_CHANGES:  # the first page must not offer to discard the cluster
+        return ""
     button = f'<button class="workshop-prepare" value="{escape(chapter)}">{escape(tr("Prepare the lab"))}</button>'
     note = escape(tr("Its present state is kept as a snapshot."))
     return f'<div class="workshop-offer" style="display:none">{button} <span style="{MUTED}">{note}</span></div>'
@@ -190,27 +213,38 @@ class CourseMagics(WorkshopMagics):
         auto_undo.ensure(lab, os.getpid())
         if interruption := unfinished_text(lab.name):
             print(interruption)
-        require_no_challenge(lab)
-        if "start.healthy" in load_chapter(number).requires and not in_batch():
+        refuse_in_exam(lab.paths)
+        if challenge := current_challenge(lab):
+            canvas.draw(card(f"<b>{escape(name)}</b>{_prepare_button(number)}", WARN), name)
+            message = tr(
+                "The challenge {name!r} is in this lab. Solve it or give it up ({end}), then try again.",
+                name=challenge.name,
+                end=command_hint("challenge --give-up", lab.name),
+            )
+            raise WrongStateError(message)
+        has_cluster = "start.healthy" in load_chapter(number).requires
+        if has_cluster and not in_batch():
             from labhelpers.jupyter.widgets.panel import panel  # only here, because it loads slowly
 
             panel.open_beside(lab)  # also in a wrong state: the kernel may have restarted during an incident
         step = current_step(self.shell)
         is_resumed = step is not None and step.is_resumed  # the trainee's own work has changed the lab since
-        results = [] if is_resumed else start_state(lab, number)
-        error = wrong_state(number, results, has_experiment=is_recorded_elsewhere(lab.paths.recordings))
+        results = start_results(lab, number) if is_resumed else start_state(lab, number)
+        has_experiment = is_recorded_elsewhere(lab.paths.recordings)
+        error = None if is_resumed else wrong_state(number, results, has_experiment=has_experiment)
+        warning = None if error else start_warning(results, has_experiment=has_experiment and has_cluster)
         node_states = list(lab.containers.states().values())
         running, total = node_states.count("running"), len(node_states)
         nodes = tr("lab {lab}, {running} of {total} nodes running", lab=lab.topology.lab, running=running, total=total)
         start = (
             tr("continues where you stopped") if is_resumed else start_text(number, results, wrong=error is not None)
         )
-        colour = WARN if error or running < total else GOOD
+        colour = WARN if error or warning or running < total else GOOD
         body = f'<b>{escape(name)}</b> <span style="{MUTED}">· {escape(nodes)}</span> · {escape(start)}'
         plain = f"{name} · {nodes} · {start}"
-        if numbers and error is None and (other_start := start_states.other_start(lab, number)):
-            body, plain = f"{body}<br>{escape(other_start)}", f"{plain}\n{other_start}"
-        if error and number >= FIRST_THAT_CHANGES:  # the first page must not offer to discard the cluster
+        if numbers and error is None and (note := warning or start_states.other_start(lab, number)):
+            body, plain = f"{body}<br>{escape(note)}", f"{plain}\n{note}"
+        if (error or warning) and not is_resumed:
             body += _prepare_button(number)
         canvas.draw(card(body, colour), plain)
         if error:

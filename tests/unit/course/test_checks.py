@@ -25,7 +25,7 @@ from labhelpers.course.toolkit.check import Check, CheckResult
 from labhelpers.course.toolkit.check_helpers import run_probes
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.jupyter.magics.base import NotebookSession
-from labhelpers.jupyter.magics.chapter import CourseMagics, wrong_state
+from labhelpers.jupyter.magics.chapter import CourseMagics, start_warning, wrong_state
 from labhelpers.jupyter.magics.check_results import failed_html, merged, result_text
 from tests.support.scripted_lab import Reply, ScriptedContainers, ScriptedLab, ScriptedNodes, lab, probed, topology
 
@@ -162,6 +162,13 @@ def test_a_node_that_another_chapter_has_stopped_is_not_to_be_started() -> None:
     results = start_results(lab(containers=ScriptedContainers({"pg-2": "stopped"})), "25")
     message = str(wrong_state("25", results, has_experiment=True))
     assert "Another chapter is running an experiment" in message and "lxc-start" not in message
+
+
+def test_a_resumed_chapter_warns_of_what_the_lab_lacks_but_not_of_its_own_work() -> None:
+    lacking = start_results(lab(containers=ScriptedContainers({"pg-2": "stopped"})), "07")
+    assert "start the chapter again" in str(start_warning(lacking, has_experiment=False))
+    begun = start_results(lab(answering(etcd="/usr/bin/etcd")), "03")
+    assert not begun[-1].passed and start_warning(begun, has_experiment=False) is None
 
 
 def test_a_paused_cluster_is_told_with_what_ends_the_pause() -> None:

@@ -35,6 +35,7 @@ function leaveTerminalPane(notebook) {
 function placePanel(shell, panel) {
   const dock = panel.parent;
   const otherPanel = [...shell.widgets("main")].find(widget => widget !== panel && isPanel(widget));
+  panel.title.closable = false; // it closes with its notebook, whose cell that opens it is hidden
   shell.collapseLeft();
   if (otherPanel) dock.addWidget(panel, { mode: "tab-after", ref: otherPanel });
   for (const widget of [...shell.widgets("main")]) {
