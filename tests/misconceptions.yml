@@ -42,7 +42,7 @@
 - issue: 1096
   belief: there may be no way to promote a standby cluster
   chapter: "21"
-  cell: ["pg-3 has not been promoted"]
+  cell: ["%%solution task.lyon-writes"]
 - issue: 1101
   belief: with a new, empty etcd, Patroni runs initdb and the data is lost
   chapter: "22"

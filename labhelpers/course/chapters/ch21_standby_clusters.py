@@ -14,7 +14,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
 from labhelpers.course.toolkit.observations import MEMBER_ROLES, dynamic_setting, listing
-from labhelpers.course.toolkit.rest_conditions import STREAMS, api, primary_among
+from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api, primary_among
 from labhelpers.course.toolkit.tasks import on, task
 from labhelpers.lab.lab import Lab
 
@@ -96,6 +96,14 @@ CHAPTER = ChapterSpec(
             ),
             "patronictl edit-config $version-lyon; patronictl edit-config $instance",
             observe=_observe_failback,
+        ),
+        task(
+            "lyon-writes",
+            LazyText("Lyon accepts writes"),
+            on("pg-3", LEADS),
+            LazyText("One section of Lyon's dynamic configuration makes it a standby cluster."),
+            "patronictl edit-config $version-lyon --force -s …=null",
+            observe=lambda _: tr("pg-3 does not answer as the leader of a primary cluster"),
         ),
         task(
             "no-site-slot",

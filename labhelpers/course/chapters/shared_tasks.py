@@ -68,20 +68,20 @@ def _other_log_line(lab: Lab, answer: str) -> str | None:
     return tr("it is not the line in which Patroni says that it has promoted its node")
 
 
-_FREEZE_HINT = LazyText("Work on the host, not on a node. lxc-freeze takes the name of one node, and needs sudo.")
+FREEZE_HINT = LazyText("Work on the host, not on a node. lxc-freeze takes the name of one node, and needs sudo.")
 
 PG_1_FROZEN = task(
     "pg-1-frozen",
     LazyText("pg-1 is frozen"),
     frozen("pg-1", unless=_freeze_replaced_pg_1),
-    _FREEZE_HINT,
+    FREEZE_HINT,
     "sudo lxc-freeze -n …",
 )
 DCS_FROZEN = task(
     "dcs-frozen",
     LazyText("All three etcd members are frozen"),
     frozen("etcd"),
-    _FREEZE_HINT,
+    FREEZE_HINT,
     "for node in …; do sudo lxc-freeze -n $node; done",
 )
 PROMOTION_LINE = question(

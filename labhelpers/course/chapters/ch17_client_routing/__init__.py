@@ -14,6 +14,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch09_backups import read_ini
+from labhelpers.course.chapters.shared_tasks import FREEZE_HINT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import (
@@ -26,7 +27,7 @@ from labhelpers.course.toolkit.challenge import (
 )
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
-from labhelpers.course.toolkit.tasks import LookupTask, question
+from labhelpers.course.toolkit.tasks import LookupTask, frozen, question, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 
@@ -215,8 +216,8 @@ def _explain_status(_: Lab, answer: str) -> str | None:
     return tr("200 is the leader's answer; ask a replica") if answer == "200" else None
 
 
-def _explain_target(lab: Lab, answer: str) -> str | None:
-    return tr("HAProxy does not list {node} as UP", node=answer) if answer in lab.topology.postgres else None
+def _explain_check_status(_: Lab, answer: str) -> str | None:
+    return tr("that code belongs to a server that answers") if answer in ("l7ok", "l7sts") else None
 
 
 CHAPTER = ChapterSpec(
@@ -232,17 +233,15 @@ CHAPTER = ChapterSpec(
             "curl -i pg-2:8008/primary",
             explain=_explain_status,
         ),
+        task("pg-2-frozen", LazyText("pg-2 is frozen"), frozen("pg-2"), FREEZE_HINT, "sudo lxc-freeze -n …"),
         question(
-            "proxy-target",
-            LazyText("Find the server that HAProxy leads to"),
-            LookupTask(
-                "backup",
-                'curl -s -m 3 \'localhost:7000/;csv\' | awk -F , \'$1 == "leader" && $2 ~ /^pg/ && $18 == "UP" {print '
-                "$2}'",
-            ),
-            LazyText("In HAProxy's statistics, look for the server whose status is UP."),
-            "curl 'backup:7000/;csv' | cut -d, -f1,2,18",
-            explain=_explain_target,
+            "check-status",
+            LazyText("Find the result of HAProxy's last health check of pg-2"),
+            # HAProxy puts "* " before the code while the next check is running.
+            LookupTask("backup", "curl -s -m 3 'localhost:7000/;csv' | grep ^leader,pg-2, | cut -d, -f37 | tr -d '* '"),
+            LazyText("The first line of the CSV names the columns. Look for check_status."),
+            "curl -s 'backup:7000/;csv' | cut -d, -f1,2,18,37",
+            explain=_explain_check_status,
         ),
     ),
     challenges=(

@@ -9,6 +9,7 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.chapters.shared_tasks import PG_1_FROZEN
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import (
     A_REPLICA,
@@ -190,6 +191,7 @@ CHAPTER = ChapterSpec(
             "etcdctl get --prefix / --keys-only; journalctl -u vip-manager@$instance",
             observe=_observe_vip_manager,
         ),
+        PG_1_FROZEN,
         task(
             "track-haproxy",
             LazyText("HAProxy is stopped on e1, and keepalived has moved the address to e2"),
