@@ -126,7 +126,6 @@ def _watch_members_in_terminal(page: Page) -> None:
 
 def _work_until_freeze(trainee: Trainee) -> Locator:
     """Return the card of the task that freezes the leader."""
-    trainee.press("Make pg-1 the leader")
     trainee.finish(trainee.task(1), "Skip")
     trainee.predict("more than fifteen")
     trainee.predict("yes, at least one")

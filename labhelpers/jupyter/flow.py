@@ -29,7 +29,6 @@ TEXTS = {
     "showAll": LazyText("Show all cells"),
     "afterTask": LazyText("The chapter continues after this task."),
     "afterPrediction": LazyText("The chapter continues after your prediction."),
-    "afterStep": LazyText("The chapter continues after this step."),
     "afterSteps": LazyText("The chapter continues after the steps above."),
     "showRest": LazyText("Read ahead"),
     "goToCard": LazyText("Go to its card"),

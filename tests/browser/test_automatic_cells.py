@@ -134,6 +134,7 @@ def test_shift_enter_neither_solves_a_task_nor_passes_it(trainee: Trainee, folde
     expect(trainee.notebook.locator(".jp-Cell.jp-mod-active .jp-InputPrompt")).not_to_contain_text("*")
     expect(card.get_by_role("button", name="Continue")).to_be_hidden()
     expect(trainee.type(card, "1 / 0")).to_contain_text("ZeroDivisionError")
+    expect(trainee.type(card, "print(*range(15), sep='\\n')")).to_be_in_viewport(ratio=1)
     trainee.type(card, "note('first')")
     expect(card).to_contain_text("✓ Task 1")
     expect(trainee.notebook.locator("h2", has_text="The incident")).to_be_hidden()
@@ -165,7 +166,9 @@ def test_a_hidden_cell_that_fails_can_be_tried_again(trainee: Trainee, folder: P
 def test_a_new_kernel_gets_only_the_setup_and_the_predictions(trainee: Trainee, folder: Path) -> None:
     trainee.restart_kernel()
     trainee.stop("due", "note('command')").locator(".cm-content").click()
+    expect(trainee.notebook.locator("h2", has_text="The result")).to_be_hidden()
     trainee.page.keyboard.press("Shift+Enter")
+    expect(trainee.notebook.locator(".jp-Cell.jp-mod-active")).to_contain_text("The result")
     trainee.task(2)
     expect(trainee.notebook).to_contain_text("This step needs a result (before)")
     expect(trainee.notebook).to_contain_text("✓ as predicted")
@@ -203,6 +206,7 @@ def test_a_solution_that_fails_leaves_the_card_open_and_no_error_afterwards(trai
 
 
 def test_a_cell_further_down_asks_first_and_presses_no_button(trainee: Trainee, folder: Path) -> None:
+    trainee.stop("due", "Heal it").get_by_role("button", name="Read ahead").click()
     for choice in ("Go to the current step", "Skip them and run this cell"):
         trainee.stop("due", "Heal it")
         trainee.notebook.locator(".cm-content", has_text="note('last')").click()

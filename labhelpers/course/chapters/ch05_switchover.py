@@ -153,7 +153,7 @@ def _scheduled_switchover(lab: Lab) -> str:
     plan = tr("a switchover to {candidate} is scheduled for {time}", candidate=candidate, time=switchover["at"])
     if switchover.get("to") != "pg-3":
         return tr("{plan}, so the leader role may go to a node that is busy", plan=plan)
-    return tr("{plan}, which is not between 09:30 and 10:00 UTC", plan=plan)
+    return tr("{plan}, but it must be at 09:30 UTC or later, and before 10:00", plan=plan)
 
 
 LEADER_ELSEWHERE = RepairableFault(

@@ -63,7 +63,7 @@ alter role rewind login password :'password';
 SQL"""
 
 
-@check("07.home", title=LazyText("pg-1 is the leader, and nothing is paused"))
+@check("07.home", title=LazyText("pg-1 is the leader, and automatic failover is on"))
 def home(lab: Lab) -> Findings:
     """Check that pg-1 is the leader and that the cluster is not paused, as the experiments require."""
     cluster = lab.patroni.cluster()
@@ -274,6 +274,14 @@ CHAPTER = ChapterSpec(
         ),
         shared_tasks.PG_1_FROZEN,
         shared_tasks.PROMOTION_LINE,
+        task(
+            "pg-1-thawed",
+            LazyText("pg-1 is thawed"),
+            lambda lab: [] if lab.containers.state(HOME) == "running" else [HOME],
+            LazyText("Work on the host. lxc-unfreeze takes the same arguments as lxc-freeze."),
+            "sudo lxc-unfreeze -n …",
+            observe=lambda _: tr("pg-1 is not running yet"),
+        ),
         task(
             "rescued-rows",
             LazyText("The table rescued holds the rows that only the old primary has"),

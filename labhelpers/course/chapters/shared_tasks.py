@@ -9,6 +9,7 @@ from labhelpers.course.toolkit.observations import current_leader
 from labhelpers.course.toolkit.rest_conditions import LEADS, THREE_MEMBERS, api, members_with
 from labhelpers.course.toolkit.tasks import LookupTask, frozen, on, question, script_output, task
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.settings import Settings
 
 _PROMOTED = "promoted self to leader"
 _TIME_OF_DAY = re.compile(r"\d\d:\d\d:\d\d")
@@ -29,8 +30,11 @@ def explain_slot(lab: Lab, answer: str) -> str | None:
     return tr("{node} is a member; the name of its slot is {slot}", node=answer, slot=answer.replace("-", "_"))
 
 
-def _roles(lab: Lab) -> str:
-    return ", ".join(f"{member.node}: {member.role.replace('_', ' ')}" for member in lab.patroni.cluster().members)
+def _synchronous_state(lab: Lab) -> str:
+    if Settings.from_config(lab.patroni.config()).synchronous == "off":
+        return tr("synchronous mode is off (edit-config accepts even a name that Patroni does not know)")
+    roles = ", ".join(f"{member.node}: {member.role.replace('_', ' ')}" for member in lab.patroni.cluster().members)
+    return tr("synchronous mode is on, but no replica is a Sync Standby yet ({roles})", roles=roles)
 
 
 def _freeze_replaced_pg_1(lab: Lab) -> bool:
@@ -59,6 +63,8 @@ def _other_log_line(lab: Lab, answer: str) -> str | None:
         if not (times := set(_TIME_OF_DAY.findall(answer))):
             return tr("the message is right; paste the whole line, with its time")
         return None if any(time in lines[0] for time in times) else tr("that line belongs to an earlier promotion")
+    if "server promoting" in answer:
+        return tr("that line comes from pg_ctl; Patroni's own is next to it")
     if "following" in answer:
         return tr("that line is from a replica that only followed the leader")
     if "the leader with the lock" in answer:
@@ -106,7 +112,7 @@ SYNCHRONOUS = task(
     on("pg-2", members_with("sync_standby")),
     LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
     "patronictl edit-config --force -s …=true",
-    observe=_roles,
+    observe=_synchronous_state,
 )
 STANDBY = question(
     "standby",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import datetime
+import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -152,16 +153,23 @@ class ExerciseMagics(WorkshopMagics):
             shown.card.close()
             if action != "solve":
                 shown.card.finish()
-        if is_question or must_solve:
+        if must_solve or (is_question and not self._has_just_run(solution)):
             _show_note(NotebookCanvas(), tr("Output of the solution:"))
-        if isinstance(check, QuestionCheck):
-            self._show_answer(check, solution, NotebookCanvas())
-        elif must_solve:
-            self._run(solution)
-            self._require_done(check, task, SOLUTION_TIMEOUT_SECONDS)
+            if is_done:  # the text below may refer to this output
+                self._run(solution)
+            elif isinstance(check, QuestionCheck):
+                self._show_answer(check, solution, NotebookCanvas())
+            else:
+                self._run(solution)
+                self._require_done(check, task, SOLUTION_TIMEOUT_SECONDS)
         self.session.task = None
         if shown:
             shown.card.finish()
+
+    def _has_just_run(self, code: str) -> bool:
+        """Return whether the cell before the present one had this code, apart from comment lines and spacing."""
+        previous_code = self.names.get("_i", "")  # IPython's variable
+        return re.sub(r"(?m)^#.*", "", previous_code).split() == code.split()
 
     def _show_answer(self, check: QuestionCheck, solution: str, canvas: NotebookCanvas) -> None:
         self._run(solution)

@@ -157,12 +157,12 @@ def test_an_endless_output_keeps_its_end_and_counts_what_went() -> None:
     assert block.lines[-1][0] == str(3 * KEPT_LINES - 1)
 
 
-@pytest.mark.parametrize(("characters", "fits"), [(67, True), (80, True), (81, False), (0, False)])
-def test_lines_of_a_terminals_width_fit_their_place(characters: int, fits: bool) -> None:
+@pytest.mark.parametrize(("line", "wraps"), [("x" * 80, False), ("x" * 81, True), ("| x " * 30, False)])
+def test_a_long_line_is_wrapped_unless_it_belongs_to_a_table(line: str, wraps: bool) -> None:
     block = Block("pg-1", "red")
-    block.add("x" * characters)
+    block.add(line)
     block.finish(0, None, 0.1)
-    assert ("cqi" in block.as_html()) is fits
+    assert "cqi" in block.as_html() and ("pre-wrap" in block.as_html()) is wraps
 
 
 def test_output_is_text_not_markup() -> None:

@@ -38,7 +38,7 @@ QUIET = argument("--quiet", action="store_true", help="show only what fails")
 
 def host_name() -> str:
     """Return this machine's name in outputs."""
-    return tr("this VM")
+    return tr("host")
 
 
 def conceal(line: str, secrets: Sequence[str]) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextvars
 import math
+import re
 import threading
 import time
 from collections.abc import Iterable, Sequence
@@ -42,13 +43,14 @@ KEPT_LINES = 2_000
 """Lines that are kept of one node: an executed notebook stays small."""
 KEPT_CHARACTERS = 500_000
 """Characters that are kept of one node, for the same reason."""
-FITTED_CHARACTERS = 80
-"""Lines of a terminal's usual width, such as those of ``patronictl list``, are fully visible beside an open panel:
-without enough room, the node's name moves above them and the font gets smaller."""
+WRAP_ABOVE = 80
+"""A line with more characters may be wrapped, unless it belongs to a table. The other lines are made to fit: without
+enough room, the node's name moves above them and the font gets smaller."""
+TABLE_LINE = re.compile(r"^[+|]|-\+-| \| ")
 CODE_PIXELS, PIXELS_A_CHARACTER = 13, 7.9
 """JupyterLab's font size for code, and the width of a character in its widest font (DejaVu Sans Mono)."""
 SMALLEST_PIXELS = 10
-"""The smallest font size; longer lines are scrolled."""
+"""The smallest font size; wider tables are scrolled."""
 LONGEST_LINE = 10_000
 """Characters that are shown of one line."""
 SLOW_SECONDS = 1.0
@@ -142,7 +144,7 @@ class Block:
         if self.exited == 0 and self.failure_expected:
             return tr("succeeded, but a failure was expected") + duration_suffix, BAD
         if self.exited == 0:
-            return duration_suffix[3:], None
+            return duration_suffix and tr("the command took {duration}", duration=in_seconds(self.took_seconds)), None
         failure = (
             self.error or tr("no answer") if self.exited is None else tr("exit status {exited}", exited=self.exited)
         )
@@ -175,7 +177,7 @@ class Block:
         """
         parts = []
         texts, is_error = self.lines, self.failed and not self.failure_expected
-        longest = max((len(text) for text, _ in texts), default=0)
+        longest = max((WRAP_ABOVE if _may_wrap(text) else len(text) for text, _ in texts), default=0)
         size = _font_size(longest)
         if self.state != "done":
             texts = texts[-LIVE_LINES:]
@@ -199,7 +201,7 @@ class Block:
             f'<div style="display:flex;flex-wrap:wrap;border-left:3px solid {edge};margin:0 0 5px 0">'
             f'<div style="min-width:4.6em;padding:1px 10px;font-weight:600;{MONO};font-size:0.95em">'
             f"{escape(self.name)}</div>"
-            f'<div style="flex:1 1 {_needed_pixels(longest)}px;min-width:0px;overflow-x:auto;'
+            f'<div style="flex:1 1 {math.ceil(longest * PIXELS_A_CHARACTER)}px;min-width:0px;overflow-x:auto;'
             f'container-type:inline-size;padding:1px 0">{"".join(parts)}</div></div>'
         )
 
@@ -224,14 +226,13 @@ class Block:
         return "\n".join(f"{name:<{width}} {text}".rstrip() for name, text in zip(names, texts or [""], strict=False))
 
 
-def _needed_pixels(longest: int) -> int:
-    """Return the width that the lines need; 0 for long ones, which are scrolled anyway."""
-    return math.ceil(longest * PIXELS_A_CHARACTER) if longest <= FITTED_CHARACTERS else 0
+def _may_wrap(line: str) -> bool:
+    return len(line) > WRAP_ABOVE and not TABLE_LINE.search(line)
 
 
 def _font_size(longest: int) -> str:
     """Return the font size as CSS: JupyterLab's own, or smaller so that the longest line fits."""
-    if not 0 < longest <= FITTED_CHARACTERS:
+    if not longest:
         return ""
     # Steps of ten characters, so that a redrawn list keeps its size. A cqi is a hundredth of the available width.
     ems = math.ceil(longest / 10) * 10 * PIXELS_A_CHARACTER / CODE_PIXELS
@@ -254,8 +255,13 @@ def pre(html: str, size: str = "") -> str:
 
 def _lines_html(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> str:
     """Render lines; if the command failed, those from stderr are highlighted."""
-    highlight = f'<span style="color:{BAD}">{{}}</span>' if failed else "{}"
-    return pre("\n".join(highlight.format(escape(text)) if stderr else escape(text) for text, stderr in lines), size)
+
+    def render(text: str, stderr: bool) -> str:
+        styles = [f"color:{BAD}"] if failed and stderr else []
+        styles += ["white-space:pre-wrap"] if _may_wrap(text) else []
+        return f'<span style="{";".join(styles)}">{escape(text)}</span>' if styles else escape(text)
+
+    return pre("\n".join(render(*line) for line in lines), size)
 
 
 def note(text: str, colour: str) -> str:

@@ -21,6 +21,8 @@ printf 'LANG=C.UTF-8\nDEBIAN_FRONTEND=noninteractive\n' >"$root/etc/environment"
 # No pager, so that patronictl, psql, journalctl and systemctl never wait for a `q`. PAM sets the variable for ssh and su.
 echo 'PAGER DEFAULT=cat' >>"$root/etc/security/pam_env.conf"
 (umask 337 && echo 'Defaults env_keep += PAGER' >"$root/etc/sudoers.d/workshop-pager")
+# nano's syntax colours are illegible in JupyterLab's white terminal.
+sed -i 's/^include /# &/' "$root/etc/nanorc"
 
 apt_in() { chroot "$root" apt-get -y -qq "$@"; }
 

@@ -48,7 +48,7 @@ export async function createPlugin(importShared) {
       panel.toolbar.insertAfter("cellType", "workshop-switch", new Widget({ node: this.#view.createSwitch() }));
       notebook.activeCellChanged.connect(() => this.#onSelected());
       NotebookActions.outputCleared.connect((_, { cell }) => {
-        if (cell === this.#flow.open) this.#flow.request(cell, "run");
+        if (cell === this.#flow.open) void this.#flow.request(cell, "run");
       }, panel);
       this.#revealLinkTargets();
       void shown(panel).then(() => {
@@ -82,7 +82,12 @@ export async function createPlugin(importShared) {
       this.#queued.add(cell);
       cell.model.executionState = "running";
       try {
-        return await flow.enqueue(async () => (await this.#reach(cell)) && this.#run(options));
+        return await flow.enqueue(async () => {
+          if (!(await this.#reach(cell))) return false;
+          const hasSucceeded = await this.#run(options);
+          this.#view.follow(cell);
+          return hasSucceeded;
+        });
       } finally {
         this.#queued.delete(cell);
         if (!cell.isDisposed) cell.model.executionState = "idle";

@@ -62,7 +62,7 @@ export class Flow extends EventTarget {
   /** Do what the trainee chose at the step where the notebook has stopped. A second click has no effect. */
   request(cell, action, answer) {
     const isDue = () => cell === this.steps.current || cell === this.failed;
-    void this.enqueue(() => isDue() && (action === "run" ? this.run(cell) : this.#end(cell, { action, answer })));
+    return this.enqueue(() => isDue() && (action === "run" ? this.run(cell) : this.#end(cell, { action, answer })));
   }
 
   /** Run a step that the trainee has just skipped, and the automatic cells below it again. */
@@ -217,6 +217,6 @@ export class Flow extends EventTarget {
     // Two browser tabs with the same notebook must not both run its solution.
     if (request.action === "solve" && cause.session !== this.#panel.sessionContext.session.kernel.clientId) return;
     const cell = this.steps.all.find(step => step.model.id === request.cellId);
-    if (cell) this.request(cell, request.action, request.answer);
+    if (cell) void this.request(cell, request.action, request.answer);
   }
 }

@@ -3,6 +3,10 @@
 import { buttonLabel, hasTag, isAutomatic, isOwn, isQuestion, isStep, needsTrainee } from "./steps.js";
 
 const READING_LINE = 0.4; // of the notebook's height
+const MARGIN_PIXELS = 40;
+
+/** The introduction is read while the lab is being prepared, and a case study is optional. */
+const concealsRest = step => !hasTag(step, "setup") && !step.model.sharedModel.source.includes("%case_study");
 
 function element(tag, className, ...children) {
   const node = Object.assign(document.createElement(tag), { className });
@@ -22,8 +26,10 @@ export class FlowView {
   #texts;
   #startAgain;
   #controls = new WeakMap();
-  /** The questions above this index hide nothing, because the trainee has asked for what is below them. */
+  /** The steps above this index hide nothing, because the trainee has asked for what is below them. */
   #revealedIndex = 0;
+  /** The step that the trainee has just run. The selection moves on once something is shown below it. */
+  #lastRun = null;
   showsAll = false;
 
   constructor(notebook, flow, texts, startAgain) {
@@ -52,7 +58,7 @@ export class FlowView {
     return cell.hasClass("workshop-concealed");
   }
 
-  /** Show the chapter down to the first open question from this index on. */
+  /** Show the chapter down to the first unfinished step from this index on. */
   reveal(index) {
     this.#revealedIndex = index;
     this.draw();
@@ -90,26 +96,56 @@ export class FlowView {
       if (cell.model.type === "code") this.#drawControls(cell, limit);
       isBelowLimit ||= cell === limit;
     }
+    if (this.#lastRun && this.#flow.steps.isFinished(this.#lastRun)) this.#selectNext();
   }
 
-  /** Return the last cell to show, because what follows may give an answer away; undefined to show all. */
+  /** Show the output of a cell that the trainee has run, and then select what follows it. */
+  follow(cell) {
+    if (cell.isDisposed) return;
+    this.#lastRun = cell;
+    this.draw();
+    requestAnimationFrame(() => {
+      const frame = this.#notebook.outerNode.getBoundingClientRect();
+      if (cell.node.getBoundingClientRect().top > frame.bottom) return; // the trainee has scrolled up meanwhile
+      const { top, bottom } = cell.outputArea.node.getBoundingClientRect();
+      const distance = Math.min(bottom + MARGIN_PIXELS - frame.bottom, top - MARGIN_PIXELS - frame.top);
+      if (distance > 0) this.#notebook.outerNode.scrollBy({ top: distance, behavior: "smooth" });
+    });
+  }
+
+  #selectNext() {
+    const notebook = this.#notebook;
+    if (notebook.activeCell === this.#lastRun && notebook.mode !== "edit") {
+      const next = this.nextIndex(notebook.activeCellIndex);
+      if (next === notebook.activeCellIndex) return;
+      this.#select(next);
+    }
+    this.#lastRun = null;
+  }
+
+  #select(index) {
+    const notebook = this.#notebook;
+    notebook.activeCellIndex = index;
+    const focus = document.activeElement;
+    if (focus === document.body || notebook.node.contains(focus)) {
+      notebook.activeCell.node.focus({ preventScroll: true });
+    }
+  }
+
+  /** Return the last cell to show, because the text below a step describes its result; undefined to show all. */
   #limit() {
-    const { steps, open, running } = this.#flow;
+    const { steps, open } = this.#flow;
     if (this.showsAll) return undefined;
     const cells = this.#notebook.widgets.slice(this.#revealedIndex);
-    const question = cells.find(cell => isStep(cell) && isQuestion(cell) && !steps.isFinished(cell));
-    if (!question) return undefined;
-    // A reader who overlooked a button would do the next task in a terminal, for example with no recording.
-    const button = steps.unfinishedAbove(question).find(cell => buttonLabel(cell) && cell !== running?.cell);
-    if (cells.includes(button)) return button;
-    const isReached = question === open || question === steps.current;
-    return (isReached && steps.solutionOf(question)) || question;
+    const step = cells.find(cell => isStep(cell) && !steps.isFinished(cell) && concealsRest(cell));
+    return (step && [open, steps.current].includes(step) && steps.solutionOf(step)) || step;
   }
 
   #drawControls(cell, limit) {
     const state = this.#stateOf(cell);
     cell.node.dataset.step = state;
-    const rows = [this.#stepRow(cell, state), this.#resumeRow(cell), cell === limit ? this.#limitRow(state) : []];
+    const limitItems = cell === limit ? this.#limitItems(state) : [];
+    const rows = [[...this.#stepRow(cell, state), ...limitItems], this.#resumeRow(cell)];
     // A button that is replaced loses the focus, and a click that has begun.
     const key = JSON.stringify(rows);
     const previous = this.#controls.get(cell);
@@ -138,7 +174,7 @@ export class FlowView {
     const run = {
       style: "workshop-primary",
       onClick: () => {
-        flow.request(cell, "run");
+        void flow.request(cell, "run").then(() => this.follow(cell));
         this.#moveOn(cell);
       },
     };
@@ -170,11 +206,12 @@ export class FlowView {
     return steps.current ? [this.#goToStepLink(), startAgain] : [startAgain];
   }
 
-  #limitRow(state) {
+  #limitItems(state) {
     const texts = this.#texts;
     const { open } = this.#flow;
     const showRest = { text: texts.showRest, style: "workshop-link", onClick: () => this.reveal(Infinity) };
-    if (state === "due") return [{ text: texts.afterStep }, showRest];
+    if (state === "running") return [];
+    if (state === "due" || state === "failed") return [showRest];
     if (!open || this.#notebook.widgets.indexOf(open) < this.#revealedIndex) {
       return [{ text: texts.afterSteps }, this.#goToStepLink(), showRest];
     }
@@ -192,11 +229,7 @@ export class FlowView {
     const notebook = this.#notebook;
     this.draw();
     if (notebook.mode === "edit") return; // the trainee is typing elsewhere by now
-    notebook.activeCellIndex = this.nextIndex(notebook.widgets.indexOf(cell));
-    const focus = document.activeElement;
-    if (focus === document.body || notebook.node.contains(focus)) {
-      notebook.activeCell.node.focus({ preventScroll: true });
-    }
+    this.#select(this.nextIndex(notebook.widgets.indexOf(cell)));
     const frame = notebook.outerNode.getBoundingClientRect();
     const start = (isAutomatic(cell) ? cell.node : cell.outputArea.node).getBoundingClientRect().top;
     const distance = start - frame.top - READING_LINE * frame.height;

@@ -34,7 +34,7 @@ function leaveTerminalPane(notebook) {
 /** Close the file list. The panel of a second chapter becomes a tab beside the first one, and not a third column. */
 function placePanel(shell, panel) {
   const dock = panel.parent;
-  const otherPanel = [...shell.widgets("main")].find(widget => widget !== panel && isPanel(widget));
+  const otherPanel = [...shell.widgets("main")].findLast(widget => widget !== panel && isPanel(widget));
   panel.title.closable = false; // it closes with its notebook, whose cell that opens it is hidden
   shell.collapseLeft();
   if (otherPanel) dock.addWidget(panel, { mode: "tab-after", ref: otherPanel });
