@@ -21,7 +21,7 @@ from contextlib import contextmanager
 
 from labhelpers.common.processes import Owner
 from labhelpers.incidents import auto_undo
-from labhelpers.incidents.catalogue import CATALOGUE, IncidentSpec, kind_of, label_of
+from labhelpers.incidents.catalogue import CATALOGUE, IncidentSpec, kind_of
 from labhelpers.incidents.driver import driver_of
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
 from labhelpers.incidents.errors import (
@@ -154,8 +154,10 @@ def heal(
     if incident is None:
         require_route(lab.topology)
         return _heal_everything(engine(lab), wait=wait, progress=progress, lab_is_busy=lambda: is_held(lab.name))
-    entry = engine(lab).undo(_id_of(incident))
-    return HealReport(undone=[label_of(entry)] if entry else [])
+    report = HealReport()
+    if entry := engine(lab).undo(_id_of(incident)):
+        report.add_ended(entry)
+    return report
 
 
 def active(lab: Lab) -> list[Incident]:

@@ -77,6 +77,11 @@ class IncidentSpec:
         return self.lab_only is None and NAMED_INCIDENTS[self.id].kind == "freeze"
 
     @property
+    def is_left_to_patroni(self) -> bool:
+        """True if the lab has nothing to undo, because Patroni repairs the damage."""
+        return self.lab_only is None and NAMED_INCIDENTS[self.id].kind == "crash-postgres"
+
+    @property
     def to_watch(self) -> str:
         """The things worth watching, as text in the user's language."""
         return ", ".join(str(_WATCH[key]) for key in self.watch)

@@ -20,6 +20,7 @@ from labhelpers.recording.analysis.audit import lost_commits
 from labhelpers.recording.analysis.invariants import dual_acknowledgement
 from labhelpers.recording.analysis.outage import Outage
 from labhelpers.recording.analysis.summary import SWITCHOVER, title_of_fault
+from labhelpers.recording.charts.palette import RED
 from labhelpers.recording.records import Mark
 from labhelpers.recording.storage import Recording
 
@@ -35,9 +36,12 @@ NOTHING = "—"
 AND = " + "
 """The separator between the titles of simultaneous faults."""
 MAY_BREAK = "\u200b"
-_PADDING = "padding-left:0.5em;padding-right:0.3em"
-_UNBREAKABLE = re.compile(r"\b(?:[a-z]+-\d+|\d[\d.,]* m?s|\d+ → \d+)\b")
-"""A node's name, a duration, or a change of timeline."""
+_PADDING = "padding-left:0.35em;padding-right:0.3em"
+_UNBREAKABLE = re.compile(r"\b(?:[a-z]+-\d+|\d[\d.,]* m?s|\d+ → \d+)\b(?: →)?")
+"""A node's name with any arrow after it, a duration, or a change of timeline."""
+_LAST_COUNT = re.compile(r"(?<=<td>)[1-9]\d*(?=</td>\s*</tr>)")
+"""A number other than zero in the last column."""
+_LOSS = f"background:{RED};color:#fff;padding:1px 4px;border-radius:3px"
 
 
 class Comparison(pd.DataFrame):
@@ -54,6 +58,8 @@ class Comparison(pd.DataFrame):
         names = {name: str(name).replace("_", f"_{MAY_BREAK}") for name in self.columns}
         html = str(pd.DataFrame(self).rename(columns=names).to_html(index=False, border=0))
         html = _UNBREAKABLE.sub(r'<span style="white-space:nowrap">\g<0></span>', html)
+        if list(self.columns[-1:]) == [tr("commits lost")]:
+            html = _LAST_COUNT.sub(rf'<b style="{_LOSS}">\g<0></b>', html)
         html = html.replace("<td>", f'<td style="{_PADDING}">')
         html = html.replace("<th>", f'<th style="{_PADDING};font-size:0.85em;font-weight:normal">')
         return html.replace(AND, f"<br>{AND.lstrip()}")

@@ -12,9 +12,11 @@ from __future__ import annotations
 import textwrap
 from collections import Counter
 from collections.abc import Collection
+from html import escape
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents
+from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.common.waiting import wait_until
@@ -245,7 +247,7 @@ def explain(session: Session) -> None:
     """Print Patroni's log of a typical simulated run of the recording's incident, with source locations.
 
     Each line is printed once, even if its member repeats it in many cycles of the HA loop. If the installed Patroni
-    cannot be simulated, only that is printed.
+    cannot be simulated, only that is printed. In a notebook, the log is folded.
 
     Args:
         session: The recording whose latest incident is simulated.
@@ -266,15 +268,30 @@ def explain(session: Session) -> None:
     for line in simulate(*parts_of(question.text), prediction.seed).decisions:
         text = textwrap.shorten(question.with_names(line.text), LOG_LINE_CHARACTERS, placeholder=" …")
         first_logged_at.setdefault(f"{question.with_names(line.member)}  {line.source:10}  {text}", line.at)
-    print(
+    lines = [
         tr(
             "A simulated run of Patroni {version}, not the lab's own log. Repeated lines are left out.",
             version=patroni_version(),
-        )
+        ),
+        tr("Columns: time since the incident, member, line of Patroni's source code, message."),
+        *(f"{decimal(at):>5} s  {text}" for text, at in first_logged_at.items()),
+    ]
+    _show_folded(tr("Show Patroni's log of a simulated run"), "\n".join(lines))
+
+
+def _show_folded(summary: str, text: str) -> None:
+    """Display a text folded behind a summary. In a batch or outside IPython, print it."""
+    from IPython.core.getipython import get_ipython
+    from IPython.display import display
+
+    if in_batch() or get_ipython() is None:
+        print(text)
+        return
+    html = (
+        f'<details><summary style="cursor:pointer">{escape(summary)}</summary>'
+        f'<pre style="margin:0.5em 0;white-space:pre-wrap">{escape(text)}</pre></details>'
     )
-    print(tr("Columns: time since the incident, member, line of Patroni's source code, message."))
-    for text, at in first_logged_at.items():
-        print(f"{decimal(at):>5} s  {text}")
+    display({"text/html": html, "text/plain": text}, raw=True)
 
 
 __all__ = [

@@ -333,8 +333,7 @@ class Session:
 
     def report(self) -> Report:
         """Return the report on this recording: the checked invariants and further observations."""
-        recording = self.recording
-        return report(recording.attempts, self.accounts, self.outage(), find_fault(recording))
+        return report(self.recording.attempts, self.accounts, self.outage())
 
     def summary(self) -> str:
         """Return a translated summary of the outage and of the commit audits."""

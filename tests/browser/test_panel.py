@@ -106,10 +106,8 @@ def test_panel_works_by_keyboard(lab: Lab, page: Page) -> None:
     expect(heal).to_be_focused()
 
 
-def test_summary_stays_in_the_notebook(page: Page) -> None:
-    output = cell_with(page, PANEL).locator(".jp-OutputArea")
-    expect(output).to_contain_text("pg-1")
-    expect(output).to_contain_text("No incident was running")
+def test_cell_that_opens_the_side_panel_shows_nothing(page: Page) -> None:
+    expect(cell_with(page, PANEL).locator(".jp-OutputArea-output")).to_have_count(0)
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])
@@ -155,7 +153,7 @@ def test_frozen_primary_is_followed_on_the_chart_healed_and_read_later(lab: Lab,
     leader, panel, chart = lab.patroni.leader(), page.locator(".workshop-panel"), page.locator(".workshop-chart")
     recording = run_cell(page, RECORDING)
     ran(recording)
-    expect(recording.locator(".jp-OutputArea")).to_contain_text("the chart is in the side panel")
+    expect(recording).not_to_contain_text("chart")
     expect(chart).to_contain_text(f"{leader} holds the leader key. Writes succeed.")
     assert not re.search("Simulated|[Pp]redict", panel.inner_text())
 

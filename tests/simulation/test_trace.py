@@ -32,3 +32,12 @@ def test_an_f_string_message_gets_its_own_source_line() -> None:
     source = source_of("switchover: demoting myself")
     lines = (files("patroni") / "ha.py").read_text(encoding="utf-8").splitlines()
     assert source and "{action}: demoting myself" in lines[int(source.removeprefix("ha.py:")) - 1]
+
+
+def test_log_is_folded_in_a_notebook(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(experiment, "in_batch", lambda: False)
+    monkeypatch.setattr("IPython.display.display", display := Mock())
+    monkeypatch.setattr("IPython.core.getipython.get_ipython", Mock())
+    experiment.explain(Mock(question=lambda: healthy(MEMBERS, ETCD_MEMBERS).ask(Fault("freeze", ("pg-1",)))))
+    summary, log = display.call_args.args[0]["text/html"].split("</summary>")
+    assert summary.startswith("<details>") and "promoted self to leader" in log

@@ -21,11 +21,12 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents import actions, watchdog_device
-from labhelpers.incidents.catalogue import label_of
+from labhelpers.incidents.catalogue import CATALOGUE, label_of
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncompleteError, LabBusyError
 from labhelpers.incidents.healing.recovery import Recovery, wait_for_health
+from labhelpers.incidents.journal import Incident
 from labhelpers.incidents.reinit.old_data import KEPT_COPIES
 from labhelpers.lab.clients.transport import yaml_document
 from labhelpers.lab.diagnosis import listed
@@ -171,6 +172,13 @@ class HealReport:
     seconds: float = 0.0
     has_warnings: bool = False
     changes: list[str] = field(default_factory=list)
+
+    def add_ended(self, entry: Incident) -> None:
+        """Report an incident that has left the journal: as undone, or in a note if its repair is left to Patroni."""
+        if entry.kind in CATALOGUE and CATALOGUE[entry.kind].is_left_to_patroni:
+            self.notes.append(tr("After a crash, it is Patroni that restarts PostgreSQL on {node}.", node=entry.where))
+        else:
+            self.undone.append(label_of(entry))
 
     @property
     def ok(self) -> bool:
@@ -387,7 +395,7 @@ def _undo_all(engine: Engine, report: HealReport, progress: Callable[[str], None
         progress(tr("undoing: {what}", what=label))
         try:
             if engine.undo(entry.id, tr("healed")):
-                report.undone.append(label)
+                report.add_ended(entry)
         except HealIncompleteError as error:
             stuck[entry.id] = str(error)
     return stuck

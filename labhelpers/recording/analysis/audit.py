@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import number, plural, seconds, tr
+from labhelpers.common.i18n import number, plural, tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.recording.records import TABLE, Attempt, Reading, client_label
 from labhelpers.recording.storage import Recording
@@ -65,43 +65,18 @@ class Account:
         return self.unknown_present + self.unknown_absent
 
     def sentence(self) -> str:
-        """Return the audit as one translated sentence, which begins with the client."""
-        total, lost, node = number(self.acknowledged), len(self.lost), self.counted_on
-        if not lost:
-            text = tr(
-                "{acknowledged} acknowledged commits, none lost (checked on {counted_on})",
-                acknowledged=total,
-                counted_on=node,
+        """Return the client's lost commits as one translated sentence, which stays true for an archived audit."""
+        total = number(self.acknowledged)
+        text = tr("no commit lost, out of {total} acknowledged", total=total)
+        if self.lost:
+            text = plural(
+                "{count} commit LOST, out of {total} acknowledged (written on {nodes}, not found on {leader})",
+                "{count} commits LOST, out of {total} acknowledged (written on {nodes}, not found on {leader})",
+                len(self.lost),
+                total=total,
+                nodes=", ".join(self.lost_acknowledged_by).replace("?", tr("an unidentified node")),
+                leader=self.counted_on,
             )
-        else:
-            text = tr(
-                "{acknowledged} acknowledged commits, {lost} of them LOST: acknowledged by {by}, not on {counted_on}",
-                acknowledged=total,
-                lost=number(lost),
-                by=", ".join(self.lost_acknowledged_by).replace("?", tr("an unidentified node")),
-                counted_on=node,
-            )
-            if self.lost_within_seconds:
-                text += tr(" (first to last: {duration})", duration=seconds(self.lost_within_seconds))
-            if self.lost_still_on:
-                text += tr("; another node still has {kept} of them", kept=number(max(self.lost_still_on.values())))
-        details = []
-        if self.unknown:
-            count, unknown = self.unknown_present, number(self.unknown)
-            details.append(
-                plural(
-                    "{unknown} with an unknown outcome ({count} of them in the table)",
-                    "{unknown} with an unknown outcome ({count} of them in the table)",
-                    count,
-                    unknown=unknown,
-                )
-            )
-        if self.cancelled_present or self.cancelled_absent:
-            present, absent = number(self.cancelled_present), number(self.cancelled_absent)
-            details.append(tr("synchronous waits cancelled: {kept} kept, {gone} gone", kept=present, gone=absent))
-        if self.refused_attempts:
-            details.append(plural("{count} attempt refused", "{count} attempts refused", self.refused_attempts))
-        text += tr("; ") + ", ".join(details) if details else ""
         return tr("Client {client}: {audit}.", client=client_label(self.client), audit=text)
 
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from labhelpers.common.i18n import number, seconds, tr
 from labhelpers.recording.analysis.audit import Account, lost_commits
 from labhelpers.recording.analysis.outage import Outage
-from labhelpers.recording.records import Attempt, Mark
+from labhelpers.recording.records import Attempt
 
 PAUSE_SECONDS = 1.0
 """A longer pause between a node's acknowledged commits starts a new period of writing."""
@@ -93,21 +93,18 @@ class Report:
         return "\n".join(lines)
 
 
-def report(
-    attempts: Sequence[Attempt], accounts: Sequence[Account], outage: Outage | None, fault: Mark | None
-) -> Report:
+def report(attempts: Sequence[Attempt], accounts: Sequence[Account], outage: Outage | None) -> Report:
     """Check the invariants of a recording and collect further observations.
 
     Args:
         attempts: The attempts of all clients.
         accounts: The commit audit of each client; empty if the commits were not counted.
         outage: The measured outage, if any.
-        fault: The incident that caused the outage, if any.
 
     Returns:
         The report.
     """
-    observations = tuple(_observations(attempts, accounts, outage, fault))
+    observations = tuple(_observations(attempts, accounts, outage))
     return Report((*_losses(accounts), _second_writer(attempts)), observations)
 
 
@@ -134,7 +131,7 @@ def _second_writer(attempts: Sequence[Attempt]) -> ReportLine:
 
 
 def _observations(
-    attempts: Sequence[Attempt], accounts: Sequence[Account], outage: Outage | None, fault: Mark | None
+    attempts: Sequence[Attempt], accounts: Sequence[Account], outage: Outage | None
 ) -> Iterable[ReportLine]:
     if attempts and not accounts:
         yield ReportLine(tr("the commits were not counted, so nobody knows whether one is lost"))
@@ -145,9 +142,5 @@ def _observations(
     if present or absent:
         subject = tr("commits whose wait for the standby was cancelled")
         yield ReportLine(tr("{what}: {kept} kept, {gone} gone", what=subject, kept=present, gone=absent))
-    waited = outage.client_seconds if outage else None
-    if waited is None or fault is None or fault.until is None or fault.until <= fault.at:
-        return
-    share = round(100 * waited / (fault.until - fault.at))
-    text = tr("clients waited for {time}, or {share} % of the incident's duration", share=share, time=seconds(waited))
-    yield ReportLine(text)
+    if outage is not None and outage.client_seconds is not None:
+        yield ReportLine(tr("clients waited for {time}", time=seconds(outage.client_seconds)))

@@ -274,8 +274,8 @@ class Outage:
             leader = self.old_leader or tr("the leader")
             text = tr("{leader} remained the leader; clients waited {waited}", leader=leader, waited=waited)
         waiting = [phase for phase in self.phases if phase.name != "writes go on"]
-        parts = ", ".join(f"{phase.title} {format_seconds(phase.seconds)}" for phase in waiting)
-        if sum(phase.seconds for phase in waiting) > self.bounds[1] + SUM_TOLERANCE_SECONDS:
+        parts = ", ".join(f"{phase.title} {format_seconds(phase.seconds)}" for phase in self.phases)
+        if sum(phase.seconds for phase in self.phases) > self.bounds[1] + SUM_TOLERANCE_SECONDS:
             parts = tr("counted from the incident: {phases}", phases=parts)
         text += f" ({parts})" if len(waiting) > 1 else ""
         stall_sentences = [] if self.is_measured else [self._stall_sentence()]

@@ -55,7 +55,7 @@ class ChartData:
         self.clients: dict[str, ClientStrip] = {}
         self.marks: dict[str, Mark] = {}
         self._lost = {(account.client, sequence) for account in accounts for sequence in account.lost}
-        self._writers = Writers()
+        self.writers = Writers()
         self._stalls = Stalls(KEPT_STALLS)
         self._frozen_marks: dict[str, Mark] = {}
 
@@ -103,7 +103,7 @@ class ChartData:
             case Awake():
                 self._stalls.add(record)
             case Attempt():
-                self._writers.attempted(record)
+                self.writers.attempted(record)
                 self._strip(record.client).attempted(record, is_lost=(record.client, record.sequence) in self._lost)
             case Mark():
                 self._marked(record)
@@ -155,7 +155,7 @@ class ChartData:
     @property
     def split_brains(self) -> list[SplitBrain]:
         """The periods in which two nodes accepted writes, in time order."""
-        return self._writers.split_brains(self.lanes.values())
+        return self.writers.split_brains(self.lanes.values())
 
     @property
     def main_client(self) -> ClientStrip | None:

@@ -53,7 +53,7 @@ def live_headline(chart_data: ChartData) -> Headline:
     else:
         leader = tr("Nobody holds the leader key.") if key.what == "absent" else tr("etcd has no quorum.")
     if not chart_data.clients:
-        return Headline((leader, *_lease(chart_data)), (*_prediction(fault), tr("No test client is running.")))
+        return Headline((leader, *_lease(chart_data)), tuple(_prediction(fault)))
     details = (*_prediction(fault), *(_split_brain(chart_data, since) if len(writable) < 2 else ()))
     pauses, client = chart_data.pauses, chart_data.main_client
     latest = chart_data.strip_of(client)[-1:] if client and client.ended_at is None else []

@@ -160,8 +160,8 @@ class LiveDisplay:
     """A recording's live figure in a notebook, replaced by a static one in the cell that ends the recording.
 
     In the saved notebook, the result thus comes after the cells that ask for a prediction and inject the incident. If a
-    panel is open, the live figure is there, and the cell says so. A batch run gets only a sentence, because nobody
-    watches and the drawings cost more than everything else.
+    panel is open, the live figure is there, and the cell shows nothing. A batch run gets only a sentence, because
+    nobody watches and the drawings cost more than everything else.
 
     Args:
         session: The running recording.
@@ -175,7 +175,7 @@ class LiveDisplay:
         self.frozen = False
 
     def show(self) -> None:
-        """Display the live figure in the current cell, or say where it is. Do nothing outside IPython."""
+        """Display the live figure in the current cell, unless the panel has it. Do nothing outside IPython."""
         from IPython.core.getipython import get_ipython
         from IPython.display import display
 
@@ -183,8 +183,8 @@ class LiveDisplay:
             return
         self._cell = _current_cell()
         if self.figure is None:
-            location = [tr("Recording: the chart is in the side panel.")] if self._is_in_panel else []
-            message = " ".join([*location, _chart_location_hint()])
+            # Even an empty output keeps a place for the static figure, should another thread end the recording.
+            message = "" if self._is_in_panel else _chart_location_hint()
             metadata = {"workshop": {"kind": "status"}}  # the book leaves it out
             handle = display(_sentence(message), raw=True, display_id=True, metadata=metadata)
         else:

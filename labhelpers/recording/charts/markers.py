@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import in_seconds, plural, tr
-from labhelpers.recording.analysis.outage import Outage
+from labhelpers.recording.analysis.outage import MAX_ACTION_SECONDS, Outage
 from labhelpers.recording.charts.axes import CONSEQUENCE_SECONDS
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.records import Mark
@@ -81,7 +81,7 @@ def markers_of(chart_data: ChartData, outage: Outage | None = None) -> list[Mark
     """
     marks = chart_data.shown_marks()
     markers = [Marker(mark.at, mark_words(mark)) for mark in marks]
-    markers += [Marker(mark.until, _end_words(mark)) for mark in marks if mark.until is not None]
+    markers += [marker for mark in marks if (marker := _end_marker(mark, chart_data))]
     for marker in _leader_changes(chart_data, outage):
         if (cause := _cause(marks, marker.at)) and not chart_data.seen_late(marker.at):
             delay = in_seconds(marker.at - cause.at)
@@ -92,7 +92,9 @@ def markers_of(chart_data: ChartData, outage: Outage | None = None) -> list[Mark
     longest_losses = {loss.note: loss for loss in losses}
     markers += [Marker(loss.end, loss_words(node)) for node, loss in longest_losses.items()]
     markers += [Marker(split.begin, SPLIT_BRAIN) for split in chart_data.split_brains]
-    return sorted({*markers, *_duplicates(chart_data), *_stalls(chart_data)})
+    markers += [*_duplicates(chart_data), *_stalls(chart_data)]
+    # One commit may give the time of both a thaw and the split brain that it causes.
+    return sorted(set(markers), key=lambda marker: (marker.at, marker.text == SPLIT_BRAIN, marker.text))
 
 
 def loss_words(node: str) -> str:
@@ -108,11 +110,17 @@ def _cause(marks: list[Mark], at: float) -> Mark | None:
     return None if _is_freeze(mark) and mark.until is not None and mark.until < at else mark
 
 
-def _end_words(mark: Mark) -> str:
-    nodes = " ".join(mark.nodes)
-    if _is_freeze(mark):
-        return plural("{nodes} thawed", "{nodes} thawed", len(mark.nodes), nodes=nodes)
-    return f"{nodes}{tr(':')} {tr('healed')}" if nodes else tr("healed")
+def _end_marker(mark: Mark, chart_data: ChartData) -> Marker | None:
+    """Return the marker of an incident's end, unless it goes on or nothing was undone."""
+    spec, nodes, at = _incident(mark), " ".join(mark.nodes), mark.until
+    if at is None or (spec is not None and spec.is_left_to_patroni):
+        return None
+    if not _is_freeze(mark):
+        return Marker(at, f"{nodes}{tr(':')} {tr('healed')}" if nodes else tr("healed"))
+    # A thaw is noticed a moment late, but a node that acknowledges a commit is running.
+    earliest = max(mark.at, at - MAX_ACTION_SECONDS)
+    at = min((chart_data.writers.resumed_at(node, earliest, at) or at for node in mark.nodes), default=at)
+    return Marker(at, plural("{nodes} thawed", "{nodes} thawed", len(mark.nodes), nodes=nodes))
 
 
 def _leader_changes(chart_data: ChartData, outage: Outage | None) -> Iterator[Marker]:

@@ -51,6 +51,10 @@ class Writers:
         else:
             periods.append(Stretch(attempt.finished, attempt.finished, "writing"))
 
+    def resumed_at(self, node: str, begin: float, end: float) -> float | None:
+        """Return when a node last began to acknowledge commits between two times; None if it did not."""
+        return max((period.begin for period in self._periods.get(node, ()) if begin < period.begin < end), default=None)
+
     def split_brains(self, lanes: Iterable[MemberLane]) -> list[SplitBrain]:
         """Return the split brains that the commits or these lanes show, in time order and without overlaps."""
         writable = {lane.member: [part for part in lane.stretches if part.what in WRITABLE] for lane in lanes}

@@ -72,8 +72,8 @@ def member_style(state: str, colour: str) -> Style:
         colour: The member's colour.
 
     Returns:
-        A style that is solid for a leader, pale for a replica, hatched for a frozen node, and patterned during a
-        change.
+        A style that is solid for a leader, pale for a replica, hatched for a frozen node, dotted during a start,
+        and grey while PostgreSQL does not answer.
     """
     solid = palette.behind_white(colour)
     return {
@@ -82,9 +82,9 @@ def member_style(state: str, colour: str) -> Style:
         "replica": Style(rgba(colour, 0.24)),
         "promoting": Style(rgba(colour, 0.5)),
         "starting": Style(rgba(colour, 0.12), TEXT, ".", colour),
-        "down": Style(CLEAR, TEXT, ".", line=HATCH),
+        "down": Style(rgba(GREY, 0.12), line=HATCH),
         "frozen": Style(CLEAR, TEXT, "/", line=HATCH),
-        "unreachable": Style(CLEAR, TEXT, "\\", line=HATCH),
+        "unreachable": Style(rgba(GREY, 0.12), line=HATCH),
         "stopped": Style(CLEAR, line=HATCH),
     }[state]
 
@@ -111,6 +111,7 @@ def lane_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
             parts = words(stretch)
             timeline = [] if stretch.timeline is None else [f"TL {stretch.timeline}"]
             labels = [SEPARATOR.join(parts), SEPARATOR.join(parts[:2]), parts[0], *timeline]
+            labels += {"down": [tr("down")], "unreachable": [tr("silent")]}.get(stretch.what, [])
             bars.append(Bar(row, stretch, member_style(stretch.what, member_colour(member, members)), labels))
     for stretch in chart_data.stretches_of(chart_data.key.stretches, axis.begin, axis.end):
         style, label = {

@@ -855,3 +855,10 @@ def test_obstacle_to_a_failover_is_a_note_on_a_healthy_cluster(engine: Engine, d
     driver.cluster.warnings = [Problem("no-promotion", "pg-2", "no watchdog", is_warning=True)]
     report = heal(engine)
     assert report.healthy and report.has_warnings and report.notes == ["pg-2: no watchdog"]
+
+
+def test_restart_after_a_crash_is_credited_to_patroni(engine: Engine) -> None:
+    engine.inject("postgres-crash")
+    report = heal(engine)
+    assert not report.undone and not engine.active()
+    assert "Note: After a crash, it is Patroni that restarts PostgreSQL on pg-1." in report.sentences

@@ -9,12 +9,15 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest.mock import Mock
 
 import pytest
 
 from labhelpers.common.processes import Owner
+from labhelpers.incidents import HealReport
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
+from labhelpers.incidents.prediction import healthy
 from labhelpers.jupyter.widgets.panel.chart import PanelChart
 from labhelpers.jupyter.widgets.panel.html import chips_html, summary_html
 from labhelpers.jupyter.widgets.panel.model import IncidentButton, PanelState, panel_state
@@ -99,6 +102,47 @@ def test_cell_that_heals_joins_the_healing_of_a_click(engine: Engine, monkeypatc
     assert panel.heal() is report
 
 
+@pytest.fixture
+def panel(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> Panel:
+    monkeypatch.setattr("labhelpers.incidents.engine", lambda _: engine)
+    return Panel(cast(Lab, SimpleNamespace(topology=engine.lab_state().topology)))
+
+
+@pytest.mark.parametrize("is_healthy", [True, False])
+def test_only_a_successful_healing_loses_its_message_at_a_switchover(
+    panel: Panel, driver: ScriptedDriver, monkeypatch: pytest.MonkeyPatch, is_healthy: bool
+) -> None:
+    for name in ("require_no_challenge", "ensure_up_after_reboot", "describe_changes"):
+        monkeypatch.setattr(f"{Panel.__module__}.{name}", lambda *_: [])
+    monkeypatch.setattr("labhelpers.incidents.heal", Mock(return_value=HealReport(healthy=is_healthy)))
+    panel.heal()
+    panel.refresh()
+    assert "healthy" in panel.view._message.value
+    driver.cluster.seen = healthy(("pg-2", "pg-1", "pg-3"), scenes.ETCD).cluster
+    panel.refresh()
+    assert ("healthy" not in panel.view._message.value) == is_healthy
+
+
+def test_double_click_on_thaw_freezes_nothing(panel: Panel, engine: Engine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(f"{Panel.__module__}.time", clock := Mock(monotonic=lambda: 0))
+    monkeypatch.setattr(panel, "_undo", engine.undo)
+    engine.inject("primary-frozen")
+    panel.refresh()
+    clock.monotonic = lambda: 30
+    thaw = panel._button_clicked("primary-frozen")
+    assert thaw is not None
+    thaw.result(10)
+    clock.monotonic = lambda: 30.5
+    assert panel._button_clicked("primary-frozen") is None
+
+
+def test_side_panel_leaves_no_summary_in_the_notebook(panel: Panel, capsys: pytest.CaptureFixture[str]) -> None:
+    panel._sidecar = object()
+    panel.refresh()
+    panel.draw_summary()
+    assert capsys.readouterr().out == ""
+
+
 def test_button_that_makes_no_sense_is_disabled_with_the_reason(engine: Engine) -> None:
     engine.inject("primary-frozen")
     assert button(engine, "primary-power-cut").obstacle.startswith("Not now: pg-1 is in")
@@ -167,7 +211,7 @@ class ScriptedMonitor:
         self.is_stopped = True
 
 
-@pytest.mark.parametrize("change", ["incident", "goto"])
+@pytest.mark.parametrize("change", ["incident", "goto", "reinit"])
 def test_chart_follows_the_lab_then_its_recording_and_keeps_that_until_the_lab_changes(
     tmp_path: Path, change: str
 ) -> None:
@@ -183,7 +227,7 @@ def test_chart_follows_the_lab_then_its_recording_and_keeps_that_until_the_lab_c
         return chart.drawing.figure["layout"]["meta"]
 
     chart = PanelChart(lab, fills=False, start_monitor=start_monitor)
-    assert headline() == "pg-3 holds the leader key. No test client is running."
+    assert headline() == "pg-3 holds the leader key."
 
     records = scenes.until(scenes.frozen_primary(end=16), 15)
     with closing(RecordingWriter(tmp_path / "scene.jsonl")) as writer:
@@ -208,7 +252,16 @@ def test_chart_follows_the_lab_then_its_recording_and_keeps_that_until_the_lab_c
     assert "This recording ended at" in headline(), "a split brain that goes on is no new event"
     monitors[1].unread.append(MemberSample(scenes.ZERO + 103, "pg-1", "running", True, "patroni", "replica"))
 
-    if change == "goto":
+    monitors[1].unread += [
+        MemberSample(scenes.ZERO + at, "pg-1", "running", True, "patroni", "replica", state)
+        for at, state in ((103.5, "streaming"), (104, "running"))
+    ]
+    assert "This recording ended at" in headline(), "nor is a diverged replica that tries to stream"
+
+    if change == "reinit":
+        sample = MemberSample(scenes.ZERO + 105, "pg-1", "running", True, "patroni", None, "creating replica")
+        monitors[1].unread.append(sample)
+    elif change == "goto":
         monitors[1].is_outdated = True
     else:
         monitors[1].unread += [Mark(scenes.ZERO + 120, "m", "etcd-node-lost", ("e1",))]

@@ -16,7 +16,7 @@ def attempt(sequence: int, outcome: AttemptOutcome, node: str | None = None, num
 def test_acknowledged_and_present_is_not_lost() -> None:
     account = account_for("app", [attempt(1, "acknowledged", "pg-1")], {"pg-2": {"app": {1}}}, "pg-2")
     assert (account.acknowledged, account.lost) == (1, ())
-    assert "none lost" in account.sentence()
+    assert "no commit lost" in account.sentence()
 
 
 def test_acknowledged_and_absent_is_lost_and_says_who_acknowledged() -> None:
@@ -25,7 +25,7 @@ def test_acknowledged_and_absent_is_lost_and_says_who_acknowledged() -> None:
     assert account.lost == (2, 3)
     assert account.lost_acknowledged_by == {"pg-1": 2}
     assert account.lost_still_on == {"pg-1": 2}
-    assert "2 of them LOST" in account.sentence()
+    assert "2 commits LOST" in account.sentence()
 
 
 def test_commit_in_flight_is_unknown_not_lost() -> None:

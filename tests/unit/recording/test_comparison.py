@@ -12,7 +12,7 @@ from labhelpers.incidents.prediction import Settings
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.outage import Outage, measure_outage
 from labhelpers.recording.archive import load_session, save_audit
-from labhelpers.recording.comparison import compare, writers
+from labhelpers.recording.comparison import Comparison, compare, writers
 from labhelpers.recording.records import Attempt, KeyEvent, Mark, NodeChange, NodeEvent, Record, to_json
 from labhelpers.recording.session import Session
 from labhelpers.recording.storage import Recording
@@ -201,3 +201,11 @@ def test_writers_are_told_while_the_fault_lasts() -> None:
     assert writers(session(PARTITION, *commits("pg-1", 0, 20), *commits("pg-2", 35, 40))) == ("pg-2",)
     assert writers(session(PARTITION, *commits("pg-1", 0, 39), *commits("pg-2", 39, 40))) == ("pg-2",)
     assert writers(session(PARTITION, *commits("pg-1", 0, 40), *commits("pg-2", 35, 40))) == ("pg-1", "pg-2")
+
+
+def test_arrow_stays_with_the_old_leader_and_only_a_loss_stands_out() -> None:
+    table = Comparison({"leader": ["pg-2 → pg-1", "pg-1"], "timeline": ["3", "4"], "commits lost": ["20", "0"]})
+    html = table._repr_html_()
+    assert 'nowrap">pg-2 →</span> <span' in html
+    assert html.count("</b>") == 1 and ">20</b>" in html
+    assert "</b>" not in Comparison({"timeline": ["3"]})._repr_html_()

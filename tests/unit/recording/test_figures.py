@@ -15,6 +15,7 @@ from pathlib import Path
 from statistics import median
 from types import FrameType
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -26,11 +27,12 @@ from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.embedding import LARGEST_BYTES, PLOTLY_MIME, bundle
 from labhelpers.recording.charts.headline import final_headline, live_headline
 from labhelpers.recording.charts.incident import incident_figure
-from labhelpers.recording.charts.live import LiveFigure
+from labhelpers.recording.charts.live import LiveDisplay, LiveFigure
 from labhelpers.recording.charts.markers import markers_of
 from labhelpers.recording.charts.palette import behind_white
 from labhelpers.recording.charts.phases import phases_figure
 from labhelpers.recording.charts.svg import picture
+from labhelpers.recording.charts.traces import lane_bars
 from labhelpers.recording.charts.widget import ChartWidget, Drawing
 from labhelpers.recording.records import Attempt, KeyEvent, Mark, MemberSample, Record
 from labhelpers.recording.storage import Recording, RecordingWriter
@@ -493,3 +495,33 @@ def test_live_figure_fills_the_size_that_the_browser_reports() -> None:
 
 def test_live_headline_says_that_two_accept_writes() -> None:
     assert live_headline(chart_data_of(scenes.two_leaders())).findings[0] == "pg-1 and pg-2 both accept writes."
+
+
+def test_thaw_that_was_noticed_late_comes_before_its_split_brain() -> None:
+    mark = Mark(Z + 20, "m1", "primary-frozen", ("pg-1",), until=Z + 75.3)
+    commits = [("pg-1", 19), ("pg-2", 74.9), ("pg-1", 75), ("pg-1", 75.2), ("pg-2", 75.4)]
+    attempts = [Attempt(Z + at, Z + at, node, 1, 1, "acknowledged", node) for node, at in commits]
+    markers = markers_of(chart_data_of([scenes.header(), mark, *attempts]))
+    assert [(marker.at - Z, marker.text) for marker in markers[1:]] == [(75, "pg-1 thawed"), (75, "split brain")]
+
+
+def test_crash_is_not_shown_as_healed() -> None:
+    mark = Mark(Z + 20, "m1", "postgres-crash", ("pg-1",), until=Z + 25)
+    assert [marker.text for marker in markers_of(chart_data_of([scenes.header(), mark]))] == ["pg-1: PostgreSQL crash"]
+
+
+@pytest.mark.parametrize(("answered", "label"), [(True, "down"), (False, "silent")])
+def test_member_without_postgres_has_a_short_label_and_no_pattern(answered: bool, label: str) -> None:
+    samples = [MemberSample(Z + at, "pg-1", "running", answered) for at in (1, 1.5, 2)]
+    chart_data = chart_data_of([scenes.header(), *samples])
+    [bar] = lane_bars(chart_data, final_axis(chart_data))
+    assert (bar.style.pattern, bar.labels[-1]) == ("", label)
+
+
+def test_cell_says_nothing_while_the_panel_has_the_chart(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("labhelpers.recording.charts.live.in_batch", lambda: False)
+    monkeypatch.setattr("IPython.display.display", display := Mock())
+    monkeypatch.setattr("IPython.core.getipython.get_ipython", lambda: Mock(execution_count=1))
+    monkeypatch.setattr("labhelpers.recording.panel_chart.has_panel", lambda _: True)
+    LiveDisplay(Mock()).show()
+    assert display.call_args.args[0]["text/plain"] == ""

@@ -6,7 +6,7 @@ import pytest
 
 from labhelpers.recording.analysis.audit import account_for
 from labhelpers.recording.analysis.invariants import dual_acknowledgement, report
-from labhelpers.recording.analysis.outage import find_fault, measure_outage
+from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.records import Attempt, AttemptOutcome, Reading
 from labhelpers.recording.storage import Recording
 from tests.support import scenes
@@ -32,25 +32,25 @@ def test_one_after_the_other_is_not_at_once() -> None:
 def test_old_leader_without_patroni_breaks_the_second_invariant() -> None:
     recording = Recording(scenes.two_leaders())
     both = [*recording.attempts, *acknowledged("pg-2", *(scenes.ZERO + 37 + tick / 4 for tick in range(80)))]
-    result = report(both, [], None, None)
+    result = report(both, [], None)
     assert [finding.holds for finding in result.judged] == [False] and not result.holds
     assert "two did for 19.8 s" in str(result)
 
 
 def test_commits_that_were_not_counted_are_not_judged() -> None:
-    text = str(report(acknowledged("pg-1", 1.0), [], None, None))
+    text = str(report(acknowledged("pg-1", 1.0), [], None))
     assert "nothing that was acknowledged is lost" not in text
     assert "the commits were not counted" in text
-    assert "counted" not in str(report([], [], None, None))
+    assert "counted" not in str(report([], [], None))
 
 
-def test_failover_without_loss_keeps_both_and_tells_the_share_of_the_fault() -> None:
+def test_failover_without_loss_keeps_both_and_tells_the_wait() -> None:
     recording = Recording(scenes.frozen_primary())
     rows = {"pg-2": {"app-1": {a.sequence for a in recording.attempts if a.outcome == "acknowledged"}}}
     accounts = [account_for("app-1", recording.attempts, rows, "pg-2")]
-    result = report(recording.attempts, accounts, measure_outage(recording), find_fault(recording))
+    result = report(recording.attempts, accounts, measure_outage(recording))
     assert result.holds
-    assert "clients waited for 32.2 s, or 58 % of the incident's duration" in str(result)
+    assert str(result).endswith("clients waited for 32.2 s")
 
 
 def one(sequence: int, outcome: AttemptOutcome, at: float = 0.0) -> Attempt:
@@ -62,12 +62,12 @@ def test_lost_rows_that_were_read_are_counted() -> None:
     readings = [Reading(0.5, "app", 50, "pg-1"), Reading(0.5, "app", 51, "pg-1"), Reading(0.5, "other", 60, "pg-1")]
     account = account_for("app", attempts, {"pg-2": {"app": range(1, 51)}}, "pg-2", readings)
     assert (len(account.lost), account.lost_were_read) == (51, 1)
-    assert "(first to last: 500 ms)" in account.sentence()
-    assert "1 of the lost rows had already been read by a client" in str(report(attempts, [account], None, None))
+    assert account.lost_within_seconds == pytest.approx(0.5)
+    assert "1 of the lost rows had already been read by a client" in str(report(attempts, [account], None))
 
 
 def test_commit_whose_wait_was_cancelled_is_no_acknowledgement() -> None:
     account = account_for("app", [one(1, "cancelled"), one(2, "cancelled")], {"pg-2": {"app": {1}}}, "pg-2")
     assert (account.acknowledged, account.lost, account.unknown) == (0, (), 0)
     assert (account.cancelled_present, account.cancelled_absent) == (1, 1)
-    assert "synchronous waits cancelled: 1 kept, 1 gone" in account.sentence()
+    assert "cancelled: 1 kept, 1 gone" in str(report([], [account], None))

@@ -11,8 +11,7 @@ import pytest
 from labhelpers.common.errors import LabError
 from labhelpers.recording.analysis.audit import Account, account_for, account_on, lost_commits
 from labhelpers.recording.analysis.invariants import dual_acknowledgement, report
-from labhelpers.recording.analysis.outage import measure_outage
-from labhelpers.recording.records import Attempt, AttemptOutcome, Mark, Reading
+from labhelpers.recording.records import Attempt, AttemptOutcome, Reading
 from labhelpers.recording.storage import Recording
 
 pytestmark = pytest.mark.usefixtures("english")
@@ -32,7 +31,7 @@ def attempts_on(node: str | None, *times: float, outcome: AttemptOutcome = "ackn
 def test_node_that_acknowledges_nothing_is_no_second_writer(outcome: AttemptOutcome) -> None:
     attempts = attempts_on("pg-1", 1, 2, 3) + attempts_on("pg-2", 1, 2, 3, outcome=outcome)
     assert dual_acknowledgement(attempts) == 0
-    assert report(attempts, [], None, None).holds
+    assert report(attempts, [], None).holds
 
 
 def test_commits_of_an_unknown_node_make_no_second_writer() -> None:
@@ -98,32 +97,17 @@ def test_lost_commit_counts_although_its_node_is_unknown() -> None:
     assert (account.lost, account.lost_acknowledged_by) == ((1,), {"?": 1})
 
 
-@pytest.mark.parametrize(
-    ("account", "ending"),
-    [
-        (NO_LOSS, "."),
-        (
-            replace(NO_LOSS, unknown_present=1, unknown_absent=2),
-            "; 3 with an unknown outcome (1 of them in the table).",
-        ),
-        (
-            replace(NO_LOSS, unknown_absent=2, refused_attempts=1),
-            "; 2 with an unknown outcome (0 of them in the table), 1 attempt refused.",
-        ),
-        (replace(NO_LOSS, refused_attempts=7), "; 7 attempts refused."),
-        (replace(NO_LOSS, cancelled_absent=2), "; synchronous waits cancelled: 0 kept, 2 gone."),
-    ],
-)
-def test_commits_that_were_never_promised_are_not_reported_as_lost(account: Account, ending: str) -> None:
-    assert account.sentence() == "Client multi-host: 10 acknowledged commits, none lost (checked on pg-2)" + ending
+def test_commits_that_were_never_promised_are_not_reported_as_lost() -> None:
+    account = replace(NO_LOSS, unknown_absent=2, refused_attempts=7, cancelled_absent=2)
+    assert account.sentence() == "Client multi-host: no commit lost, out of 10 acknowledged."
 
 
 @pytest.mark.parametrize(("name", "label"), [("at-pg-1-0a1b2c", "pinned to pg-1"), ("haproxy-0a1b2c", "haproxy")])
 def test_account_names_its_client(name: str, label: str) -> None:
-    assert replace(NO_LOSS, client=name).sentence().startswith(f"Client {label}: 10 acknowledged")
+    assert replace(NO_LOSS, client=name).sentence().startswith(f"Client {label}: no commit lost")
 
 
-def test_loss_is_reported_with_its_nodes_duration_and_readers() -> None:
+def test_loss_is_reported_first_and_without_what_may_change_later() -> None:
     account = replace(
         TWO_LOST,
         lost_acknowledged_by={"pg-1": 1, "pg-3": 1},
@@ -132,9 +116,7 @@ def test_loss_is_reported_with_its_nodes_duration_and_readers() -> None:
         lost_still_on={"pg-1": 2, "pg-3": 1},
     )
     assert account.sentence() == (
-        "Client multi-host: "
-        "10 acknowledged commits, 2 of them LOST: acknowledged by pg-1, pg-3, not on pg-2 (first to last: 500 ms); "
-        "another node still has 2 of them."
+        "Client multi-host: 2 commits LOST, out of 10 acknowledged (written on pg-1, pg-3, not found on pg-2)."
     )
 
 
@@ -183,7 +165,7 @@ def test_each_node_is_queried_once_with_the_clients_as_sql_literals() -> None:
 
 
 def test_report_without_a_loss_holds() -> None:
-    result = report(attempts_on("pg-1", 1), [NO_LOSS], None, None)
+    result = report(attempts_on("pg-1", 1), [NO_LOSS], None)
     assert result.holds
     assert str(result).splitlines() == [
         "What must hold",
@@ -193,7 +175,7 @@ def test_report_without_a_loss_holds() -> None:
 
 
 def test_one_lost_commit_breaks_the_first_invariant() -> None:
-    result = report([], [replace(NO_LOSS, lost=(10,))], None, None)
+    result = report([], [replace(NO_LOSS, lost=(10,))], None)
     assert not result.holds
     assert [line.holds for line in result.judged] == [False, True]
 
@@ -201,7 +183,7 @@ def test_one_lost_commit_breaks_the_first_invariant() -> None:
 def test_report_separates_broken_invariants_from_observations() -> None:
     attempts = attempts_on("pg-1", 1, 2, 3) + attempts_on("pg-2", 2, 3)
     accounts = [replace(TWO_LOST, lost_were_read=1), replace(NO_LOSS, cancelled_absent=3)]
-    assert str(report(attempts, accounts, None, None)).splitlines() == [
+    assert str(report(attempts, accounts, None)).splitlines() == [
         "What must hold",
         "  ✗ nothing that was acknowledged is lost: 2 of 20 commits",
         "  ✗ only one node at a time acknowledges commits: two did for 1.0 s",
@@ -212,17 +194,5 @@ def test_report_separates_broken_invariants_from_observations() -> None:
 
 
 def test_report_warns_when_the_commits_were_not_counted() -> None:
-    result = report(attempts_on("pg-1", 1), [], None, None)
+    result = report(attempts_on("pg-1", 1), [], None)
     assert str(result).endswith("· the commits were not counted, so nobody knows whether one is lost")
-
-
-@pytest.mark.parametrize(("fault_until", "percent"), [(30, 50), (20, 100), (None, None), (10, None)])
-def test_wait_is_reported_as_a_share_of_a_finished_fault(fault_until: float | None, percent: int | None) -> None:
-    fault, attempts = Mark(10, "fault", "primary-frozen", until=fault_until), attempts_on("pg-1", 10, 20)
-    outage = measure_outage(Recording([fault, *attempts]))
-    lines = str(report(attempts, [NO_LOSS], outage, fault)).splitlines()
-    assert lines[4:] == (
-        [f"  · clients waited for 10.0 s, or {percent} % of the incident's duration"] if percent else []
-    )
-    assert "waited" not in str(report(attempts, [NO_LOSS], outage, None))
-    assert "waited" not in str(report(attempts, [NO_LOSS], None, fault))

@@ -121,7 +121,8 @@ def test_outage_without_an_end_or_a_key_change_has_no_phases() -> None:
         (
             replace(FAILOVER, last_commit_at=15),
             "pg-2 (timeline 4) took over from pg-1; clients waited 26.0 s "
-            "(detect 20.0 s, elect 2.0 s, promote 1.0 s, reconnect 3.0 s).",
+            "(counted from the incident: writes go on 5.0 s, "
+            "detect 20.0 s, elect 2.0 s, promote 1.0 s, reconnect 3.0 s).",
         ),
         (
             replace(FAILOVER, key_gone_at=None, promoted_at=None, new_timeline=None),

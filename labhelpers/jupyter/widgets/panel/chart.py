@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from itertools import dropwhile
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import tr
@@ -78,10 +79,7 @@ class PanelChart(LiveFigure):
         if self._monitor is None:
             self._monitor, self._monitor_data = self._start_monitor(self._lab), ChartData()
         self._monitor_data.feed(self._monitor.records())
-        since = self._monitor_data.begin or 0.0
-        # A split brain that outlasts the recording is no new event.
-        events = (marker for marker in markers_of(self._monitor_data) if marker.text != SPLIT_BRAIN)
-        if self._session is not None and not any(event.at > since for event in events):
+        if self._session is not None and not _has_new_event(self._monitor_data):
             return self._read_finished(self._session)
         self._session, self._follower, self._final, self.chart_data = None, None, None, self._monitor_data
         return super()._read()
@@ -96,3 +94,15 @@ class PanelChart(LiveFigure):
             ending = tr("This recording ended at {time}.", time=session.header.time_of_day(self.chart_data.end))
             self._final = version, final_axis(self.chart_data), replace(headline, details=(ending, *headline.details))
         return self._final[1:]
+
+
+def _has_new_event(chart_data: ChartData) -> bool:
+    """Return whether a monitor has seen an event with a marker, or a replica that was stopped or rebuilt."""
+    for lane in chart_data.lanes.values():
+        # An old leader that is still on its way to being a replica belongs to the recording's incident.
+        since_replica = dropwhile(lambda stretch: stretch.what != "replica", lane.stretches)
+        if any(stretch.what in ("down", "starting") for stretch in since_replica):
+            return True
+    # So does a split brain that outlasts the recording.
+    since = chart_data.begin or 0.0
+    return any(marker.at > since and marker.text != SPLIT_BRAIN for marker in markers_of(chart_data))

@@ -68,6 +68,7 @@ class Panel:
         self._latest_work: dict[str, Future[Any]] = {}
         self._healing = False
         self._message = ""
+        self._healed_state: PanelState | None = None  # what the message describes, after healing without a problem
         self._changed_at: dict[str, float] = {}
         self._refresh_lock = threading.Lock()
         self._worker = ThreadPoolExecutor(max_workers=2, thread_name_prefix="panel-worker")
@@ -113,7 +114,7 @@ class Panel:
 
     def _run_work(self, key: str, work: Callable[[], Any]) -> Any:
         try:
-            self._message = ""
+            self._message, self._healed_state = "", None
             return work()
         except Exception as error:
             self._message = escape(error if isinstance(error, LabError) else f"{type(error).__name__}: {error}")
@@ -145,6 +146,9 @@ class Panel:
         if report.has_warnings or not report.ok:
             report.changes = describe_changes(self.lab)
         self._message = "<br>".join(escape(sentence) for sentence in report.sentences)
+        if report.ok and not report.has_warnings:
+            self._try_refresh()
+            self._healed_state = self._state
         return report
 
     # For a batch: the same actions, but they wait for the end.
@@ -221,12 +225,20 @@ class Panel:
         lab_state = self._engine.lab_state(details_age_seconds=math.inf)  # only predictions need the details
         previous_ids = {button.key: button.incident_id for button in self._state.buttons} if self._state else {}
         self._state = panel_state(lab_state, busy=tr("Healing goes on.") if self._healing else "")
+        if (healed := self._healed_state) and lab_state.cluster is not None and self._has_changed(healed, self._state):
+            self._message, self._healed_state = "", None
         for button in self._state.buttons:
             if previous_ids.get(button.key) != button.incident_id:
                 self._changed_at[button.key] = time.monotonic()
         with self._lock:
             busy_keys = self._busy_keys | self._just_changed()
         self.view.show(self._state, self._message, busy=busy_keys)
+
+    def _has_changed(self, before: PanelState, now: PanelState) -> bool:
+        """Return whether an incident has begun, or a member has another role or state."""
+        changed_nodes = {chip.node for chip in now.chips if chip not in before.chips}
+        has_incident = now.anything_to_heal and not before.anything_to_heal
+        return has_incident or not changed_nodes.isdisjoint(self.lab.topology.postgres)
 
     def _try_refresh(self) -> None:
         try:
@@ -256,16 +268,12 @@ class Panel:
             polls += 1
 
     def draw_summary(self) -> None:
-        """Draw the summary that stays in the notebook.
+        """Draw the summary that stays in the notebook, unless the panel is beside the notebook.
 
         It shows the lab as it was when the panel was opened, without the effects of later cells.
         """
-        if self._state is None:
-            return
-        html, text = summary_html(self._state, self.lab.topology), summary_text(self._state)
-        if self._sidecar is not None:
-            self._canvas.draw(html, text)
-        else:
+        if self._state is not None and self._sidecar is None:
+            html, text = summary_html(self._state, self.lab.topology), summary_text(self._state)
             draw_widget(self._canvas, self.view.widget, html, text)
 
     def show(self) -> None:
