@@ -31,7 +31,7 @@ TEXTS = {
     "afterPrediction": LazyText("The chapter continues after your prediction."),
     "afterSteps": LazyText("The chapter continues after the steps above."),
     "showRest": LazyText("Read ahead"),
-    "goToCard": LazyText("Go to its card"),
+    "goToCard": LazyText("Go to the task"),
     "goToStep": LazyText("Go to the current step"),
     "aheadTitle": LazyText("Skip the steps above?"),
     "aheadText": LazyText("Some steps above this cell are not done. This cell, and later ones, may need them."),
