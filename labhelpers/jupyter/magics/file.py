@@ -127,7 +127,7 @@ def diff_html(nodes: Sequence[str], change: str, path: str, colour: str, *, fold
     lines = []
     for line in change.splitlines():
         style = {"+": f"color:{GOOD}", "-": f"color:{BAD}"}.get(line[:1], MUTED)
-        lines.append(f'<span style="{style}">{escape(line)}</span>')
+        lines.append(f'<span style="{style};white-space:pre-wrap">{escape(line)}</span>')
     body = pre("\n".join(lines)) if lines else f'<div style="{heading_style}">{tr("no change")}</div>'
     if folded and lines:
         count = plural("{count} changed line", "{count} changed lines", len(lines))

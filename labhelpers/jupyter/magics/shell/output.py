@@ -202,7 +202,7 @@ class Block:
             f'<div style="min-width:4.6em;padding:1px 10px;font-weight:600;{MONO};font-size:0.95em">'
             f"{escape(self.name)}</div>"
             f'<div style="flex:1 1 {math.ceil(longest * PIXELS_A_CHARACTER)}px;min-width:0px;overflow-x:auto;'
-            f'container-type:inline-size;padding:1px 0">{"".join(parts)}</div></div>'
+            f'container-type:inline-size;padding:1px 0 1px 4px">{"".join(parts)}</div></div>'
         )
 
     def as_text(self, width: int, most: int = FOLD_ABOVE) -> str:
