@@ -371,7 +371,7 @@ def _kill(lab: Lab) -> None:
 
 
 def _stop_order(lab: Lab) -> list[list[str]]:
-    """Return the groups of nodes in the order for stopping. Each group waits for the one before it.
+    """Return the groups of nodes in the order for stopping.
 
     The replicas come first, then the leader, then the nodes that the leader needs until it has stopped: etcd, and the
     backup server for its last WAL.

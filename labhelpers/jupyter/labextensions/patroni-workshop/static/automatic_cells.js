@@ -77,7 +77,8 @@ export async function createPlugin(importShared) {
       const { cell } = options;
       const flow = this.#flow;
       const hasButton = cell === flow.failed || (buttonLabel(cell) && !flow.steps.isFinished(cell));
-      if (isAutomatic(cell) && !hasButton && !this.#view.showsAll) return true;
+      const offersPreparation = cell.node.querySelector(".workshop-prepare"); // preparation.js runs it again
+      if (isAutomatic(cell) && !hasButton && !offersPreparation && !this.#view.showsAll) return true;
       if (this.#queued.has(cell) || cell === flow.running?.cell) return true;
       this.#queued.add(cell);
       cell.model.executionState = "running";
