@@ -41,6 +41,14 @@ TERMINAL_SAYS = """said => {
     return [...Array(lines.length).keys()].some(n => lines.getLine(n).translateToString(true).startsWith(said));
 }"""
 """A JavaScript function that tells whether a line of the terminal begins with a text."""
+WATCH_PATH_OPENING = """Object.defineProperty(window, 'jupyterapp', {configurable: true, set(app) {
+    Object.defineProperty(window, 'jupyterapp', {value: app});
+    window.isOpeningPath = location.pathname.includes('/tree/');
+    app.commands.commandExecuted.connect((_, {id, result}) => {
+        if (id === 'filebrowser:open-path') result.finally(() => { window.isOpeningPath = false });
+    });
+}})"""
+"""JupyterLab opens and focuses the file in its address only after it has restored the workspace, seconds later."""
 SETTLING_SECONDS = 10
 POLLING_MILLISECONDS = 200
 """Without it, Playwright has the browser draw sixty pictures a second while it waits."""
@@ -169,6 +177,7 @@ def page_of(browser: Browser, **context: Any) -> Iterator[Page]:
     """Open a page with its own browser storage."""
     own = browser.new_context(**{"viewport": {"width": 1600, "height": 1000}, **context})
     own.set_default_timeout(PATIENCE_MILLISECONDS)
+    own.add_init_script(WATCH_PATH_OPENING)
     try:
         yield own.new_page()
     finally:
@@ -186,7 +195,7 @@ def open_notebook(page: Page, jupyterlab: JupyterLab, path: str) -> None:
 
 def opened(page: Page) -> None:
     """Wait until JupyterLab has loaded and the notebook is rendered."""
-    await_in_page(page, "window.jupyterapp && document.querySelector('.jp-Notebook .jp-Cell')")
+    await_in_page(page, "window.jupyterapp && !window.isOpeningPath && document.querySelector('.jp-Notebook .jp-Cell')")
 
 
 def await_kernel(page: Page) -> None:
