@@ -36,7 +36,8 @@ NOTHING = "—"
 AND = " + "
 """The separator between the titles of simultaneous faults."""
 MAY_BREAK = "\u200b"
-_PADDING = "padding-left:0.35em;padding-right:0.3em"
+FEW_COLUMNS = 6
+"""A table with more columns needs narrow margins to fit beside the panel."""
 _UNBREAKABLE = re.compile(r"\b(?:[a-z]+-\d+|\d[\d.,]* m?s|\d+ → \d+)\b(?: →)?")
 """A node's name with any arrow after it, a duration, or a change of timeline."""
 _LAST_COUNT = re.compile(r"(?<=<td>)[1-9]\d*(?=</td>\s*</tr>)")
@@ -60,8 +61,9 @@ class Comparison(pd.DataFrame):
         html = _UNBREAKABLE.sub(r'<span style="white-space:nowrap">\g<0></span>', html)
         if list(self.columns[-1:]) == [tr("commits lost")]:
             html = _LAST_COUNT.sub(rf'<b style="{_LOSS}">\g<0></b>', html)
-        html = html.replace("<td>", f'<td style="{_PADDING}">')
-        html = html.replace("<th>", f'<th style="{_PADDING};font-size:0.85em;font-weight:normal">')
+        padding = f"padding-left:{0.35 if len(self.columns) > FEW_COLUMNS else 1}em;padding-right:0.3em"
+        html = html.replace("<td>", f'<td style="{padding}">')
+        html = html.replace("<th>", f'<th style="{padding};font-size:0.85em;font-weight:normal">')
         return html.replace(AND, f"<br>{AND.lstrip()}")
 
     def __repr__(self) -> str:

@@ -36,6 +36,7 @@ class Monitor:
         header = Header(time.monotonic(), time.time(), "", lab.name, topology.scope, topology.postgres, topology.etcd)
         self._unread: deque[Record] = deque([header])
         self._events = Recording([header])
+        self._seen_nodes: set[str] = set()
         self._lab_changes = LabChangeWatch(lab.paths.recordings)
         marks = Marks(lambda: self._events, self._add, lambda _mark, _leader: None)
         self._incidents = IncidentFollower(lab.paths.journal, lambda: incidents.active(lab), marks.began, marks.ended)
@@ -46,7 +47,9 @@ class Monitor:
 
     def _add(self, record: Record) -> None:
         self._unread.append(record)
-        if isinstance(record, NodeChange | KeyEvent | Mark):
+        if isinstance(record, NodeChange) and record.node not in self._seen_nodes:
+            self._seen_nodes.add(record.node)  # not an event: nobody knows since when the node is in this state
+        elif isinstance(record, NodeChange | KeyEvent | Mark):
             self._events.add(record)
 
     def _poll_incidents(self) -> None:

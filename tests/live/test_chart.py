@@ -11,6 +11,7 @@ from itertools import pairwise
 import pytest
 
 from labhelpers import experiment, incidents
+from labhelpers.common.processes import Owner
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.charts.axes import final_axis
@@ -18,6 +19,8 @@ from labhelpers.recording.charts.bands import LEASE
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.headline import live_headline
 from labhelpers.recording.charts.incident import incident_figure
+from labhelpers.recording.monitor import Monitor
+from labhelpers.recording.records import Mark, MemberSample, Record
 from labhelpers.recording.session import Session
 from tests.support.cluster_lab import cluster_lab, ensure_app
 
@@ -113,3 +116,24 @@ def test_lease_in_the_chart_agrees_with_etcdctl_within_a_second(lab: Lab) -> Non
             compared.append(int(remaining))
     assert len(compared) >= 10 and max(compared) >= 15 and min(compared) <= 3, output
     assert line.y[-1] <= 1
+
+
+def test_a_monitor_gives_no_time_to_a_manual_freeze_that_is_older_than_itself(lab: Lab) -> None:
+    node = lab.patroni.wait_for_healthy().replicas[0].node
+    records: list[Record] = []
+    owner = Owner.of()
+    assert owner is not None
+    lab.containers.freeze(node)
+    incidents.engine(lab).adopt(node, owner)
+    monitor = Monitor(lab)
+
+    def has_sampled() -> bool:
+        records.extend(monitor.records())
+        return sum(isinstance(record, MemberSample) for record in records) > 12
+
+    try:
+        wait_until(has_sampled, goal="some samples", timeout=30)
+        assert [record for record in records if isinstance(record, Mark)] == []
+    finally:
+        monitor.stop()
+        assert incidents.heal(lab).ok
