@@ -65,6 +65,8 @@ def _is_freeze(mark: Mark) -> bool:
 
 def _incident(mark: Mark) -> IncidentSpec | None:
     """Look up the mark's kind in the catalogue, imported late: it needs Linux, and simulated runs do not."""
+    if mark.origin == "node-state":
+        return None
     from labhelpers.incidents.catalogue import CATALOGUE
 
     return CATALOGUE.get(mark.what)
@@ -107,13 +109,13 @@ def _cause(marks: list[Mark], at: float) -> Mark | None:
     mark = next((mark for mark in reversed(marks) if mark.is_incident and mark.at <= at), None)
     if mark is None or at > mark.at + CONSEQUENCE_SECONDS:
         return None
-    return None if _is_freeze(mark) and mark.until is not None and mark.until < at else mark
+    return None if mark.until is not None and mark.until < at and _is_freeze(mark) else mark
 
 
 def _end_marker(mark: Mark, chart_data: ChartData) -> Marker | None:
     """Return the marker of an incident's end, unless it goes on or nothing was undone."""
-    spec, nodes, at = _incident(mark), " ".join(mark.nodes), mark.until
-    if at is None or (spec is not None and spec.is_left_to_patroni):
+    nodes, at = " ".join(mark.nodes), mark.until
+    if at is None or ((spec := _incident(mark)) is not None and spec.is_left_to_patroni):
         return None
     if not _is_freeze(mark):
         return Marker(at, f"{nodes}{tr(':')} {tr('healed')}" if nodes else tr("healed"))
