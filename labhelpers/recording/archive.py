@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labhelpers.common import state_files
-from labhelpers.recording.analysis.audit import Account
+from labhelpers.recording.analysis.audit import Account, lost_commits
 from labhelpers.recording.analysis.outage import Outage, measure_outage
 from labhelpers.recording.records import Mark
 from labhelpers.recording.storage import Recording
@@ -43,7 +43,7 @@ class PastSession:
     @property
     def has_lost_commits(self) -> bool:
         """Whether an acknowledged commit was missing on the leader."""
-        return any(account.lost for account in self.accounts)
+        return bool(lost_commits(self.accounts))
 
     def outage(self, mark: Mark | None = None) -> Outage | None:
         """Return the outage after an incident, by default the latest; None if there was no fault."""

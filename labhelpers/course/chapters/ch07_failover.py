@@ -23,10 +23,9 @@ from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, ap
 from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.settings import Settings
 
 HOME = "pg-1"
-DEFAULT_LAG_BYTES = 1024**2
-"""Patroni's default for ``maximum_lag_on_failover``."""
 UNDEFINED_TABLE = "42P01"
 """The SQLSTATE of a missing table: https://www.postgresql.org/docs/current/errcodes-appendix.html"""
 
@@ -266,9 +265,7 @@ CHAPTER = ChapterSpec(
         question(
             "candidate-lag",
             LazyText("Find the largest lag with which a replica may be promoted, in bytes"),
-            LookupTask(
-                "pg-2", api("config", lambda config: [config.get("maximum_lag_on_failover", DEFAULT_LAG_BYTES)])
-            ),
+            LookupTask("pg-2", api("config", lambda config: [Settings.from_config(config).maximum_lag_bytes])),
             LazyText("One command of patronictl shows the dynamic configuration. Look for lag in its output."),
             "patronictl show-config",
         ),

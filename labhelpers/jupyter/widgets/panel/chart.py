@@ -98,9 +98,9 @@ class PanelChart(LiveFigure):
 
 def _has_new_event(chart_data: ChartData) -> bool:
     """Return whether a monitor has seen an event with a marker, a thaw, or a replica that was stopped or rebuilt."""
-    frozen_nodes = {node for node, state in chart_data.node_states.items() if state == "frozen"}
     for lane in chart_data.lanes.values():
-        if any(stretch.what == "frozen" for stretch in lane.stretches) and lane.member not in frozen_nodes:
+        was_frozen = any(stretch.what == "frozen" for stretch in lane.stretches)
+        if was_frozen and chart_data.node_states.get(lane.member) != "frozen":
             return True
         # An old leader that is still on its way to being a replica belongs to the recording's incident.
         since_replica = dropwhile(lambda stretch: stretch.what != "replica", lane.stretches)
