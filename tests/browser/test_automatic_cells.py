@@ -107,7 +107,9 @@ def notes(folder: Path) -> str:
     return " ".join((folder / "notes").read_text().split())
 
 
-def test_opening_runs_to_the_first_question_and_changes_neither_view_nor_file(trainee: Trainee, folder: Path) -> None:
+def test_opening_a_chapter_runs_to_the_first_question_without_scrolling_or_saving(
+    trainee: Trainee, folder: Path
+) -> None:
     expect(trainee.cells("open")).to_contain_text("How many?")
     expect(trainee.notebook.locator("h1")).to_be_in_viewport()
     expect(trainee.notebook.locator("h2", has_text="There are two")).to_be_hidden()
@@ -144,7 +146,7 @@ def test_shift_enter_neither_solves_a_task_nor_passes_it(trainee: Trainee, folde
     assert notes(folder) == "setup before first"
 
 
-def test_a_reload_while_a_button_runs_goes_on_without_repeating_it(trainee: Trainee, folder: Path) -> None:
+def test_reload_during_a_button_action_does_not_repeat_the_action(trainee: Trainee, folder: Path) -> None:
     trainee.page.get_by_role("button", name="Break it").dblclick()
     wait_until(lambda: "incident" in notes(folder), goal="the button's cell", timeout=30)
     trainee.page.reload()
@@ -163,7 +165,7 @@ def test_a_hidden_cell_that_fails_can_be_tried_again(trainee: Trainee, folder: P
     expect(cell.locator(".jp-OutputArea")).to_have_text("It has recovered")
 
 
-def test_a_new_kernel_gets_only_the_setup_and_the_predictions(trainee: Trainee, folder: Path) -> None:
+def test_new_kernel_reruns_only_the_setup_and_prediction_cells(trainee: Trainee, folder: Path) -> None:
     trainee.restart_kernel()
     trainee.stop("due", "note('command')").locator(".cm-content").click()
     expect(trainee.notebook.locator("h2", has_text="The result")).to_be_hidden()
@@ -183,7 +185,7 @@ def test_an_earlier_cell_runs_again_alone(trainee: Trainee, folder: Path) -> Non
     trainee.task(2)
 
 
-def test_a_closed_tab_comes_back_to_its_place_and_its_hints(trainee: Trainee) -> None:
+def test_reopened_tab_restores_position_and_hints(trainee: Trainee) -> None:
     card = trainee.task(2)
     card.get_by_role("button", name="Hint 1").click()
     expect(card).to_contain_text("Use note().")
@@ -205,7 +207,7 @@ def test_a_solution_that_fails_leaves_the_card_open_and_no_error_afterwards(trai
     assert notes(folder).endswith("command solved second")
 
 
-def test_a_cell_further_down_asks_first_and_presses_no_button(trainee: Trainee, folder: Path) -> None:
+def test_skipping_ahead_asks_for_confirmation_and_triggers_no_button(trainee: Trainee, folder: Path) -> None:
     trainee.stop("due", "Heal it").get_by_role("button", name="Read ahead").click()
     for choice in ("Go to the current step", "Skip them and run this cell"):
         trainee.stop("due", "Heal it")

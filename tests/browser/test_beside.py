@@ -51,7 +51,7 @@ def members(page: Page) -> Locator:
 
 
 @pytest.mark.parametrize("width", [1440, 1280])
-def test_a_line_of_the_list_of_members_is_seen_whole(page: Page, width: int) -> None:
+def test_patronictl_list_line_is_not_clipped(page: Page, width: int) -> None:
     page.set_viewport_size({"width": width, "height": 800})
     ran(run_cell(page, LIST))
     expect(page.locator(".jp-DirListing")).to_be_hidden()

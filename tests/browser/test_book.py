@@ -39,7 +39,7 @@ def draw_chart(page: Page) -> None:
     page.wait_for_selector("figure.chart.live svg.main-svg", state="attached")
 
 
-def test_a_person_comes_from_the_first_page_to_a_chapter(browser: Browser, book: Path) -> None:
+def test_front_page_leads_to_a_chapter(browser: Browser, book: Path) -> None:
     with reading(browser, f"{book.as_uri()}/index.html", locale="fr-FR") as page:
         page.get_by_role("main").get_by_role("link", name="Bascule").click()
         expect(page.locator("h1")).to_have_text("05 · Bascule")
@@ -86,7 +86,9 @@ def test_chart_is_drawn_when_it_comes_into_view_and_answers_the_mouse(page: Page
         ("fr", "MEMBRES", "06_loss.html#gone"),
     ],
 )
-def test_search_finds_the_place(browser: Browser, book: Path, language: str, typed: str, place: str) -> None:
+def test_search_leads_to_the_matching_section(
+    browser: Browser, book: Path, language: str, typed: str, place: str
+) -> None:
     with reading(browser, f"{book.as_uri()}/{language}/index.html") as page:
         page.keyboard.press("/")
         page.keyboard.type(typed)
@@ -98,7 +100,7 @@ def test_search_finds_the_place(browser: Browser, book: Path, language: str, typ
         page.wait_for_url(f"**/{language}/{place}")
 
 
-def test_search_for_nothing_says_so_and_escape_brings_the_contents_back(page: Page) -> None:
+def test_search_reports_no_results_and_escape_restores_the_contents(page: Page) -> None:
     page.get_by_role("searchbox").fill("zebra")
     page.get_by_text("Nothing found").wait_for()
     page.keyboard.press("Escape")
@@ -147,7 +149,7 @@ def test_copied_command_is_what_one_types_in_a_terminal(browser: Browser, book: 
 
 
 @pytest.mark.parametrize("clipboard", ["undefined", "{writeText: () => Promise.reject(new Error('no focus'))}"])
-def test_cell_is_copied_where_the_browser_keeps_its_clipboard(browser: Browser, book: Path, clipboard: str) -> None:
+def test_copy_button_works_without_the_clipboard_api(browser: Browser, book: Path, clipboard: str) -> None:
     with reading(browser, f"{book.as_uri()}/{CHAPTER}") as page:
         page.evaluate(f"Object.defineProperty(navigator, 'clipboard', {{value: {clipboard}}})")
         page.evaluate(
@@ -205,7 +207,7 @@ def test_reader_without_scripts_has_text_contents_and_still_chart(browser: Brows
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("name", ["fr/index.html", CHAPTER, "fr/06_loss.html"])
-def test_no_serious_barrier(browser: Browser, book: Path, name: str, scheme: str) -> None:
+def test_book_has_no_serious_accessibility_violation(browser: Browser, book: Path, name: str, scheme: str) -> None:
     with reading(browser, f"{book.as_uri()}/{name}", color_scheme=scheme) as page:
         if page.locator("figure.chart").count():
             draw_chart(page)
@@ -216,6 +218,6 @@ def test_no_serious_barrier(browser: Browser, book: Path, name: str, scheme: str
         assert settled(lambda: serious_findings(page), []) == []
 
 
-def test_barrier_is_found_where_there_is_one(page: Page) -> None:
+def test_accessibility_check_detects_a_violation(page: Page) -> None:
     page.evaluate("document.querySelector('h1').style.color = '#eee'")
     assert any(line.startswith("color-contrast: h1") for line in serious_findings(page))

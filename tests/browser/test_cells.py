@@ -82,7 +82,7 @@ def test_live_view_changes_in_place(page: Page) -> None:
     expect(cell.locator(".jp-OutputArea-output")).to_have_count(1)
 
 
-def test_what_a_person_checks_here_is_in_the_progress_log(page: Page, lab: Lab) -> None:
+def test_checks_run_in_jupyterlab_are_written_to_the_progress_log(page: Page, lab: Lab) -> None:
     ran(run_cell(page, CHECK))
     assert [line.name for line in progress.read(lab.paths) if isinstance(line, progress.CheckEntry)][-1:] == [
         "00.nodes"
@@ -109,7 +109,7 @@ def test_quorum_explorer_answers_the_sliders(page: Page) -> None:
     expect(output).to_contain_text("no decision is possible")
 
 
-def test_a_task_notices_what_was_done_elsewhere_and_gives_hints_until_then(page: Page, lab: Lab) -> None:
+def test_task_card_gives_hints_until_the_task_is_solved_elsewhere(page: Page, lab: Lab) -> None:
     card = run_cell(page, TASK)
     expect(card).to_contain_text("○ Task")
     card.get_by_role("button", name="Hint").click()

@@ -50,7 +50,7 @@ def pages(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.parametrize("language", LANGUAGES)
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize(("width", "scheme"), [(1280, "light"), (PHONE["width"], "dark")])
-def test_class_is_read_without_a_barrier_and_without_scrolling_sideways(
+def test_class_page_is_accessible_and_needs_no_horizontal_scrolling(
     browser: Browser, pages: Path, language: Language, size: int, width: int, scheme: str
 ) -> None:
     viewport = {"width": width, "height": 800}
@@ -76,7 +76,7 @@ def opened(
         yield page
 
 
-def test_page_shows_what_is_new_and_keeps_what_was_opened(browser: Browser, tmp_path: Path) -> None:
+def test_class_page_refreshes_and_keeps_sections_open(browser: Browser, tmp_path: Path) -> None:
     file = tmp_path / "class.html"
     with opened(browser, file) as page:
         expect(page.locator("#old")).not_to_be_visible()
@@ -88,7 +88,7 @@ def test_page_shows_what_is_new_and_keeps_what_was_opened(browser: Browser, tmp_
         expect(page.locator("#outages-05 figure").first).to_be_visible()
 
 
-def test_a_single_look_in_between_does_not_end_the_renewal(browser: Browser, tmp_path: Path) -> None:
+def test_class_page_keeps_refreshing_after_a_one_off_status(browser: Browser, tmp_path: Path) -> None:
     file = tmp_path / "class.html"
     with opened(browser, file, size=1, every=None) as page:
         file.write_text(class_page(example_class(4), NOW, EVERY_SECONDS))
@@ -96,7 +96,7 @@ def test_a_single_look_in_between_does_not_end_the_renewal(browser: Browser, tmp
         expect(page.locator(".everybody tbody tr")).to_have_count(4)
 
 
-def test_paused_page_stays_until_it_goes_on(browser: Browser, tmp_path: Path) -> None:
+def test_paused_class_page_does_not_refresh_until_resumed(browser: Browser, tmp_path: Path) -> None:
     file = tmp_path / "class.html"
     with opened(browser, file) as page:
         page.get_by_role("button", name="Pause").click()
@@ -108,14 +108,14 @@ def test_paused_page_stays_until_it_goes_on(browser: Browser, tmp_path: Path) ->
         expect(page.locator(".everybody tbody tr")).to_have_count(5)
 
 
-def test_page_says_when_nothing_renews_it_any_more(browser: Browser, tmp_path: Path) -> None:
+def test_class_page_warns_when_it_is_no_longer_updated(browser: Browser, tmp_path: Path) -> None:
     with opened(browser, tmp_path / "class.html", at=NOW + datetime.timedelta(minutes=5)) as page:
         expect(page.get_by_role("status")).to_contain_text("since 14:30")
 
 
 @pytest.mark.parametrize("width", [1280, PHONE["width"]])
 @pytest.mark.parametrize("cards", ["cards.html", "links.html"])
-def test_cards_have_no_barrier(browser: Browser, pages: Path, cards: str, width: int) -> None:
+def test_cards_have_no_accessibility_violation(browser: Browser, pages: Path, cards: str, width: int) -> None:
     with reading(browser, (pages / cards).as_uri(), viewport={"width": width, "height": 800}) as page:
         assert page.evaluate("document.documentElement.scrollWidth") == width
         assert serious_findings(page) == []

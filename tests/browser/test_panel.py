@@ -68,7 +68,7 @@ def nothing_runs(lab: Lab) -> None:
     wait_until(lambda: not incidents.active(lab), goal="no incident", timeout=60)
 
 
-def test_button_breaks_once_is_seen_and_heal_brings_back(lab: Lab, page: Page) -> None:
+def test_panel_button_injects_one_incident_and_heal_undoes_it(lab: Lab, page: Page) -> None:
     incident_button = button(page, "etcd-node-lost")
     incident_button.dblclick()
     wait_until(lambda: len(incidents.active(lab)) == 1, goal="one incident", timeout=30)
@@ -111,7 +111,7 @@ def test_cell_that_opens_the_side_panel_shows_nothing(page: Page) -> None:
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])
-def test_panel_has_no_serious_barrier(page: Page, theme: str) -> None:
+def test_panel_has_no_serious_accessibility_violation(page: Page, theme: str) -> None:
     more = page.locator("button.workshop-all")
     more.click()
     expect(page.locator(".workshop-menu")).to_be_visible()

@@ -58,7 +58,7 @@ def test_front_page_has_a_failover_drawn_and_says_what_needs_a_server(browser: B
         expect(page.get_by_role("img", name="A typical run")).to_be_hidden()
 
 
-def test_each_chapters_experiment_is_answered_from_a_folder(browser: Browser, book: Path) -> None:
+def test_chapter_experiments_work_without_a_server(browser: Browser, book: Path) -> None:
     assert broken(book) == []
     with reading(browser, next(book.glob("fr/06_*.html")).as_uri()) as page:
         page.get_by_role("main").get_by_role("link", name="simulateur").click()
@@ -68,7 +68,7 @@ def test_each_chapters_experiment_is_answered_from_a_folder(browser: Browser, bo
             expect(page.locator(".basis")).to_contain_text("16 simulations")
 
 
-def test_patroni_itself_answers_for_other_settings(browser: Browser, served: str) -> None:
+def test_custom_settings_are_simulated_with_patroni(browser: Browser, served: str) -> None:
     with reading(browser, f"{served}en/index.html?ttl=5&pg-2=nofailover", home=served) as page:
         expect(page.locator(".serve")).to_be_hidden()
         expect(page.locator(".said")).not_to_have_text("Simulating …", timeout=120_000 * timeout_factor())

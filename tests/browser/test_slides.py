@@ -64,7 +64,7 @@ def test_too_long_a_text_is_found(browser: Browser, decks: Decks) -> None:
         assert any(part.startswith("slide 2: LI word") for part in overflowing(page))
 
 
-def test_speaker_turns_the_pages_and_reads_the_prose(browser: Browser, decks: Decks) -> None:
+def test_speaker_view_changes_slides_and_shows_notes(browser: Browser, decks: Decks) -> None:
     with reading(browser, address(decks, "en", "07_failover"), viewport=SLIDE) as page:
         expect(page.get_by_role("heading", name="07 · Failover: loss of the primary")).to_be_in_viewport()
         page.keyboard.press("ArrowRight")
@@ -75,7 +75,7 @@ def test_speaker_turns_the_pages_and_reads_the_prose(browser: Browser, decks: De
 
 
 @pytest.mark.parametrize("slide", [0, 1, 5, 7, 10])
-def test_no_serious_barrier(browser: Browser, decks: Decks, slide: int) -> None:
+def test_slides_have_no_serious_accessibility_violation(browser: Browser, decks: Decks, slide: int) -> None:
     with reading(browser, f"{address(decks, 'fr', '07_failover')}#/{slide}", viewport=SLIDE) as page:
         page.locator(".reveal.ready").wait_for()
         assert serious_findings(page) == []

@@ -33,7 +33,7 @@ def test_one_command_gives_seven_nodes(machine: FreshMachine) -> None:
     assert [node["state"] for node in document["nodes"]] == ["running"] * 7
 
 
-def test_the_whole_course_runs_there(machine: FreshMachine) -> None:
+def test_whole_course_passes_on_each_debian_release(machine: FreshMachine) -> None:
     typed(machine, "./workshop run", timeout=5400)
 
 
@@ -50,7 +50,7 @@ def test_debians_own_ansible_builds_and_destroys(machine: FreshMachine) -> None:
     assert "byhand" not in typed(machine, "ls /var/lib/patroni-workshop/labs; sudo nft list tables; ip -br link")
 
 
-def test_the_other_lab_stays(machine: FreshMachine) -> None:
+def test_main_lab_keeps_running_after_the_scratch_lab_is_destroyed(machine: FreshMachine) -> None:
     document = json.loads(typed(machine, "./workshop status --json"))
     assert [node["state"] for node in document["nodes"]] == ["running"] * 7
     typed(machine, "./workshop down")

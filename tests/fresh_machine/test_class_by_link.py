@@ -323,7 +323,7 @@ def test_a_revoked_link_and_its_cookie_stay_dead_when_there_is_a_new_one(lesson:
     assert "username" in cookies and lesson.status("ada", Cookie=cookies) == 403
 
 
-def test_a_link_is_revoked_although_its_machine_shuts_the_trainer_out(lesson: Class) -> None:
+def test_link_is_revoked_even_if_its_machine_refuses_the_trainers_login(lesson: Class) -> None:
     old_token = lesson.token("bob")
     lesson.on("bob", "mv .bashrc bashrc && echo 'exit 1' >.bashrc")
     lesson.workshop("revoke", "bob", status=1)

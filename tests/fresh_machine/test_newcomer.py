@@ -52,7 +52,7 @@ def as_on_debian() -> Iterator[None]:
     PROTECTED.write_text(before)
 
 
-def test_a_bare_machine_answers_and_stays_bare(machine: FreshMachine) -> None:
+def test_help_works_on_a_fresh_machine_and_installs_nothing(machine: FreshMachine) -> None:
     assert machine.run("command -v lxc-start jupyter", cwd=COURSE).returncode != 0, "the machine is not fresh"
     assert "./workshop start" in typed(machine, "./workshop --help")
     assert "./workshop test" in typed(machine, "./workshop test --help")
@@ -76,14 +76,14 @@ def test_one_command_gives_seven_nodes_even_during_automatic_updates(machine: Fr
 
 
 @pytest.mark.parametrize("chapters", ["00 02 03", pytest.param("00 01 02 03 04", marks=pytest.mark.long)])
-def test_the_first_chapters_run_there(machine: FreshMachine, chapters: str) -> None:
+def test_first_chapters_pass_on_a_fresh_machine(machine: FreshMachine, chapters: str) -> None:
     typed(machine, "sudo install -d runs labhelpers/__pycache__")  # as `sudo ./workshop run` leaves them
     typed(machine, f"./workshop run {chapters}", timeout=1500)
     assert typed(machine, "./workshop ssh e1 etcdctl member list").count("started") == 3
 
 
 @pytest.mark.long
-def test_long_chain_of_snapshots_starts_and_is_returned_to(machine: FreshMachine) -> None:
+def test_long_snapshot_chain_boots_and_can_be_restored(machine: FreshMachine) -> None:
     """Each snapshot is one more layer of the nodes' disks, and one mount names them all."""
     snapshots = []
     while (layers := layers_of_pg_1(machine)) < LONG_CHAIN:
@@ -109,7 +109,7 @@ def layers_of_pg_1(machine: FreshMachine) -> int:
     return mount[1].count(":")
 
 
-def test_what_is_there_costs_little(machine: FreshMachine) -> None:
+def test_launcher_adds_little_startup_time_once_installed(machine: FreshMachine) -> None:
     """What ``./workshop`` adds to the command it hands over to, when all is there; the least of some runs in turns,
     since other tests keep the processors busy."""
     pair = "for each in ./workshop .venv/bin/workshop; do time $each --help >/dev/null; done"
@@ -118,11 +118,11 @@ def test_what_is_there_costs_little(machine: FreshMachine) -> None:
     assert min(seconds[::2]) - min(seconds[1::2]) < 0.3
 
 
-def test_no_network_is_needed_when_all_is_there(machine: FreshMachine) -> None:
+def test_installed_workshop_needs_no_network(machine: FreshMachine) -> None:
     assert "doctor" in typed(machine, "sudo unshare --net ./workshop --help")
 
 
-def test_start_opens_the_course_on_this_machine_alone(machine: FreshMachine) -> None:
+def test_start_listens_on_loopback_only(machine: FreshMachine) -> None:
     typed(machine, "{ nohup ./workshop start --no-browser >~/start.log 2>&1 & echo $! >~/start.pid; }")
     address = wait_until(
         lambda: re.search(r"(http://localhost:\d+)/workshop(\?token=\w+)", typed(machine, "cat ~/start.log")),
@@ -141,7 +141,7 @@ def test_start_opens_the_course_on_this_machine_alone(machine: FreshMachine) -> 
 
 
 @pytest.mark.usefixtures("as_on_debian")
-def test_a_lab_that_root_began_from_a_clone_that_is_gone_becomes_the_users(machine: FreshMachine) -> None:
+def test_user_takes_over_a_lab_that_root_created_from_a_deleted_clone(machine: FreshMachine) -> None:
     machine.clone(REPOSITORY, "/opt/elsewhere")
     as_root = "sudo env PYTHONPATH=/opt/elsewhere .venv/bin/python"
     typed(machine, f"{as_root} -m labhelpers.cli up --lab taken")
@@ -167,7 +167,7 @@ def test_a_lab_that_root_began_from_a_clone_that_is_gone_becomes_the_users(machi
     assert "taken" not in typed(machine, "ps -eo args; ls -A /var/lib/patroni-workshop/*")
 
 
-def test_sudo_that_asks_for_a_password_is_said_with_its_remedy(machine: FreshMachine) -> None:
+def test_sudo_password_prompt_is_reported_with_a_remedy(machine: FreshMachine) -> None:
     remedy = f"{USER} ALL=(ALL) NOPASSWD: ALL"
     sudoers_file = machine.root / "etc/sudoers.d/workshop"
     machine.let_sudo(f"{USER} ALL=(ALL) ALL")
@@ -190,6 +190,6 @@ def test_down_leaves_the_machine_clean(machine: FreshMachine) -> None:
     assert traces(machine) == set()
 
 
-def test_nothing_of_it_reached_this_machine(machine: FreshMachine) -> None:
+def test_fresh_machine_leaves_no_firewall_table_on_the_host(machine: FreshMachine) -> None:
     tables = subprocess.run(["nft", "list", "tables"], capture_output=True, text=True, check=True).stdout
     assert "workshop_main" not in tables or Path("/var/lib/patroni-workshop/labs/main").exists()

@@ -77,7 +77,7 @@ def lesson(newcomer: FreshMachine, request: pytest.FixtureRequest) -> Iterator[C
         yield Class(newcomer, machines)
 
 
-def test_machines_that_will_not_do_are_named_and_the_others_get_a_lab(lesson: Class) -> None:
+def test_unsuitable_machines_are_reported_and_the_others_get_a_lab(lesson: Class) -> None:
     output = lesson.fails_for("check", FULL, ABSENT)
     assert "make it" in output and "SSH does not reach it" in output
     lesson.fails_for("setup", FULL, ABSENT)
@@ -85,7 +85,7 @@ def test_machines_that_will_not_do_are_named_and_the_others_get_a_lab(lesson: Cl
         assert {node["state"] for node in lesson.lab(name)["nodes"]} == {"running"}  # type: ignore[attr-defined]
 
 
-def test_page_and_cards_are_there(lesson: Class) -> None:
+def test_class_page_and_cards_are_written(lesson: Class) -> None:
     lesson.fails_for("status", FULL, ABSENT)
     typed(lesson.trainer, "./workshop class cards")
     cards = typed(lesson.trainer, "cat class/cards.html")
@@ -93,7 +93,7 @@ def test_page_and_cards_are_there(lesson: Class) -> None:
     assert "ada" in typed(lesson.trainer, "cat class/class.html")
 
 
-def test_a_command_reaches_all(lesson: Class) -> None:
+def test_class_command_runs_on_every_machine(lesson: Class) -> None:
     lesson.fails_for("snapshot all before-lunch", FULL, ABSENT)
     host_list = ",".join(lesson.machines)
     for machine in lesson.machines.values():
@@ -104,7 +104,7 @@ def test_a_command_reaches_all(lesson: Class) -> None:
         assert "after-lunch" not in on_trainee(machine, "./workshop ssh e1 ls /root")
 
 
-def test_batch_survives_the_trainer_and_is_continued_where_it_was_killed(lesson: Class) -> None:
+def test_class_batch_survives_disconnection_and_resumes_after_a_kill(lesson: Class) -> None:
     host_list = ",".join(lesson.machines)
     interrupted_run = lesson.trainer.run(
         f"timeout --signal=INT 30 ./workshop class run 00 02 --repeat 2 --only {host_list}", cwd=COURSE
@@ -119,7 +119,7 @@ def test_batch_survives_the_trainer_and_is_continued_where_it_was_killed(lesson:
 
 
 @pytest.mark.long
-def test_a_shift_for_all_ends_on_the_class_page(lesson: Class) -> None:
+def test_class_shift_results_appear_on_the_class_page(lesson: Class) -> None:
     host_list = ",".join(lesson.machines)
     typed(lesson.trainer, f"./workshop class goto {host_list} 11")
     typed(lesson.trainer, f"./workshop class shift {host_list} --minutes 3 --seed 5 --chapters 07")

@@ -24,7 +24,7 @@ CASES = 300
 
 
 @pytest.mark.parametrize("part", ["cli", "magics", "api"])
-def test_hostile_input_ends_in_a_sentence_and_changes_nothing(part: str) -> None:
+def test_hostile_input_gives_a_clear_error_and_changes_nothing(part: str) -> None:
     process = subprocess.run(
         [sys.executable, "-m", "tests.fuzz", part, "--cases", str(CASES)],
         cwd=Path(__file__).parents[2],
@@ -61,7 +61,7 @@ def our_magics() -> set[str]:
     }
 
 
-def test_a_traceback_or_a_terminal_sequence_or_silence_is_found() -> None:
+def test_fuzzer_detects_tracebacks_escape_sequences_and_silent_failures() -> None:
     """Positive control for the check that every case uses."""
     for message in ("", "\n", "Traceback (most recent call last):\n  x", "no node \x1b[31m", "a" * 30_000):
         with pytest.raises(BrokenError):
@@ -69,7 +69,7 @@ def test_a_traceback_or_a_terminal_sequence_or_silence_is_found() -> None:
     check_sentence("There is no node 'pg-9'.")
 
 
-def test_what_breaks_is_reported_with_its_case() -> None:
+def test_fuzzer_reports_the_failing_input() -> None:
     def judge(number: int) -> None:
         if number > 100:
             raise BrokenError(f"broken by {number}")

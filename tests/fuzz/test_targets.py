@@ -11,6 +11,6 @@ from tests.support.scripted_lab import topology
 
 
 @pytest.mark.fast  # so that a new function is noticed when it is added
-def test_each_public_function_is_tried_or_excused() -> None:
+def test_each_public_function_is_fuzzed_or_exempted() -> None:
     target_names = {name.split("(")[0] for name in api_cases.calls(Lab(topology()))}
     assert set(public_functions()) - target_names == set(EXCUSED)

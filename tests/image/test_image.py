@@ -29,7 +29,7 @@ def course() -> Iterator[CourseContainer]:
         yield CourseContainer(podman)
 
 
-def test_first_start_needs_no_network_and_opens_the_course_to_its_token_alone(course: CourseContainer) -> None:
+def test_first_start_works_offline_and_requires_the_token(course: CourseContainer) -> None:
     course.start(IP_FILTERING)  # how quickly, benchmarks.image says: here other labs keep the processors busy
     address = course.address()
     assert address
@@ -39,7 +39,7 @@ def test_first_start_needs_no_network_and_opens_the_course_to_its_token_alone(co
     assert "another container" in refusal(course.podman, VOLUME), "two would write to the same disks"
 
 
-def test_image_lacks_nothing(course: CourseContainer) -> None:
+def test_image_has_every_dependency(course: CourseContainer) -> None:
     assert "→" not in course.workshop("doctor")
 
 
@@ -47,7 +47,7 @@ def test_chapters_run(course: CourseContainer) -> None:
     course.workshop("run", "00", "05", "07", timeout=2400)
 
 
-def test_a_chapter_begins_again(course: CourseContainer) -> None:
+def test_chapter_can_be_restarted(course: CourseContainer) -> None:
     course.workshop("goto", "07")
     course.wait_for_healthy()
 
@@ -93,7 +93,7 @@ def refusal(podman: Podman, *options: str, before: Sequence[str] = ()) -> str:
     return log
 
 
-def test_what_the_container_lacks_is_one_sentence(course: CourseContainer) -> None:
+def test_missing_volume_or_privilege_gives_a_clear_error(course: CourseContainer) -> None:
     assert "-v patroni-workshop:" in refusal(course.podman)
     unprivileged = ("setpriv", "--inh-caps=-sys_admin", "--bounding-set=-sys_admin")
     assert "with  --privileged" in refusal(course.podman, VOLUME, before=unprivileged)

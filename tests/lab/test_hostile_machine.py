@@ -107,14 +107,14 @@ def set_up(machine: Machine) -> bool:
     return play(read_class(machine.inventory), "setup.yml", variables)["ada"].ok
 
 
-def test_a_fact_does_not_choose_a_program(machine: Machine) -> None:
+def test_hostile_ansible_fact_cannot_select_a_program(machine: Machine) -> None:
     machine.answer(program_facts(machine))
     is_set_up = set_up(machine)
     assert not machine.intruded.exists()
     assert is_set_up and list((machine.directory / "home").glob("*source*")), "the files are still copied"
 
 
-def test_a_fact_does_not_choose_where_reports_are_stored(machine: Machine) -> None:
+def test_hostile_ansible_fact_cannot_redirect_reports(machine: Machine) -> None:
     (machine.directory / "home" / "patroni-workshop").mkdir()
     (machine.directory / "home" / "patroni-workshop" / "sent.tar.gz").write_text("from ada")
     machine.answer({"ansible_facts": {"inventory_hostname": "../intruded"}})
@@ -124,7 +124,7 @@ def test_a_fact_does_not_choose_where_reports_are_stored(machine: Machine) -> No
     assert (reports / "ada.tar.gz").read_text() == "from ada"
 
 
-def test_the_home_directory_does_not_choose_where_reports_are_stored(machine: Machine) -> None:
+def test_hostile_home_directory_cannot_redirect_reports(machine: Machine) -> None:
     (machine.directory / "home" / "x'\"'").write_text("from ada")
     machine.answer(home=f"{machine.directory}/home/{SFTP_UNQUOTE} {machine.intruded} #")
     reports = machine.directory / "reports"
@@ -133,14 +133,14 @@ def test_the_home_directory_does_not_choose_where_reports_are_stored(machine: Ma
     assert any("sftp" in session["command"] for session in machine.sessions()), "no transfer was tried"
 
 
-def test_the_temporary_directory_does_not_choose_a_command(machine: Machine) -> None:
+def test_hostile_temporary_directory_cannot_inject_a_command(machine: Machine) -> None:
     machine.answer(tmp=sftp_command(machine))
     set_up(machine)
     assert not machine.intruded.exists()
     assert any("sftp" in session["command"] for session in machine.sessions()), "no transfer was tried"
 
 
-def test_no_answer_is_a_template_or_adds_a_machine(machine: Machine) -> None:
+def test_hostile_output_is_not_templated_and_cannot_add_a_host(machine: Machine) -> None:
     """Ansible itself prevents these."""
     template = f"{{{{ lookup('pipe', 'touch {machine.intruded}') }}}}"
     proxy = {"ansible_ssh_common_args": f"-o ProxyCommand='touch {machine.intruded}'"}
@@ -219,7 +219,7 @@ def test_the_trainers_agent_is_not_forwarded(machine: Machine, monkeypatch: pyte
     assert {session["agent"] for session in machine.sessions()} == {False}
 
 
-def test_a_node_does_not_choose_a_command_on_the_labs_host(machine: Machine) -> None:
+def test_hostile_node_cannot_inject_a_command_on_the_host(machine: Machine) -> None:
     """Chapter 09 runs this playbook as root. It is safe even where Ansible does not read the lab's ansible.cfg."""
     keys = machine.directory / "labs" / "main" / "keys"
     keys.mkdir(parents=True)

@@ -97,14 +97,14 @@ def trying_the_kernel(tmp_path: Path, tool: str, script: str) -> subprocess.Pope
     return subprocess.Popen([kernel_features.TRY], env=environ, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
 
 
-def test_trying_the_kernel_names_what_is_missing_and_leaves_nothing(tmp_path: Path) -> None:
+def test_kernel_probe_reports_missing_features_and_cleans_up(tmp_path: Path) -> None:
     trial = trying_the_kernel(tmp_path, "tc", "echo no such qdisc >&2; exit 2")
     assert trial.communicate() == ("slow-link\tno such qdisc\n", "")
     assert [*(tmp_path / "state").iterdir(), *groups_of_trial(trial.pid)] == []
     assert not re.findall(r" trial\S*", output_of("ip", "link") + output_of("nft", "list", "tables"))
 
 
-def test_what_a_killed_trial_has_left_goes_with_the_next_but_not_before(tmp_path: Path) -> None:
+def test_kernel_probe_removes_leftovers_only_of_dead_probes(tmp_path: Path) -> None:
     with trying_the_kernel(tmp_path, "umount", "echo tidying; read -r never") as killed_trial:
         assert killed_trial.stdout and killed_trial.stdout.readline() == "tidying\n"
         trying_the_kernel(tmp_path, "tc", "true").communicate()
@@ -114,7 +114,7 @@ def test_what_a_killed_trial_has_left_goes_with_the_next_but_not_before(tmp_path
     assert not directory.exists() and not group.exists()
 
 
-def test_a_machine_that_has_given_root_no_ids_yet_lacks_nothing() -> None:
+def test_kernel_probe_passes_without_subordinate_ids() -> None:
     """As before the first image."""
     without_ids = "mount --bind /dev/null /etc/subuid && mount --bind /dev/null /etc/subgid"
     script = f"{without_ids} && STATE={STATE} {kernel_features.TRY}"
@@ -134,7 +134,7 @@ def test_a_container_that_lost_our_mark_is_never_touched(lab: Lab) -> None:
         config.write_text(before)
 
 
-def test_an_interface_with_the_subnet_is_refused_and_stays(no_lab: None) -> None:
+def test_foreign_interface_on_the_subnet_is_reported_and_left_alone(no_lab: None) -> None:
     topology = load_topology("test-other")
     ip("link", "add", "theirs0", "type", "bridge")
     ip("addr", "add", f"{topology.network}.77/24", "dev", "theirs0")
@@ -148,7 +148,7 @@ def test_an_interface_with_the_subnet_is_refused_and_stays(no_lab: None) -> None
         ip("link", "del", "theirs0")
 
 
-def test_where_forward_drops_the_lab_brings_its_own_rule_and_takes_it_away(no_lab: None) -> None:
+def test_lab_adds_and_removes_its_rule_when_the_forward_policy_is_drop(no_lab: None) -> None:
     bridge = load_topology("test-other").bridge
     # The policy is the whole machine's: what does not come from this test's bridge goes on, other labs above all.
     others = ["FORWARD", "!", "-i", bridge, "-j", "ACCEPT"]
@@ -209,7 +209,7 @@ reach
 """In a network of its own, where a chain of nftables drops what it does not accept."""
 
 
-def test_nftables_own_chain_that_drops_gets_the_labs_rule_and_loses_it_again(tmp_path: Path) -> None:
+def test_lab_adds_and_removes_its_rule_in_a_dropping_nftables_chain(tmp_path: Path) -> None:
     topology = load_topology("test-other")
     settings = {
         "LAB": topology.lab,
@@ -302,7 +302,7 @@ def somebodys_bridge(bridge: str, network: str) -> Iterator[str]:
         ip("link", "del", bridge)
 
 
-def test_somebodys_bridge_is_used_and_what_is_on_it_stays_as_it_is(no_lab: None) -> None:
+def test_existing_bridge_is_reused_without_changing_its_interfaces(no_lab: None) -> None:
     topology = load_topology("test-other")
     with somebodys_bridge(topology.bridge, topology.network) as theirs, outsider():
         ensure_up("test-other")
@@ -339,7 +339,7 @@ def test_a_changed_host_key_is_refused(lab: Lab) -> None:
     reopened_lab.close()
 
 
-def test_keys_and_secrets_are_their_owners_alone(lab: Lab) -> None:
+def test_keys_and_secrets_are_readable_only_by_their_owner(lab: Lab) -> None:
     lab.secret("example")
     for path in Path(lab.paths.keys).rglob("*"):
         if path.is_file() and (path.suffix == ".secret" or "PRIVATE KEY" in path.read_text(encoding="ascii")):
@@ -347,7 +347,7 @@ def test_keys_and_secrets_are_their_owners_alone(lab: Lab) -> None:
     assert stat.S_IMODE(lab.paths.keys.stat().st_mode) == 0o700
 
 
-def test_another_user_of_this_machine_can_call_nothing_that_a_node_has(lab: Lab) -> None:
+def test_other_host_users_cannot_execute_node_files(lab: Lab) -> None:
     """A node's ``su`` belongs to the root of all nodes, and has its set-user-id bit."""
     image = STATE / "images" / str(json.loads(lab.paths.description.read_text())["image"])
     assert (lab.paths.nodes / "pg-1/root/usr/bin/su").stat().st_mode & stat.S_ISUID
@@ -361,7 +361,7 @@ def test_another_user_of_this_machine_can_call_nothing_that_a_node_has(lab: Lab)
         assert "Permission denied" in result.stderr, path
 
 
-def test_snapshots_go_over_with_the_lab_to_whoever_takes_it(lab: Lab) -> None:
+def test_lab_takeover_changes_the_owner_of_snapshots(lab: Lab) -> None:
     """``sudo ./workshop up`` first, then as oneself: a record that one may not read would be no snapshot."""
     record = lab.paths.snapshots / "0a0a0a0a.json"
     record.touch(mode=0o600)
@@ -372,12 +372,12 @@ def test_snapshots_go_over_with_the_lab_to_whoever_takes_it(lab: Lab) -> None:
     record.unlink()
 
 
-def test_nodes_root_is_nobody_on_this_machine(lab: Lab) -> None:
+def test_node_root_is_unprivileged_on_the_host(lab: Lab) -> None:
     pid = lab.containers.pid("pg-1")
     assert os.stat(f"/proc/{pid}").st_uid >= 1_000_000  # noqa: PTH116
 
 
-def test_a_frozen_node_costs_its_own_time_and_delays_no_other(lab: Lab) -> None:
+def test_frozen_node_times_out_without_delaying_other_nodes(lab: Lab) -> None:
     lab.nodes.run(["etcd"], "true")
     lab.containers.freeze("e1")
     try:

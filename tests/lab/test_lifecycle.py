@@ -81,7 +81,7 @@ def test_nodes_are_unprivileged_and_carry_the_mark(lab: Lab) -> None:
         assert line.split() == [node.name, lab.topology.group, "true", node.address]
 
 
-def test_nodes_use_up_no_keys_of_this_machine(lab: Lab) -> None:
+def test_nodes_cannot_use_kernel_keyrings(lab: Lab) -> None:
     """To the kernel, all nodes of all labs are one user, who may have 200 keys: beyond them units fail at their start.
 
     So a node is told that there are no keyrings (ENOSYS), at its shell as in its services."""
@@ -107,7 +107,7 @@ def test_second_up_changes_nothing_and_starts_no_ansible(lab: Lab) -> None:
     assert {name: lab.containers.pid(name) for name in lab.topology.names} == pids
 
 
-def test_status_tells_every_node_in_json(lab: Lab) -> None:
+def test_status_json_lists_every_node(lab: Lab) -> None:
     document = json.loads(workshop("status", "--lab", LAB, "--json").stdout)
     assert document["lab"] == LAB
     assert document["subnet"] == str(lab.topology.subnet)
@@ -182,7 +182,7 @@ def test_of_two_ups_at_once_the_second_waits_and_says_so() -> None:
 
 
 @pytest.mark.parametrize("kill", [signal.SIGKILL, signal.SIGINT])
-def test_an_up_that_was_cut_off_is_completed_by_the_next(kill: signal.Signals) -> None:
+def test_an_up_that_was_interrupted_is_completed_by_the_next(kill: signal.Signals) -> None:
     moments = dice(kill)
     for _ in range(3):
         destroy(LAB)
@@ -223,7 +223,7 @@ def cut_off_before_the_bridges_mark(tmp_path: Path) -> None:
     assert any(line.startswith("interface") for line in residues(LAB))
 
 
-def test_a_bridge_that_was_cut_off_before_its_mark_is_completed_by_the_next_up(tmp_path: Path) -> None:
+def test_a_bridge_that_was_interrupted_before_its_mark_is_completed_by_the_next_up(tmp_path: Path) -> None:
     cut_off_before_the_bridges_mark(tmp_path)
     ensure_up(LAB)
     assert is_up(load_topology(LAB))
@@ -231,7 +231,7 @@ def test_a_bridge_that_was_cut_off_before_its_mark_is_completed_by_the_next_up(t
     assert residues(LAB) == []
 
 
-def test_a_down_that_was_cut_off_is_completed_by_the_next() -> None:
+def test_a_down_that_was_interrupted_is_completed_by_the_next() -> None:
     """Here between the removal of the nodes and that of the lab's other files."""
     assert workshop("up", "--lab", LAB).returncode == 0
     topology = load_topology(LAB)
@@ -243,7 +243,7 @@ def test_a_down_that_was_cut_off_is_completed_by_the_next() -> None:
     assert not LabPaths(LAB).exists
 
 
-def test_keys_that_were_cut_off_while_they_were_made_are_made_again() -> None:
+def test_interrupted_key_generation_is_repeated() -> None:
     destroy(LAB)
     play("setup.yml", load_topology(LAB), no_progress, without="start")
     paths = LabPaths(LAB)  # back to where the set-up had begun with the keys, and made no node yet
@@ -275,7 +275,7 @@ def another_lab() -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("another_lab")
-def test_an_up_that_waited_for_a_purge_has_the_lab_of_its_own() -> None:
+def test_up_that_waited_for_a_purge_builds_a_complete_lab() -> None:
     """The purge removes the lab's directory and its lock's file, and who waited for the lock begins after it."""
     ensure_up(LAB)
     purge = subprocess.Popen([*WORKSHOP, "down", "--lab", LAB, "--purge"], stdout=subprocess.PIPE)
@@ -288,7 +288,7 @@ def test_an_up_that_waited_for_a_purge_has_the_lab_of_its_own() -> None:
     assert (LabPaths(LAB).root / "ssh_config").exists()
 
 
-def test_a_stopped_lab_keeps_its_data_and_goes_on(lab: Lab) -> None:
+def test_stopped_lab_restarts_with_its_data(lab: Lab) -> None:
     lab.nodes["e1"].run("echo kept >/root/mine; sync")
     assert workshop("stop", "--lab", LAB).returncode == 0
     assert set(lab.containers.states().values()) == {"stopped"}
@@ -323,7 +323,7 @@ def test_down_leaves_nothing_but_the_image() -> None:
     assert images() == images_before
 
 
-def test_a_lab_that_is_not_there_is_absent_and_down_is_done() -> None:
+def test_missing_lab_is_reported_absent_and_down_succeeds() -> None:
     destroy(LAB)
     document = json.loads(workshop("status", "--lab", LAB, "--json").stdout)
     assert {node["state"] for node in document["nodes"]} == {"absent"}
@@ -335,7 +335,7 @@ def test_a_lab_that_is_not_there_is_absent_and_down_is_done() -> None:
         assert "Traceback" not in result.stderr
 
 
-def test_a_bridge_that_was_cut_off_before_its_mark_is_removed_by_down(tmp_path: Path) -> None:
+def test_a_bridge_that_was_interrupted_before_its_mark_is_removed_by_down(tmp_path: Path) -> None:
     cut_off_before_the_bridges_mark(tmp_path)
     assert "is gone" in workshop("down", "--lab", LAB).stdout
     assert residues(LAB) == []

@@ -60,7 +60,7 @@ def report(directory: Path) -> dict:
     return json.loads((directory / "report.json").read_text(encoding="utf-8"))
 
 
-def test_a_killed_run_goes_on_with_the_chapter_that_was_cut_off(tmp_path: Path) -> None:
+def test_a_killed_run_continues_with_the_chapter_that_was_interrupted(tmp_path: Path) -> None:
     output = tmp_path / "run"
     process = run_until("01 3/", "00", "01", "--lab", LAB, "--language", "en", "--output", str(output))
     process.send_signal(signal.SIGKILL)
@@ -82,7 +82,7 @@ def test_a_killed_run_goes_on_with_the_chapter_that_was_cut_off(tmp_path: Path) 
     assert second_resume.stderr.count("\n") == 1 and "every chapter passed" in second_resume.stderr
 
 
-def test_a_run_under_way_is_nobody_elses(tmp_path: Path) -> None:
+def test_run_in_progress_cannot_be_resumed_by_another_process(tmp_path: Path) -> None:
     process = run_until("00 1/", "00", "--lab", LAB, "--output", str(tmp_path))
     process.send_signal(signal.SIGSTOP)  # it must not come to its end meanwhile
     try:
@@ -97,7 +97,7 @@ def test_a_run_under_way_is_nobody_elses(tmp_path: Path) -> None:
     assert [chapter["outcome"] for chapter in report(tmp_path)["chapters"]] == ["interrupted"]
 
 
-def test_runs_repeated_are_summed_up(tmp_path: Path) -> None:
+def test_repeated_runs_get_a_summary(tmp_path: Path) -> None:
     result = workshop("run", "00", "--repeat", "2", "--lab", LAB, "--output", str(tmp_path), timeout=600)
     assert result.returncode == 0, result.stdout + result.stderr
     summary = json.loads((tmp_path / "summary.json").read_text(encoding="utf-8"))

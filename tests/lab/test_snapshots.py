@@ -91,7 +91,7 @@ def two(lab: Lab) -> tuple[str, str]:
     return "a", "b"
 
 
-def test_what_was_saved_comes_back(lab: Lab, two: tuple[str, str]) -> None:
+def test_goto_restores_a_snapshot(lab: Lab, two: tuple[str, str]) -> None:
     lab.nodes.run(["all"], "mv /etc/issue /etc/issue.moved; rm -rf /usr/share/bash-completion; mkdir /new")
     lab.nodes.run(["all"], "rm -rf /etc/skel; mkdir /etc/skel; touch /etc/skel/only")
     operations.take(lab, "changed")
@@ -125,9 +125,7 @@ for path in sorted(place.rglob("*")):
 """Renames, replaces, links and removes what lies in the directory of each earlier turn, and lists what is there now."""
 
 
-def test_what_is_done_to_files_of_every_layer_works_as_on_any_disk(
-    lab: Lab, two: tuple[str, str], tmp_path: Path
-) -> None:
+def test_file_operations_work_across_overlay_layers(lab: Lab, two: tuple[str, str], tmp_path: Path) -> None:
     node = lab.nodes["pg-1"]
     node.run("useradd -m person")
     node.run('python3 -c \'import os; os.rename("/etc/skel", "/etc/s"); os.rename("/etc/s", "/etc/skel")\'')
@@ -140,7 +138,7 @@ def test_what_is_done_to_files_of_every_layer_works_as_on_any_disk(
         operations.take(lab, turn)
 
 
-def test_the_present_state_is_kept_and_named(lab: Lab, two: tuple[str, str]) -> None:
+def test_goto_snapshots_the_current_state_and_prints_its_name(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "precious")
     result = workshop("goto", "--lab", LAB, "a")
     assert result.returncode == 0, result.stderr
@@ -150,7 +148,7 @@ def test_the_present_state_is_kept_and_named(lab: Lab, two: tuple[str, str]) -> 
     assert marks(lab) == {"precious"}
 
 
-def test_an_unchanged_state_is_not_kept_again(lab: Lab, two: tuple[str, str]) -> None:
+def test_unchanged_state_gets_no_second_automatic_snapshot(lab: Lab, two: tuple[str, str]) -> None:
     before = names(lab, "automatic")
     assert operations.goto(lab, "a").automatic is None
     assert operations.goto(lab, "b").automatic is None
@@ -174,7 +172,7 @@ def test_last_five_automatic_snapshots_stay(lab: Lab, two: tuple[str, str]) -> N
     assert set(operations.sizes(lab.paths)) == needed_layers | set(present_layers(lab))
 
 
-def test_a_state_whose_snapshot_was_deleted_is_kept_again(lab: Lab, two: tuple[str, str]) -> None:
+def test_state_is_snapshotted_again_after_its_snapshot_was_deleted(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "deleted")
     operations.take(lab, "c")
     operations.delete(LAB, "c")
@@ -193,7 +191,7 @@ def test_a_chapter_that_starts_anywhere_leaves_the_lab_as_it_is(lab: Lab, two: t
     assert {node: lab.containers.pid(node) for node in lab.topology.names} == pids
 
 
-def test_ctrl_c_tells_what_is_kept(lab: Lab, two: tuple[str, str]) -> None:
+def test_interrupted_goto_prints_the_automatic_snapshot_name(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "precious")
     process = subprocess.Popen(
         [*WORKSHOP, "goto", "--lab", LAB, "a"],
@@ -212,7 +210,7 @@ def test_ctrl_c_tells_what_is_kept(lab: Lab, two: tuple[str, str]) -> None:
     assert marks(lab) == {"precious"}
 
 
-def test_up_waits_for_a_goto_that_nobody_waited_for(lab: Lab, two: tuple[str, str]) -> None:
+def test_up_completes_a_goto_that_had_not_settled(lab: Lab, two: tuple[str, str]) -> None:
     position = read_position(lab.paths)
     assert position is not None
     lab.containers.stop("pg-3")
@@ -250,7 +248,7 @@ def test_killed_gotos_and_snapshots_leave_the_old_state_or_the_new_one(lab: Lab)
     assert len(list(kills.trials(lab, 3, seed=1))) == 3
 
 
-def test_goto_cut_off_by_a_reboot_leaves_the_old_state_to_up(lab: Lab, two: tuple[str, str]) -> None:
+def test_up_restores_the_old_state_after_a_reboot_during_goto(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "precious")
     process = subprocess.Popen(
         [*WORKSHOP, "goto", "--lab", LAB, "a"],
@@ -302,7 +300,7 @@ def test_long_chain_is_merged_by_links(lab: Lab, two: tuple[str, str]) -> None:
 
 
 @pytest.mark.long
-def test_incident_is_over_and_kept_with_its_frozen_node(lab: Lab, two: tuple[str, str]) -> None:
+def test_goto_ends_an_incident_and_snapshots_its_frozen_node(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "during")
     lab.containers.freeze("e1")
     arrival = operations.goto(lab, "a")
@@ -312,7 +310,7 @@ def test_incident_is_over_and_kept_with_its_frozen_node(lab: Lab, two: tuple[str
     assert marks(lab) == {"during"}
 
 
-def test_unknown_target_is_told_what_there_is(lab: Lab, two: tuple[str, str]) -> None:
+def test_unknown_goto_target_lists_the_valid_ones(lab: Lab, two: tuple[str, str]) -> None:
     with pytest.raises(UnknownSnapshotError, match=r"Snapshots: a, b"):
         operations.goto(lab, "nothing")
     result = workshop("goto", "--lab", LAB, "77")
@@ -331,13 +329,13 @@ def test_snapshot_of_another_image_or_network_is_refused(lab: Lab, two: tuple[st
     assert marks(lab) == {"b"}
 
 
-def test_name_is_taken_once(lab: Lab, two: tuple[str, str]) -> None:
+def test_duplicate_snapshot_name_is_refused(lab: Lab, two: tuple[str, str]) -> None:
     with pytest.raises(UsageError, match="There is a snapshot"):
         operations.take(lab, "a")
 
 
 @pytest.mark.long
-def test_deleting_keeps_what_others_need(lab: Lab, two: tuple[str, str]) -> None:
+def test_deleting_a_snapshot_keeps_shared_layers(lab: Lab, two: tuple[str, str]) -> None:
     operations.delete(LAB, "a")
     operations.goto(lab, "b")
     assert marks(lab) == {"b"}

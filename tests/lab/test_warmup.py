@@ -70,12 +70,12 @@ def mirror_that_goes_down(upstream: str) -> Iterator[str]:
     assert len(served_paths) > PACKAGES_SERVED
 
 
-def test_without_a_network_the_reason_is_said(state: Path) -> None:
+def test_offline_warmup_reports_the_cause(state: Path) -> None:
     stderr = warm_up(state, "unshare", "--net")
     assert len(stderr.splitlines()) == 1 and "Failed to fetch" in stderr and "Is there a network" in stderr
 
 
-def test_a_mirror_that_goes_down_half_way_leaves_no_half_image(state: Path) -> None:
+def test_mirror_failure_leaves_no_partial_image(state: Path) -> None:
     with mirror_that_goes_down(own_mirror() or "http://deb.debian.org/debian") as mirror:
         stderr = warm_up(state, APT_MIRROR=mirror)
     assert len(stderr.splitlines()) == 1 and "Failed to fetch" in stderr and "503" in stderr

@@ -128,7 +128,7 @@ def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
     assert incidents.heal(lab).ok
 
 
-def test_cluster_that_pg_hba_keeps_without_a_leader_says_so(lab: Lab) -> None:
+def test_leaderless_cluster_caused_by_pg_hba_is_diagnosed(lab: Lab) -> None:
     before = lab.patroni.config()["postgresql"].get("pg_hba")
     lab.patroni.patch_config({"postgresql": {"pg_hba": ["host all all samenet scram-sha-256"]}})
     restart = f"systemctl restart {UNIT}"

@@ -38,7 +38,7 @@ def changed(lab: Lab, node: str, change: str, undo: str) -> Iterator[None]:
         lab.nodes[node].run(names + undo)
 
 
-def test_switchover_is_no_change(lab: Lab) -> None:
+def test_switchover_is_not_listed_as_a_configuration_change(lab: Lab) -> None:
     lab.patroni.switchover(replica_of(lab))
     lab.patroni.wait_for_healthy()
     assert describe_changes(lab) == []
@@ -58,7 +58,9 @@ def test_switchover_is_no_change(lab: Lab) -> None:
     ],
     ids=["not YAML", "password", "owner", "drop-in"],
 )
-def test_change_is_one_line_except_in_a_shift(lab: Lab, change: str, undo: str, text: str) -> None:
+def test_configuration_change_is_listed_in_one_line_except_during_a_shift(
+    lab: Lab, change: str, undo: str, text: str
+) -> None:
     with changed(lab, "pg-3", change, undo):
         _, line = describe_changes(lab)
         with exam.serving(lab.paths, exam=False):
@@ -67,7 +69,7 @@ def test_change_is_one_line_except_in_a_shift(lab: Lab, change: str, undo: str, 
     assert "rep-pass" not in lab.paths.baseline.read_text(encoding="utf-8")
 
 
-def test_without_a_baseline_the_chapters_check_the_files_until_one_has_passed(lab: Lab) -> None:
+def test_changes_come_from_chapter_checks_until_a_baseline_exists(lab: Lab) -> None:
     lab.paths.baseline.unlink()
     with changed(lab, "pg-3", "echo 'name: x' >>$file", "sed -i '$d' $file"):
         assert "  pg-3: name: x (expected: name: pg-3)" in describe_changes(lab)

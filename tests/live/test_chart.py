@@ -118,7 +118,7 @@ def test_lease_in_the_chart_agrees_with_etcdctl_within_a_second(lab: Lab) -> Non
     assert line.y[-1] <= 1
 
 
-def test_a_monitor_gives_no_time_to_a_manual_freeze_that_is_older_than_itself(lab: Lab) -> None:
+def test_monitor_shows_no_time_for_a_freeze_that_predates_it(lab: Lab) -> None:
     assert incidents.heal(lab).ok
     node = lab.patroni.wait_for_healthy().replicas[0].node
     records: list[Record] = []

@@ -150,7 +150,7 @@ def test_delayed_replica_is_reported_but_healthy(lab: Lab, replica: str) -> None
         assert "1h" in problem.text and failed_keys(lab) == []
 
 
-def test_frozen_patroni_is_named_while_the_dcs_still_lists_it(lab: Lab, replica: str) -> None:
+def test_frozen_patroni_is_reported_while_the_dcs_still_lists_it(lab: Lab, replica: str) -> None:
     signal = f"systemctl kill --kill-whom=main -s {{}} {UNIT}"
     with fault(lab, replica, signal.format("STOP"), signal.format("CONT"), "patroni-silent") as problem:
         assert problem.node == replica
@@ -176,7 +176,7 @@ def test_pending_restart_that_patroni_does_not_know_of_is_shown(lab: Lab, replic
         assert problem.node == replica and "max_files_per_process" in problem.text
 
 
-def test_missing_leader_is_named_where_no_member_is_at_fault(lab: Lab, leader: str) -> None:
+def test_missing_leader_is_reported_where_no_member_is_at_fault(lab: Lab, leader: str) -> None:
     """In maintenance mode, Patroni releases the leader key of a stopped PostgreSQL, and promotes no replica."""
     script = f"{PATRONICTL} pause --wait; pg_ctlcluster {VERSION} main stop -m fast"
     with fault(lab, leader, script, f"{PATRONICTL} resume", "no-leader") as problem:
@@ -215,7 +215,7 @@ def test_failing_wal_archiving_is_a_warning_until_it_works_again(
         assert problem.node == leader and text in problem.text and problem.is_warning
 
 
-def test_test_commit_is_no_change_of_the_lab_but_a_clients_commit_is(lab: Lab, leader: str) -> None:
+def test_only_client_commits_count_as_a_lab_change(lab: Lab, leader: str) -> None:
     before, rows = fingerprint(lab), lab.postgres.query(leader, WRITTEN_ROWS)
     assert not problems(lab) and not failed_keys(lab) and incidents.heal(lab).ok
     assert before is not None and fingerprint(lab) == before

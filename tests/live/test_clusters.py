@@ -70,7 +70,7 @@ NO_SHOP = (
 )
 
 
-def test_an_incident_strikes_a_second_instance_and_ends_with_it() -> None:
+def test_incident_can_target_a_second_instance_and_ends_with_it() -> None:
     lab = eyes.cluster_lab()
     assert incidents.heal(lab).ok
     shop, node = lab.for_instance(f"{VERSION}-shop", 5433), lab.topology.replicas(lab.patroni.wait_for_leader())[0]

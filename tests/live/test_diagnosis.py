@@ -46,7 +46,7 @@ def restart_pending(lab: Lab, node: str) -> bool:
     return any(member.pending_restart for member in lab.patroni.cluster().members if member.name == node)
 
 
-def test_setting_that_keeps_postgresql_from_starting_is_named_with_its_line(lab: Lab) -> None:
+def test_setting_that_keeps_postgresql_from_starting_is_reported_with_its_line(lab: Lab) -> None:
     node = eyes.replica_of(lab)
     before = inode(lab, node)
     lab.patroni.patch_config({"postgresql": {"parameters": {"shared_buffers": "900GB"}}})
@@ -62,7 +62,7 @@ def test_setting_that_keeps_postgresql_from_starting_is_named_with_its_line(lab:
     assert inode(lab, node) == before, "its data was deleted"
 
 
-def test_member_that_was_promoted_aside_says_both_timelines_and_is_made_again(lab: Lab) -> None:
+def test_manually_promoted_member_is_reported_with_both_timelines_and_rebuilt(lab: Lab) -> None:
     node = eyes.replica_of(lab)
     before = inode(lab, node)
     lab.nodes[node].run(
@@ -128,7 +128,7 @@ def test_two_histories_with_the_same_number_are_told_apart(lab: Lab) -> None:
     assert is_made_again(lab, node)
 
 
-def test_suspended_postmaster_of_the_leader_is_named_with_its_process(lab: Lab) -> None:
+def test_suspended_postmaster_of_the_leader_is_reported_with_its_process(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader()
     lab.nodes[leader].run(f"kill -STOP $(head -n 1 {DATA}/postmaster.pid)")
     problem = problem_of(lab, "postgres-hangs")
@@ -140,7 +140,7 @@ def test_suspended_postmaster_of_the_leader_is_named_with_its_process(lab: Lab) 
     assert lab_status(lab.topology).problems == ()
 
 
-def test_a_disk_of_the_trainees_own_stays(lab: Lab) -> None:
+def test_heal_leaves_a_trainees_own_mount_alone(lab: Lab) -> None:
     node, disk = eyes.replica_of(lab), "/var/lib/postgresql/scratch"
     lab.nodes[node].run(f"mkdir {disk}; mount -t tmpfs tmpfs {disk}; touch {disk}/kept")
     try:
@@ -151,7 +151,7 @@ def test_a_disk_of_the_trainees_own_stays(lab: Lab) -> None:
         lab.nodes[node].run(f"umount {disk}; rmdir {disk}")
 
 
-def test_tag_that_forbids_all_to_lead_is_named_after_a_power_cut(lab: Lab) -> None:
+def test_nofailover_on_all_members_is_diagnosed_after_a_power_cut(lab: Lab) -> None:
     nodes = lab.topology.postgres
     config = lab.patroni.config()
     short_lease = {"ttl": 20, "loop_wait": 5, "retry_timeout": 5}
@@ -180,7 +180,7 @@ def test_tag_that_forbids_all_to_lead_is_named_after_a_power_cut(lab: Lab) -> No
     assert incidents.heal(lab).ok
 
 
-def test_removed_etcd_member_is_a_member_again_and_the_others_keep_their_keys(lab: Lab) -> None:
+def test_removed_etcd_member_is_added_back_without_losing_keys(lab: Lab) -> None:
     [member_id] = [member.id for member in lab.etcd.members() if member.name == "e3"]
     cluster = lab.etcd.status("e1").cluster_id
     # For some seconds after a member came, etcd lets none go.

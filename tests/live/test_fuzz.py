@@ -69,7 +69,7 @@ def unchanged(lab: Lab) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("unchanged")
-def test_nodes_refuse_users_paths_and_variables_that_there_are_not(lab: Lab) -> None:
+def test_nodes_refuse_invalid_users_paths_and_variables(lab: Lab) -> None:
     node = lab.nodes[NODE]
 
     @hostile(no_user, nowhere, words)
@@ -83,7 +83,7 @@ def test_nodes_refuse_users_paths_and_variables_that_there_are_not(lab: Lab) -> 
 
 
 @pytest.mark.usefixtures("unchanged")
-def test_options_in_the_place_of_a_name_are_names(lab: Lab) -> None:
+def test_names_that_look_like_options_are_not_parsed_as_options(lab: Lab) -> None:
     node = lab.nodes[NODE]
     assert node.try_run("true", user="--help").failed
     refused(lambda: node.read("--help"))
@@ -91,7 +91,7 @@ def test_options_in_the_place_of_a_name_are_names(lab: Lab) -> None:
 
 
 @pytest.mark.usefixtures("unchanged")
-def test_incidents_and_checks_refuse_what_they_do_not_know(lab: Lab) -> None:
+def test_incidents_and_checks_refuse_unknown_names(lab: Lab) -> None:
     unknown_words = raw_words.filter(
         lambda word: word not in lab.topology.names and word not in ("all", "etcd", "postgres")
     )
@@ -106,7 +106,7 @@ def test_incidents_and_checks_refuse_what_they_do_not_know(lab: Lab) -> None:
 
 
 @pytest.mark.usefixtures("unchanged")
-def test_services_refuse_strange_questions(lab: Lab) -> None:
+def test_service_clients_handle_hostile_arguments(lab: Lab) -> None:
     @hostile(raw_words, raw_words)
     def try_all(word: str, other: str) -> None:
         assert lab.etcd.get(f"/fuzz/{word}") is None

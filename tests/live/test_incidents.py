@@ -139,7 +139,7 @@ def test_node_without_power_is_stopped_and_comes_back(lab: Lab, kind: str) -> No
         came_out_as_predicted(lab, incident, before)
 
 
-def test_the_links_give_this_machine_no_addresses(lab: Lab) -> None:
+def test_bridge_ports_have_no_host_addresses(lab: Lab) -> None:
     """Chromium aborts its requests whenever an address comes or goes, as it would with each start of a node."""
     ClientNetwork(lab.topology).ensure()
     address_lines = eyes.command("ip", "-brief", "address", "show", "master", lab.topology.bridge).stdout.splitlines()
@@ -159,7 +159,7 @@ def test_crashed_postgresql_is_started_again_by_patroni(lab: Lab, kind: str) -> 
     came_out_as_predicted(lab, incident, former_lead)
 
 
-def test_replica_that_was_held_at_its_start_is_let_go(lab: Lab) -> None:
+def test_heal_releases_a_replica_held_at_startup(lab: Lab) -> None:
     """As a ``goto`` that was cut off leaves it."""
     replica = eyes.replica_of(lab)
     lab.containers.kill(replica)
@@ -181,7 +181,7 @@ def test_crashed_patroni_leaves_postgresql_writable(lab: Lab, kind: str) -> None
 
 
 @pytest.mark.parametrize("kind", ["postgres-hung"])
-def test_hung_postgres_is_suspended_and_goes_on(lab: Lab, kind: str) -> None:
+def test_hung_postgres_is_suspended_and_resumed(lab: Lab, kind: str) -> None:
     with incidents.incident(lab, kind) as incident:
         [node] = incident.nodes
         assert {state[0] for state in processes(lab, node, "postgres")} - {"Z"} == {"T"}
@@ -208,7 +208,7 @@ def test_killed_patroni_that_systemd_starts_again_keeps_the_leader_key(lab: Lab)
 
 
 @pytest.mark.parametrize("kind", ["patroni-frozen"])
-def test_frozen_patroni_alone_is_stopped(lab: Lab, kind: str) -> None:
+def test_freezing_patroni_suspends_only_patroni(lab: Lab, kind: str) -> None:
     [node] = incidents.inject(lab, kind).nodes
     assert processes(lab, node, "patroni") and all(state[0] == "T" for state in processes(lab, node, "patroni"))
     assert not any(state[0] == "T" for state in processes(lab, node, "postgres"))
@@ -398,7 +398,7 @@ def test_dead_replica_fills_the_leaders_small_disk(lab: Lab) -> None:
     is_clean(lab)
 
 
-def test_residue_left_on_purpose_is_found_and_healed(lab: Lab) -> None:
+def test_leftovers_are_detected_and_healed(lab: Lab) -> None:
     """The positive control: without it, a check that finds nothing proves nothing."""
     path = str(lab.topology.lxc_path)
     leader = lab.patroni.wait_for_leader(timeout=30)
@@ -478,7 +478,7 @@ def seconds_until_thawed(lab: Lab, node: str, timeout: float = 30) -> float:
     return time.monotonic() - start_time
 
 
-def test_of_two_at_once_one_wins_and_the_other_is_told(lab: Lab) -> None:
+def test_second_concurrent_injection_is_refused(lab: Lab) -> None:
     commands = [workshop("break", "--lab", lab.name, "replica-frozen", node) for node in (eyes.replica_of(lab),) * 2]
     results = [ended(process) for process in commands]
     assert sorted(code for code, _ in results) == [0, 1], results
@@ -528,7 +528,7 @@ def test_incident_is_undone_after_its_time(lab: Lab) -> None:
     assert seconds_until_thawed(lab, incident.nodes[0]) < 6 + 10
 
 
-def test_auto_undo_is_one_and_goes_when_there_is_nothing_to_watch(lab: Lab) -> None:
+def test_auto_undo_runs_as_one_process_and_exits_when_idle(lab: Lab) -> None:
     incident = incidents.inject(lab, "etcd-node-lost")
     before = incidents.auto_undo.pid(lab)
     assert before is not None
@@ -550,7 +550,7 @@ def test_plain_lxc_freeze_of_a_cell_is_adopted_and_undone_with_its_notebook(lab:
     assert seconds_until_thawed(lab, "e2") < 10
 
 
-def test_heal_after_everything_of_ours_was_killed(lab: Lab) -> None:
+def test_heal_works_after_all_workshop_processes_were_killed(lab: Lab) -> None:
     process = kernel(lab, "primary-frozen", "etcd-node-lost")
     auto_undo = incidents.auto_undo.pid(lab)
     assert auto_undo is not None

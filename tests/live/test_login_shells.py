@@ -52,7 +52,7 @@ def noisy(lab: Lab, request: pytest.FixtureRequest) -> Iterator[str]:
     inside(lab, NODE, "usermod -s /bin/bash root")
 
 
-def test_a_command_has_its_own_output_and_an_environment_that_nobody_changed(lab: Lab, noisy: str) -> None:
+def test_internal_command_is_unaffected_by_login_scripts(lab: Lab, noisy: str) -> None:
     script = "cat /etc/hostname; pwd; umask; echo \"${PGDATABASE-none}\"; echo 'é!' >&2"
     for user in (None, "postgres"):
         result = lab.nodes[noisy].run(script, user=user)
@@ -60,12 +60,12 @@ def test_a_command_has_its_own_output_and_an_environment_that_nobody_changed(lab
     assert lab.nodes[noisy].run("psql -XAtc 'select 1'", user="postgres", env={"A": "b"}).stdout == "1\n"
 
 
-def test_a_persons_command_has_what_the_login_sets_and_not_what_it_says(lab: Lab, noisy: str) -> None:
+def test_user_command_gets_the_login_environment_without_its_output(lab: Lab, noisy: str) -> None:
     result = lab.nodes[noisy].run('echo "$PGDATA $PGDATABASE"; pwd', user="postgres", login=True)
     assert (result.stdout, result.stderr) == ("/srv/data nowhere\n/tmp\n", "")
 
 
-def test_a_file_that_is_added_to_gets_nothing_else(lab: Lab, noisy: str) -> None:
+def test_appending_to_a_file_adds_no_login_script_output(lab: Lab, noisy: str) -> None:
     path = "/etc/patroni/notes.yml"
     lab.nodes[noisy].write(path, "scope: demo\n")
     write_on_nodes(lab, [noisy], path, "name: x", owner="root:root", mode="644", append=True)

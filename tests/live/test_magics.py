@@ -118,7 +118,7 @@ def test_lines_are_shown_while_the_command_runs(notebook: Notebook) -> None:
     assert len(output.outputs) == 1
 
 
-def test_a_failure_is_one_sentence_and_the_other_nodes_stay_visible(notebook: Notebook) -> None:
+def test_a_failure_gives_a_clear_error_and_the_other_nodes_stay_visible(notebook: Notebook) -> None:
     output = notebook.run("%%on e1 e2\n[ $(hostname) = e1 ] && echo fine || { echo 'no such key' >&2; exit 3; }")
     assert output.error is not None
     name, sentence, traceback = output.error
@@ -128,7 +128,7 @@ def test_a_failure_is_one_sentence_and_the_other_nodes_stay_visible(notebook: No
     assert "fine" in output.text
 
 
-def test_wrong_arguments_are_our_own_error(notebook: Notebook) -> None:
+def test_wrong_magic_arguments_raise_a_usage_error(notebook: Notebook) -> None:
     for code in ("%%on e9\ntrue", "%%on --bogus e1\ntrue", "%%on\ntrue", "%watch e1 --until nonsense -- date"):
         output = notebook.run(code)
         assert output.error is not None, code
@@ -141,7 +141,7 @@ def test_answers_are_typed_at_the_prompts_and_seen(notebook: Notebook) -> None:
     assert output.text.splitlines()[:3] == ["e1 Name: bob", "   Sure, bob? y", "   done: y"]
 
 
-def test_a_silent_node_costs_its_own_time_and_is_named(notebook: Notebook, lab: Lab) -> None:
+def test_unreachable_node_times_out_alone_and_is_reported(notebook: Notebook, lab: Lab) -> None:
     lab.containers.freeze("e3")
     try:
         output = notebook.run("%%on e1 e3 --timeout 5\nhostname")
@@ -195,7 +195,7 @@ def test_a_watch_leaves_one_frame_and_the_time(notebook: Notebook) -> None:
     assert ": the cluster is healthy" in output.text
 
 
-def test_a_watch_in_vain_says_what_it_saw(notebook: Notebook) -> None:
+def test_watch_timeout_reports_the_last_state(notebook: Notebook) -> None:
     output = notebook.run("%watch pg-1 --until no-leader --timeout 2 -- hostname")
     assert output.error is not None and output.error[0] == "LabError"
     assert "until there is no leader" in output.error[1] and "pg-1" in output.error[1]
@@ -206,7 +206,7 @@ def test_a_watch_gives_up_early_if_nothing_is_about_to_change(notebook: Notebook
     assert output.error is not None and "no incident or switchover is in progress" in output.error[1]
 
 
-def test_a_file_is_each_nodes_own_and_writing_it_again_changes_nothing(notebook: Notebook, lab: Lab) -> None:
+def test_file_magic_fills_fields_per_node_and_is_idempotent(notebook: Notebook, lab: Lab) -> None:
     code = "%%file /root/magic.conf etcd --mode 600\nname={{ node }} me={{ address }} first={{ addresses.e1 }}"
     assert "+name=e2" in notebook.run(code).text
     second_text = notebook.run(code).text
@@ -235,7 +235,7 @@ def test_a_file_is_written_on_the_other_nodes_while_one_is_silent(notebook: Note
     lab.nodes.run(["etcd"], "rm -f /root/magic.conf")
 
 
-def test_adding_to_a_file_of_a_silent_node_loses_nothing(notebook: Notebook, lab: Lab) -> None:
+def test_adding_to_a_file_of_an_unresponsive_node_loses_nothing(notebook: Notebook, lab: Lab) -> None:
     lab.nodes["e1"].run("echo kept >'/root/magic it'\\''s.conf'")
     lab.containers.freeze("e1")
     try:
@@ -248,14 +248,14 @@ def test_adding_to_a_file_of_a_silent_node_loses_nothing(notebook: Notebook, lab
     lab.nodes["e1"].run("rm /root/magic*.conf")
 
 
-def test_sql_comes_back_with_the_node(notebook: Notebook) -> None:
+def test_sql_result_includes_the_node(notebook: Notebook) -> None:
     output = notebook.run("%%sql postgres --as-postgres --into rows\nselect pg_is_in_recovery() as replica")
     assert output.error is None, output.error
     text = notebook.run("rows[~rows.replica].node.tolist(), list(rows.columns)").text
     assert "['node', 'replica']" in text
 
 
-def test_a_refused_statement_is_one_sentence_or_the_lesson(notebook: Notebook) -> None:
+def test_failed_statement_raises_unless_failure_is_expected(notebook: Notebook) -> None:
     write = "create table magic(a int)"
     output = notebook.run(f"%%sql replicas --as-postgres\n{write}")
     assert output.error is not None and output.error[1].startswith("The statement failed")
@@ -265,7 +265,7 @@ def test_a_refused_statement_is_one_sentence_or_the_lesson(notebook: Notebook) -
     assert output.error is not None and output.error[0] == "CommandSucceededError"
 
 
-def test_a_node_that_freezes_under_a_statement_is_named_within_the_bound(notebook: Notebook, lab: Lab) -> None:
+def test_a_node_that_freezes_under_a_statement_is_reported_within_the_bound(notebook: Notebook, lab: Lab) -> None:
     cluster_lab.ensure_app(lab)
 
     def asleep() -> bool:
@@ -301,7 +301,7 @@ def test_help_of_a_magic_lists_its_options(notebook: Notebook) -> None:
     assert "--expect-failure" in reply["content"]["data"]["text/plain"]
 
 
-def test_a_chapter_done_already_is_told_and_its_lab_is_open(notebook: Notebook, lab: Lab) -> None:
+def test_completed_chapter_prints_a_notice_and_opens_the_lab(notebook: Notebook, lab: Lab) -> None:
     output = notebook.run("%chapter 03")
     assert output.error is not None and output.error[0] == "WrongStateError"
     assert "goto 03" in output.error[1]
@@ -388,7 +388,7 @@ def test_a_wrong_state_is_caught_by_its_check(lab: Lab, node: str, spoil: str, m
     wait_until(lambda: run_check(lab, check).passed, goal=f"{check} to pass again", timeout=60, every=1)
 
 
-def test_a_second_lab_that_is_half_gone_is_caught(lab: Lab) -> None:
+def test_check_detects_a_partly_removed_scratch_lab(lab: Lab) -> None:
     assert run_check(lab, "02.scratch-gone").passed
     scratch = LabPaths(scratch_lab_name(lab.name))
     assert not scratch.root.exists()

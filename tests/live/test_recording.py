@@ -75,7 +75,7 @@ def wait_for_commits(session: recording.Session, count: int = 20, since: float =
     )
 
 
-def test_steady_cluster_is_seen_as_it_is_and_loses_nothing(lab: Lab) -> None:
+def test_recording_of_a_steady_cluster_shows_no_loss(lab: Lab) -> None:
     with recording.Session(lab, "steady").start() as session:
         wait_for_commits(session, 60)
     history = session.recording
@@ -158,7 +158,7 @@ def test_frozen_etcd_node_neither_ends_the_watch_nor_hides_a_switchover(lab: Lab
     assert change.via != event.via
 
 
-def test_silent_node_does_not_delay_the_others(lab: Lab) -> None:
+def test_unresponsive_node_does_not_delay_the_others(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
     silent, other = others(lab, leader)
     with recording.Session(lab, "silent").start() as session:
@@ -216,7 +216,7 @@ def test_outage_of_a_leader_that_stops_counts_from_the_injection(lab: Lab, kind:
     assert (outage.old_leader, outage.new_leader) == (leader, new[0].node)
 
 
-def test_start_that_fails_leaves_the_lab_free_to_record(lab: Lab) -> None:
+def test_failed_start_releases_the_recording_lock(lab: Lab) -> None:
     with pytest.raises(UnknownNodeError):
         recording.Session(
             lab, "failed", [recording.ClientSpec(own_network=True), recording.ClientSpec("pg-99")]
@@ -225,7 +225,7 @@ def test_start_that_fails_leaves_the_lab_free_to_record(lab: Lab) -> None:
     recording.Session(lab, "after", []).start().stop()
 
 
-def test_second_recording_is_told_that_one_is_under_way(lab: Lab) -> None:
+def test_second_concurrent_recording_is_refused(lab: Lab) -> None:
     with recording.Session(lab, "first", []).start(), pytest.raises(BusyError, match=lab.name):
         recording.Session(lab, "second", []).start()
     recording.Session(lab, "third", []).start().stop()
@@ -295,7 +295,7 @@ def test_an_independent_recount_agrees_on_every_recording_made_here(lab: Lab) ->
     assert comparisons, "nothing was recorded before"
 
 
-def test_a_recording_ends_before_the_lab_is_put_elsewhere_and_calls_nothing_lost(lab: Lab) -> None:
+def test_recording_ends_before_goto_and_reports_no_lost_commits(lab: Lab) -> None:
     session = recording.Session(lab, "moved").start()
     client = session.clients[0].name
     wait_until(lambda: len(acknowledged(session, client)) > 5, goal="some commits", timeout=30)

@@ -80,7 +80,7 @@ def test_wrong_password_is_found_wherever_postgresql_logs_it(lab: Lab, settings:
     lab.patroni.wait_for_healthy(timeout=60)
 
 
-def test_log_without_times_is_said_to_be_unreadable(lab: Lab) -> None:
+def test_log_without_times_is_reported_as_unreadable(lab: Lab) -> None:
     node = eyes.replica_of(lab)
     with edited(lab, node, WRONG_PASSWORD, *parameters(log_line_prefix="[%p] ")):
         assert "can't be read" in problem_with(lab, node, "log_line_prefix").text

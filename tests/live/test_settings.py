@@ -34,7 +34,7 @@ def lab() -> Iterator[Lab]:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="the list of users is replaced for a command")
 @pytest.mark.parametrize("locale", LOCALES)
-def test_a_days_work_is_done_whatever_is_set(lab: Lab, tmp_path: Path, locale: str) -> None:
+def test_main_commands_work_with_hostile_user_settings(lab: Lab, tmp_path: Path, locale: str) -> None:
     setting = together(name for name in SETTINGS if name == locale or name not in LOCALES)
     home, directory = tmp_path / "home", tmp_path / "here"
     setting.arrange(home, directory)

@@ -110,7 +110,7 @@ def test_chapter(course: Course, file: ChapterFile) -> None:
         course.built[file.number] = changes(before, portrait_of(course.lab.name))
 
 
-def test_the_cells_that_build_do_what_their_whole_chapters_do(course: Course) -> None:
+def test_build_cells_reach_the_same_state_as_the_whole_chapter(course: Course) -> None:
     """``goto`` executes them alone."""
     if not course.built:
         pytest.skip("no chapter of this shard builds anything")
@@ -184,11 +184,11 @@ def book(course: Course, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return build_book([course.output], tmp_path_factory.mktemp("reading") / "book", edition=EDITION).directory
 
 
-def test_the_book_of_this_run_is_whole_and_fetches_nothing(book: Path) -> None:
+def test_book_of_this_run_is_complete_and_self_contained(book: Path) -> None:
     assert broken(book) == []
 
 
-def test_pages_of_this_run_have_no_serious_barrier_and_fit_a_phone(course: Course, book: Path) -> None:
+def test_book_pages_are_accessible_and_fit_a_phone(course: Course, book: Path) -> None:
     names = [record.name for record in course.records if record.number in ("04", "07")]
     if not names:
         pytest.skip("chapters 04 and 07 belong to another shard")

@@ -98,7 +98,7 @@ def test_simulate_installs_only_its_own_packages(options: list[str], clone: Path
     assert (clone / ".venv" / "packages.txt").read_text() == "no simulator package\n"
 
 
-def test_a_file_that_goes_while_those_of_root_are_looked_for_ends_nothing(clone: Path) -> None:
+def test_bootstrap_tolerates_a_file_vanishing_during_find(clone: Path) -> None:
     """Another ./workshop is at work in the same clone, say: find then ends with 1."""
     tools = clone.parent / "tools"
     tools.mkdir()
@@ -109,7 +109,7 @@ def test_a_file_that_goes_while_those_of_root_are_looked_for_ends_nothing(clone:
     assert "is not a Python from 3.11 to 3.14" in result.stderr
 
 
-def test_what_only_tells_something_installs_nothing(clone: Path) -> None:
+def test_informational_commands_install_nothing(clone: Path) -> None:
     before = set(clone.rglob("*"))
     link = clone.parent / "bin-workshop"
     link.symlink_to(clone / "workshop")
@@ -124,7 +124,7 @@ def test_what_only_tells_something_installs_nothing(clone: Path) -> None:
 
 
 @pytest.mark.parametrize("module", ["lifecycle.doctor", "lifecycle.python_packages"])
-def test_what_runs_before_the_environment_needs_pythons_own_library_alone(module: str) -> None:
+def test_code_run_before_installation_needs_only_the_standard_library(module: str) -> None:
     subprocess.run([sys.executable, "-S", "-c", f"import labhelpers.{module}"], cwd=ROOT, check=True)
 
 
@@ -177,9 +177,7 @@ def test_a_killed_set_up_leaves_its_lock_free(clone: Path) -> None:
         ({"PIP_CONSTRAINT": "/etc/constraints.txt", "PIP_DRY_RUN": "1"}, ""),
     ],
 )
-def test_pip_keeps_the_sites_way_and_nothing_else_that_was_set(
-    variables: dict[str, str], file: str, tmp_path: Path
-) -> None:
+def test_pip_inherits_only_index_and_network_settings(variables: dict[str, str], file: str, tmp_path: Path) -> None:
     (tmp_path / ".config/pip").mkdir(parents=True)
     (tmp_path / ".config/pip/pip.conf").write_text(
         f"[global]\nindex-url = https://site.example/simple\ncert = /etc/site.pem\n{file}\n"
@@ -270,7 +268,7 @@ def site_install(package: str, home: Path, **variables: str) -> subprocess.Compl
     )
 
 
-def test_packages_come_from_the_sites_index_and_nobody_reads_its_password(index: Index, tmp_path: Path) -> None:
+def test_site_index_is_used_without_exposing_its_password(index: Index, tmp_path: Path) -> None:
     """uv reads none of pip's files."""
     (tmp_path / ".config/pip").mkdir(parents=True)
     (tmp_path / ".config/pip/pip.conf").write_text(f"[global]\nindex-url = {index.address}\nretries = 0\n")
@@ -282,7 +280,7 @@ def test_packages_come_from_the_sites_index_and_nobody_reads_its_password(index:
     assert "s3cret" not in result.stdout + result.stderr + failure.stdout + failure.stderr
 
 
-def test_pip_installs_what_uv_does_not_find_its_way_to(wheel: Path, tmp_path: Path) -> None:
+def test_install_falls_back_to_pip_when_uv_fails(wheel: Path, tmp_path: Path) -> None:
     """A directory that is not there stops uv, and is ignored by pip."""
     links = f"{tmp_path / 'absent'} {wheel.parent}"
     result = site_install("demo==1", tmp_path, PIP_NO_INDEX="yes", PIP_FIND_LINKS=links)

@@ -143,7 +143,7 @@ def test_failure_stops_its_notebook_and_what_builds_upon_it_and_nothing_else(tmp
     assert not record.passed
 
 
-def test_report_is_whole_and_needs_no_other_file(tmp_path: Path) -> None:
+def test_report_is_complete_and_self_contained(tmp_path: Path) -> None:
     metadata = {"kind": "outage", "name": "freeze", "seconds": 31.8, "phases": [["lease", 28.5]]}
     source = f'from IPython.display import display\ndisplay("x", metadata={{"workshop": {metadata!r}}})'
     check = 'display("y", metadata={"workshop": {"kind": "check", "name": "05.leader", "passed": True}})'
@@ -181,7 +181,7 @@ def test_parameters_reach_the_chapters_that_have_them(tmp_path: Path) -> None:
         run(tmp_path, tmp_path / "out", parameters={"ttl": 120})
 
 
-def test_a_chapter_that_was_not_generated_is_named_before_anything_runs(tmp_path: Path) -> None:
+def test_a_chapter_that_was_not_generated_is_reported_before_anything_runs(tmp_path: Path) -> None:
     add_chapter(tmp_path, "00_first", "1")
     with pytest.raises(NotebooksMissingError, match=r"en/00_first\.ipynb"):
         runner.run_batch(
@@ -205,7 +205,7 @@ def test_a_dead_kernel_is_a_failure_with_its_cell(tmp_path: Path) -> None:
     )
 
 
-def test_a_kernel_that_is_slow_to_tidy_up_ends_in_silence(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_slow_kernel_shutdown_prints_nothing(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """On a busy machine it has answered the last request, but not left it, when it is asked to end."""
     slow = """
         import time
@@ -266,7 +266,7 @@ def test_batch_kernels_listen_on_no_port_and_leave_no_socket(tmp_path: Path) -> 
     assert not Path(text.split("SOCKETS=")[1].strip()).parent.exists()
 
 
-def test_sockets_of_a_killed_batch_are_swept_and_a_living_ones_are_not() -> None:
+def test_only_sockets_of_dead_batches_are_removed() -> None:
     script = (
         "from labhelpers.course.execution.kernels import batch_kernel_manager as m; "
         "k = m()(); print(k._sockets, flush=True)"
@@ -357,7 +357,7 @@ def test_after_a_failure_a_chapter_with_a_checkpoint_runs_and_the_report_says_wh
     assert "Patroni 4.0.6" in page and "ValueError: no" in page
 
 
-def test_what_passed_before_it_was_cut_off_is_not_run_again(tmp_path: Path) -> None:
+def test_resume_skips_chapters_that_passed(tmp_path: Path) -> None:
     add_chapter(tmp_path, "00_first", f"open({str(tmp_path / 'ran')!r}, 'a').write('first ')")
     add_chapter(tmp_path, "01_second", f"open({str(tmp_path / 'ran')!r}, 'a').write('second ')")
     whole = run(tmp_path, tmp_path / "out")
@@ -372,7 +372,7 @@ def test_what_passed_before_it_was_cut_off_is_not_run_again(tmp_path: Path) -> N
     assert resumed_run.started_at == whole.started_at
 
 
-def test_a_chart_is_drawn_in_the_report_by_the_one_plotly_in_it(tmp_path: Path) -> None:
+def test_report_embeds_plotly_once_for_its_charts(tmp_path: Path) -> None:
     figure = f"""
     import sys
     sys.path.insert(0, {str(Path(__file__).parents[2])!r})
@@ -395,7 +395,7 @@ def test_a_chart_is_drawn_in_the_report_by_the_one_plotly_in_it(tmp_path: Path) 
     assert "<script src" not in page and "<link" not in page
 
 
-def test_a_misspelt_magic_fails_with_its_sentence(tmp_path: Path) -> None:
+def test_misspelt_magic_fails_with_a_clear_error(tmp_path: Path) -> None:
     add_chapter(tmp_path, "00_first", "%%no_such_magic\nx")
     [chapter] = run(tmp_path, tmp_path / "out").chapters
     assert chapter.outcome == "failed"

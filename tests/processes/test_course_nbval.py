@@ -47,7 +47,7 @@ def test_a_sound_notebook_passes_over_private_sockets(tmp_path: Path) -> None:
     assert "1 passed" in result.stdout
 
 
-def test_the_last_version_of_an_output_is_held_against_the_prose(tmp_path: Path) -> None:
+def test_final_cell_output_is_checked_against_expectations(tmp_path: Path) -> None:
     cells = [f"display({old!r}, display_id=True).update({new!r})" for old, new in (("2", "0"), ("0", "2"))]
     result = nbval(tmp_path, "print(0)", *cells, expect=["0"])
     assert "1 failed, 2 passed" in result.stdout, result.stdout
@@ -70,7 +70,7 @@ def test_a_wrong_command_fails(tmp_path: Path, magic: str) -> None:
         ("03", (), ["07"], False),
     ],
 )
-def test_a_notebook_goes_on_only_after_what_it_builds_upon(
+def test_notebook_runs_only_after_its_prerequisites(
     chapter: str, needed: tuple[str, ...], done: list[str], goes_on: bool
 ) -> None:
     assert follows(chapter, needed, done) == goes_on

@@ -53,7 +53,7 @@ def test_a_child_process_inherits_nothing_that_changes_what_it_does(name: str, m
     assert environment.for_python().get(name) == {**environment.C_LOCALE, **environment.PYTHON}.get(name)
 
 
-def test_the_sites_way_out_and_our_own_variables_go_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_child_inherits_proxy_and_workshop_variables(monkeypatch: pytest.MonkeyPatch) -> None:
     lab_variables = {
         "https_proxy": "http://proxy:3128",
         "no_proxy": "localhost",
@@ -65,7 +65,7 @@ def test_the_sites_way_out_and_our_own_variables_go_on(monkeypatch: pytest.Monke
     assert lab_variables.items() <= environment.for_child().items()
 
 
-def test_the_nodes_are_asked_past_the_sites_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_requests_to_nodes_bypass_the_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
     """``curl http://10.0.3.201:8008`` in a cell or in JupyterLab's terminal."""
     for name, value in SETTINGS["proxy"].environ.items():
         monkeypatch.setenv(name, value)
@@ -93,7 +93,7 @@ def test_a_command_of_root_depends_neither_on_the_umask_nor_on_a_directory_that_
     assert result.stdout.split() == ["/", "0022"], result.stderr
 
 
-def test_a_cells_script_begins_as_it_is_written(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cell_script_ignores_bash_env_and_cdpath(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """``BASH_ENV=~/.bashrc``, which greets and goes to a directory."""
     (tmp_path / "bashrc").write_text("echo Welcome; cd /\n")
     (tmp_path / "here" / "tmp").mkdir(parents=True)
@@ -104,7 +104,7 @@ def test_a_cells_script_begins_as_it_is_written(tmp_path: Path, monkeypatch: pyt
     assert result.stdout == f"{tmp_path}/here/tmp\n"
 
 
-def test_a_kernel_keeps_what_is_the_persons_own(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_kernel_inherits_user_variables_but_not_tool_settings(monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in HOSTILE.items():
         monkeypatch.setenv(name, value)
     monkeypatch.setenv("EDITOR", "ed")
@@ -114,7 +114,7 @@ def test_a_kernel_keeps_what_is_the_persons_own(monkeypatch: pytest.MonkeyPatch)
     assert not {"PYTHONPATH", "PYTHONHOME", "PYTHONSTARTUP"} & kernel.keys()
 
 
-def test_the_nodes_connections_read_no_file_of_a_person_and_run_none_of_its_commands(hostile_home: Path) -> None:
+def test_node_connections_ignore_the_users_configuration_files(hostile_home: Path) -> None:
     from fabric import Connection
 
     connection = Connection("10.0.3.11", user="root", config=environment.fabric_config())
@@ -144,7 +144,7 @@ def test_libpq_gets_the_labs_settings_whatever_is_set(monkeypatch: pytest.Monkey
     assert not defaults["options"] and not defaults["require_auth"] and defaults["host"] == b"pg-1"
 
 
-def test_root_imports_nothing_from_the_directory_where_a_person_stands(tmp_path: Path) -> None:
+def test_root_imports_nothing_from_the_working_directory(tmp_path: Path) -> None:
     user_directory = tmp_path / "theirs"
     (user_directory / "labhelpers").mkdir(parents=True)
     for file in ("labhelpers/__init__.py", "random.py", "json.py", "sitecustomize.py"):
@@ -168,7 +168,7 @@ def test_root_imports_nothing_from_the_directory_where_a_person_stands(tmp_path:
     assert not (tmp_path / "imported").exists()
 
 
-def test_nor_does_the_playbooks_own_python(tmp_path: Path) -> None:
+def test_playbook_python_imports_nothing_from_the_working_directory(tmp_path: Path) -> None:
     """``sudo ansible-playbook …/teardown.yml``, typed in a directory of somebody else's."""
     SETTINGS["python"].arrange(tmp_path, tmp_path / "here")
     snapshots_directory = tmp_path / "labs" / "test-x" / "snapshots"
@@ -187,7 +187,7 @@ def test_nor_does_the_playbooks_own_python(tmp_path: Path) -> None:
     assert not snapshots_directory.exists() and not (tmp_path / "imported").exists()
 
 
-def test_the_workshops_python_takes_no_module_of_a_persons_path(tmp_path: Path) -> None:
+def test_workshop_ignores_the_users_pythonpath(tmp_path: Path) -> None:
     """``PYTHONPATH`` as ROS and others leave it in ``~/.bashrc``: an older package there would go before ours."""
     (tmp_path / "click.py").write_text("raise SystemExit('theirs')\n")
     script = (ROOT / "workshop").read_text()
@@ -205,7 +205,7 @@ def test_the_workshops_python_takes_no_module_of_a_persons_path(tmp_path: Path) 
     assert "click.core.Group" in result.stdout, result.stderr
 
 
-def test_ansible_lets_ssh_read_no_file_of_a_person_or_of_the_machine() -> None:
+def test_ansible_ignores_user_and_system_ssh_config() -> None:
     """``ssh -v`` names each that it reads."""
     arguments = re.search(r"ansible_ssh_common_args: (.*)", INVENTORY.read_text())
     assert arguments
@@ -219,7 +219,7 @@ def test_ansible_lets_ssh_read_no_file_of_a_person_or_of_the_machine() -> None:
     assert "Reading configuration data" not in result.stderr
 
 
-def test_a_directory_of_the_same_name_would_be_imported_without_our_care(tmp_path: Path) -> None:
+def test_plain_python_imports_from_the_working_directory(tmp_path: Path) -> None:
     """The test above can fail: plain ``python -m`` does import it."""
     (tmp_path / "random.py").write_text("print('theirs')\n")
     plain = subprocess.run(
@@ -245,7 +245,7 @@ def ours_followed_by(tmp_path: Path, theirs: str) -> Path:
     return config
 
 
-def test_a_persons_host_star_after_the_labs_lines_changes_nothing(tmp_path: Path) -> None:
+def test_users_wildcard_ssh_host_does_not_override_the_lab_config(tmp_path: Path) -> None:
     config = ours_followed_by(
         tmp_path, "Host *\n  Port 2222\n  ProxyJump 192.0.2.1\n  HostName 192.0.2.2\n  ControlPath /tmp/c\n"
     )
@@ -261,7 +261,7 @@ def test_a_persons_host_star_after_the_labs_lines_changes_nothing(tmp_path: Path
     assert command.get("proxycommand", "none") == "none"
 
 
-def test_the_terminals_ssh_reads_a_persons_file_for_other_hosts_only(tmp_path: Path) -> None:
+def test_terminal_ssh_uses_the_users_config_only_for_other_hosts(tmp_path: Path) -> None:
     marker = tmp_path / "ran"
     user_directory = tmp_path / "theirs"
     user_directory.write_text(f'Match exec "touch {marker}"\n  Port 2222\nMatch final all\n  ProxyCommand false\n')
@@ -308,7 +308,7 @@ LOCALES: dict[str, dict[str, str]] = {
 
 @pytest.mark.parametrize("locale", LOCALES)
 @pytest.mark.parametrize("command", ["status", "doctor", "break", "snapshots", "nonsense"])
-def test_a_command_speaks_in_any_locale(locale: str, command: str) -> None:
+def test_command_prints_output_in_any_locale(locale: str, command: str) -> None:
     environ = {**os.environ, "WORKSHOP_LANGUAGE": "fr", **LOCALES[locale]}
     result = subprocess.run(
         [sys.executable, "-m", "labhelpers.cli", command],
@@ -322,7 +322,7 @@ def test_a_command_speaks_in_any_locale(locale: str, command: str) -> None:
     assert result.stdout + result.stderr
 
 
-def test_a_stream_that_knows_few_letters_gets_question_marks_and_no_error() -> None:
+def test_unencodable_characters_are_printed_as_question_marks() -> None:
     script = "from labhelpers.cli.main import configure_output_encoding as f; f(); print('état → ✓')"
     environ = {**os.environ, "PYTHONIOENCODING": "latin-1"}
     result = subprocess.run([sys.executable, "-c", script], env=environ, capture_output=True, timeout=60, check=True)
@@ -345,7 +345,7 @@ def test_a_recording_without_a_commit_says_so() -> None:
     assert without_commit(Recording()) is None
 
 
-def test_a_batch_runs_without_a_persons_ipython_profile(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_batch_runs_without_a_users_ipython_profile(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     import nbformat
 
     profile = tmp_path / ".ipython" / "profile_default"
@@ -382,7 +382,7 @@ def calls_in(file: Path) -> Iterator[tuple[str, ast.Call]]:
             yield ast.unparse(node.func), node
 
 
-def test_every_process_and_http_client_says_what_it_inherits() -> None:
+def test_every_process_and_http_client_sets_its_environment_explicitly() -> None:
     package = ROOT / "labhelpers"
     files = [file for file in package.rglob("*.py") if not str(file.relative_to(package)).startswith(CLEAN_ALREADY)]
     calls = [(file, call, name) for file in files for name, call in calls_in(file) if name in HAS_TO_SAY]

@@ -38,7 +38,7 @@ def outcomes(runner: Runner, job: str) -> list[str]:
     return sorted(case.outcome for case in runner.cases[job])
 
 
-def test_counts_add_up_and_each_failure_is_named(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_counts_add_up_and_each_failure_is_reported(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     bad = "import pytest\ndef test_c(): assert 0, 'not four'\ndef test_d(): pytest.skip()\ndef test_e(nothing): pass"
     runner = run_jobs(tmp_path, {"good": "def test_a(): pass\ndef test_b(): pass", "bad": bad})
     assert not runner.passed
@@ -57,14 +57,14 @@ def test_counts_add_up_and_each_failure_is_named(tmp_path: Path, capfd: pytest.C
         "import pytest\ndef test_a(): pass\ndef test_b(): pytest.exit('no', 3)",
     ],
 )
-def test_a_job_that_does_not_end_in_order_has_failed_and_the_next_one_runs(tmp_path: Path, code: str) -> None:
+def test_job_that_exits_abnormally_fails_and_the_next_one_runs(tmp_path: Path, code: str) -> None:
     runner = run_jobs(tmp_path, {"odd": code, "then": "def test_a(): pass"})
     assert "odd: pytest ended with status" in runner.summary()
     assert outcomes(runner, "then") == ["passed"]
     assert not runner.passed
 
 
-def test_a_child_that_stays_behind_with_the_output_is_not_waited_for(tmp_path: Path) -> None:
+def test_runner_does_not_wait_for_an_orphan_holding_stdout(tmp_path: Path) -> None:
     with closing(socket.create_server(("127.0.0.1", 0))) as server:  # the child lives until this is closed
         stay = f"import select, socket; select.select([socket.create_connection({server.getsockname()})], [], [], 60)"
         start = f"atexit.register(subprocess.Popen, [sys.executable, '-c', {stay!r}])"
@@ -73,7 +73,7 @@ def test_a_child_that_stays_behind_with_the_output_is_not_waited_for(tmp_path: P
 
 
 @pytest.mark.parametrize("options", [(), ("-p", "xdist", *XDIST)], ids=["alone", "xdist"])
-def test_a_test_that_hangs_is_named_with_its_line_and_the_others_run(
+def test_a_test_that_hangs_is_reported_with_its_line_and_the_others_run(
     tmp_path: Path, options: tuple[str, ...], capfd: pytest.CaptureFixture[str]
 ) -> None:
     code = "import pytest, signal\n@pytest.mark.timeout(1)\ndef test_hangs():\n    signal.pause()\ndef test_b(): pass"
@@ -83,7 +83,7 @@ def test_a_test_that_hangs_is_named_with_its_line_and_the_others_run(
     assert "test_hung.py:4: in test_hangs" in capfd.readouterr().out
 
 
-def test_a_job_may_have_nothing_of_a_selection_but_not_all_of_them(tmp_path: Path) -> None:
+def test_selection_fails_only_if_it_matches_no_test_in_any_job(tmp_path: Path) -> None:
     code_by_job = {"one": "def test_a(): pass", "other": "def test_b(): pass"}
     assert run_jobs(tmp_path, code_by_job, "-k", "test_b").passed
     assert not run_jobs(tmp_path, code_by_job, "-k", "nothing").passed
@@ -144,7 +144,7 @@ def test_a_person_creates_a_lab_meanwhile():
 def test_a_name_that_is_taken_gets_a_number():
     assert labs.session_lab("test-mine") == labs.session_lab("test-mine") == "test-mine-2"
 
-def test_a_persons_lab_is_not_claimed():
+def test_users_lab_is_not_claimed_by_the_tests():
     with pytest.raises(pytest.fail.Exception, match="would destroy it"):
         labs.claim("test-mine")
 

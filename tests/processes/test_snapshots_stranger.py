@@ -62,7 +62,7 @@ def is_untouched(lab: Path) -> bool:
 # --- nothing is read through a link -----------------------------------------------------------------------------------
 
 
-def test_the_key_of_this_machine_does_not_become_the_nodes(lab: Path, secret: Path) -> None:
+def test_snapshot_does_not_copy_host_keys_through_a_symlink(lab: Path, secret: Path) -> None:
     """``mv /etc/ssh /etc/ssh.real; ln -s HOST-DIR /etc/ssh`` in a node, then ``snapshot``."""
     upper = disk(lab, NODE)
     (upper / "etc").mkdir()
@@ -84,7 +84,7 @@ def test_a_layer_whose_node_is_a_link_is_refused(lab: Path, secret: Path) -> Non
     assert is_untouched(lab)
 
 
-def test_keys_that_are_let_in_are_not_read_through_a_link(lab: Path, secret: Path) -> None:
+def test_authorized_keys_are_not_read_through_a_symlink(lab: Path, secret: Path) -> None:
     """The lab's own key would be seen in this machine's file, and the node would not get it."""
     ssh = lab / "snapshots" / "layers" / "bbbbbbbb" / NODE / "root" / ".ssh"
     (ssh / "authorized_keys").unlink()
@@ -95,7 +95,7 @@ def test_keys_that_are_let_in_are_not_read_through_a_link(lab: Path, secret: Pat
     assert authorized_keys == "ssh-ed25519 AAAA lab\n"
 
 
-def test_a_look_at_the_nodes_reads_nothing_through_a_link(lab: Path, secret: Path) -> None:
+def test_node_scan_does_not_follow_symlinks(lab: Path, secret: Path) -> None:
     upper, root = disk(lab, NODE), lab / "nodes" / NODE / "root"
     (upper / "etc").symlink_to(secret)
     (root / "var").mkdir()
@@ -157,7 +157,7 @@ def test_what_the_overlay_hides_is_not_shown(tmp_path: Path, hidden_by: str) -> 
     [None, [], {"../../x": "s"}, {"a/b": "s"}, {"": "s"}, {"app": None}, {"app": ["s"]}, {"app": "two\nlines"},
      {"app": ""}, {"app": "x" * 5000}],
 )  # fmt: skip
-def test_secrets_that_are_none_change_nothing(lab: Path, secrets: object) -> None:
+def test_invalid_secrets_change_nothing(lab: Path, secrets: object) -> None:
     before = contents(lab / "current")
     status, _, message = go(lab, secrets=secrets)
     assert status == 1
@@ -184,7 +184,7 @@ def test_an_emptied_public_key_is_no_problem(lab: Path) -> None:
 
 @pytest.mark.parametrize("content", [b"", b"\xff\xfe\x00", b"-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n", b"x" * 9000])
 @pytest.mark.parametrize("where", [f"snapshots/disks/{OLD}/{{}}", "snapshots/layers/bbbbbbbb/{}"])
-def test_for_a_key_that_is_none_the_node_gets_the_labs(lab: Path, content: bytes, where: str) -> None:
+def test_invalid_host_key_is_replaced_by_the_labs(lab: Path, content: bytes, where: str) -> None:
     """Saved, or gone to: nobody could log in there otherwise."""
     key_in(lab / where.format(NODE), content)
     status, _, message = go(lab, **(SNAPSHOT if OLD in where else {}))
@@ -196,7 +196,7 @@ def test_for_a_key_that_is_none_the_node_gets_the_labs(lab: Path, content: bytes
 
 
 @pytest.mark.parametrize("file", ["keys/id_ed25519.pub", "resolv.conf"])
-def test_a_file_that_the_lab_lacks_is_told_before_anything_changes(lab: Path, file: str) -> None:
+def test_missing_lab_file_is_reported_before_any_change(lab: Path, file: str) -> None:
     (lab / "snapshots" / "layers" / "bbbbbbbb" / NODE / "root" / ".ssh" / "authorized_keys").unlink()
     (lab / file).unlink()
     status, _, message = go(lab)
@@ -222,7 +222,7 @@ def bottomless(lab: Path) -> Iterator[None]:
     subprocess.run(["rm", "-rf", str(lab)], check=True)  # pytest could not remove it
 
 
-def test_directories_to_any_depth_stop_no_command(lab: Path, bottomless: None) -> None:
+def test_deeply_nested_directories_break_no_command(lab: Path, bottomless: None) -> None:
     assert go(lab, **SNAPSHOT)[0] == run(lab, "sizes")[0] == 0
     assert go(lab, "00000003", new_layers={})[0] == run(lab, "collect")[0] == 0
     assert not disk(lab, NODE).exists()

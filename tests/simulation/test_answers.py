@@ -35,7 +35,7 @@ REGENERATE_HINT = "make the table again: python -m labhelpers.incidents.precompu
 
 
 @pytest.mark.parametrize("every", [40, pytest.param(1, marks=pytest.mark.long)])
-def test_the_table_says_what_the_simulation_says(every: int) -> None:
+def test_precomputed_predictions_match_the_simulation(every: int) -> None:
     table, queries = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), precompute.questions()
     if table is None:
         pytest.skip("the table is that of the lock's Patroni, and no other uses it")
@@ -44,20 +44,20 @@ def test_the_table_says_what_the_simulation_says(every: int) -> None:
         assert decode(json.dumps(table[key]), Prediction) == answer(queries[key].text, RUNS), REGENERATE_HINT
 
 
-def test_one_answer_serves_whoever_leads() -> None:
+def test_prediction_is_reused_whichever_member_leads() -> None:
     first = healthy(MEMBERS, ETCD_MEMBERS).ask(FROZEN)
     last = healthy(MEMBERS[::-1], ETCD_MEMBERS).ask(Fault("freeze", ("pg-3",)))
     assert first and last and first.text == last.text
     assert (set(predict(first).leaders), set(predict(last).leaders)) == ({"pg-2", "pg-3"}, {"pg-1", "pg-2"})
 
 
-def test_no_password_is_in_a_question() -> None:
+def test_prediction_request_contains_no_password() -> None:
     config = {"postgresql": {"parameters": {"archive_command": "sesame"}, "pg_hba": ["ldapbindpasswd=sesame"]}}
     question = healthy(MEMBERS, ETCD_MEMBERS, Settings.from_config(config)).ask(FROZEN)
     assert question and "sesame" not in question.text
 
 
-def test_a_failure_is_said_and_the_next_question_is_answered() -> None:
+def test_failed_prediction_is_reported_and_the_next_one_works() -> None:
     sound = healthy(MEMBERS, ETCD_MEMBERS).ask(FROZEN)
     assert sound is not None
     failed, after = (decode(result, Prediction) for result in simulated([(SimQuery("[", ()), 1), (sound, 1)]))
@@ -66,7 +66,7 @@ def test_a_failure_is_said_and_the_next_question_is_answered() -> None:
 
 
 @pytest.mark.parametrize("name", ["primary-frozen", "postgres-hung", "dcs-lost"])
-def test_break_and_simulate_say_the_same(name: str, engine: Engine, tmp_path: Path) -> None:
+def test_break_and_simulate_predict_the_same_outcome(name: str, engine: Engine, tmp_path: Path) -> None:
     prediction = engine.inject(name).prediction
     file = tmp_path / "settings.yml"
     file.write_text(json.dumps({"ttl": 30, **DEBIANS.written}), encoding="utf-8")

@@ -69,7 +69,7 @@ CASES = (
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.what)
-def test_decision(case: Case) -> None:
+def test_prediction_has_the_expected_outcome_leaders_and_duration(case: Case) -> None:
     cluster = SimulatedCluster({"pg-1": {}, "pg-2": {}, "pg-3": case.third or {}}, ETCD_MEMBERS, case.settings)
     prediction = predict(cluster, case.faults, InitialState("pg-1"), RUNS)
     assert prediction.shares == {case.kind: 1.0}

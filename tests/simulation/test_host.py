@@ -32,7 +32,7 @@ def test_nothing_of_patroni_is_imported_before_the_first_run() -> None:
     assert printed_by(script) == "[]\n"
 
 
-def test_it_needs_nothing_that_only_some_machines_have() -> None:
+def test_simulator_needs_no_platform_specific_module() -> None:
     """Not on Windows, or not in a browser."""
     script = (
         "import sys\n"
@@ -45,7 +45,7 @@ def test_it_needs_nothing_that_only_some_machines_have() -> None:
     assert printed_by(script) == "another\n"
 
 
-def test_patroni_itself_stays_as_it_is() -> None:
+def test_simulation_does_not_modify_patroni() -> None:
     """Its settings are read in the same process, and urllib3 is everybody's."""
     import patroni.config
     import urllib3.util.connection as connections
@@ -81,7 +81,7 @@ def test_a_configuration_that_names_files_scripts_and_devices_touches_none(tmp_p
     assert list(tmp_path.iterdir()) == [script]
 
 
-def test_the_environment_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulation_ignores_environment_variables(monkeypatch: pytest.MonkeyPatch) -> None:
     trace = simulate(CLUSTER, FROZEN, InitialState("pg-1"))
     monkeypatch.setenv("PATRONI_NAME", "somebody-else")
     monkeypatch.setenv("PATRONI_ETCD3_HOSTS", "'10.0.0.1:2379'")

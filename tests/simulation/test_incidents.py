@@ -22,7 +22,7 @@ def predicted(engine: Engine, name: str) -> Prediction:
 
 
 @pytest.mark.parametrize(("restart", "mechanism"), [("no", "two-leaders"), ("always", "none"), ("on-failure", "none")])
-def test_a_killed_patroni_that_systemd_starts_again_is_no_loss(
+def test_patroni_restarted_by_systemd_causes_no_outage(
     restart: str, mechanism: str, engine: Engine, driver: ScriptedDriver
 ) -> None:
     driver.nodes.answers["pg-1"] = restart
@@ -104,7 +104,7 @@ def test_the_prediction_is_in_the_journal(engine: Engine) -> None:
     ],
     ids=str,
 )
-def test_a_replica_with_a_flaw_is_not_promoted(flaw: dict[str, Any], engine: Engine, driver: ScriptedDriver) -> None:
+def test_ineligible_replica_is_not_promoted(flaw: dict[str, Any], engine: Engine, driver: ScriptedDriver) -> None:
     leader, second, third = HEALTHY.members
     driver.cluster.seen = replace(HEALTHY, members=(leader, replace(second, **flaw), third))
     assert predicted(engine, "primary-frozen").leaders == ("pg-3",)
@@ -120,7 +120,7 @@ def test_no_time_is_promised_where_commits_wait_for_a_stopped_replica(
     assert predicted(engine, kind).mechanism == "until-healed"
 
 
-def test_who_needs_a_watchdog_and_has_none_is_not_promoted(engine: Engine, driver: ScriptedDriver) -> None:
+def test_member_without_its_required_watchdog_is_not_promoted(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.details_of["pg-3"] = MemberDetails({"watchdog": {"mode": "required"}})
     assert engine.inject("primary-frozen").prediction.leaders == ("pg-2",)
 
@@ -137,7 +137,7 @@ def test_the_order_of_the_wal_senders_decides_how_long_strict_mode_waits(
     assert prediction.contains(measured_seconds) and not prediction.contains(50)
 
 
-def test_a_parameter_of_the_leaders_own_file_counts(engine: Engine, driver: ScriptedDriver) -> None:
+def test_prediction_uses_the_leaders_local_parameters(engine: Engine, driver: ScriptedDriver) -> None:
     leader, second, third = HEALTHY.members
     driver.cluster.seen = Cluster("17-main", (leader, replace(second, role="sync_standby"), third))
     driver.cluster.set_to = Settings(synchronous="on")
@@ -145,7 +145,7 @@ def test_a_parameter_of_the_leaders_own_file_counts(engine: Engine, driver: Scri
     assert engine.inject("replica-frozen", ["pg-2"]).prediction.mechanism == "none"
 
 
-def test_a_quoted_ttl_counts(engine: Engine, driver: ScriptedDriver) -> None:
+def test_prediction_accepts_a_quoted_ttl(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.set_to = Settings.from_config({"ttl": "60"})
     prediction = predicted(engine, "primary-frozen")
     assert prediction.contains(57.8) and not prediction.contains(43)
@@ -167,7 +167,7 @@ def test_after_a_failover_the_old_leader_is_still_frozen(engine: Engine, driver:
 
 
 @pytest.mark.parametrize("config", [{"standby_cluster": {"host": "elsewhere"}}, {"ttl": 86400}], ids=str)
-def test_what_is_not_simulated_can_be_broken_all_the_same(
+def test_incident_without_a_simulation_can_still_be_injected(
     config: dict[str, Any], engine: Engine, driver: ScriptedDriver
 ) -> None:
     driver.cluster.set_to = Settings.from_config(config)

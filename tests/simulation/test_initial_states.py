@@ -47,7 +47,7 @@ def test_a_single_member_is_started_again() -> None:
     assert told(Fault("crash-postgres", ("db",)), situation=InitialState("db"), cluster=alone).shares == {"resumed": 1}
 
 
-def test_names_are_a_persons_own() -> None:
+def test_arbitrary_member_names_are_accepted() -> None:
     names = ("Paris 1", "Paris/2", "lyon_1", "LYON-2", "é")
     large = SimulatedCluster({name: {} for name in names}, tuple("abcde"), {"synchronous_mode": "on"})
     site = Fault("power-cut", ("Paris 1", "Paris/2", "a", "b"))
@@ -84,12 +84,12 @@ def test_a_watchdog_resets_a_leader_whose_patroni_hangs() -> None:
 # Initial conditions
 
 
-def test_a_lease_that_is_half_over_ends_sooner() -> None:
+def test_half_expired_lease_shortens_the_failover() -> None:
     since = told(Fault("freeze", (LEADER,), at=-12)).seconds
     assert since[-1] < 13 and told(FROZEN).seconds[0] > 14
 
 
-def test_runs_in_which_it_would_be_over_by_now_do_not_count() -> None:
+def test_prediction_discards_runs_whose_lease_would_already_have_expired() -> None:
     """The leader has been frozen for 19 s and still holds the key: its lease was renewed just before."""
     assert told(Fault("freeze", (LEADER,), at=-19)).seconds[-1] < 6
 
@@ -108,7 +108,7 @@ def test_a_former_leader_that_is_still_frozen_can_not_help() -> None:
         (InitialState(LEADER, timeline=4, stuck={ONE: 2, OTHER: 3}), "is behind last known cluster timeline 4"),
     ],
 )
-def test_who_is_left_behind_is_not_promoted(situation: InitialState, reason: str) -> None:
+def test_lagging_replica_is_not_promoted(situation: InitialState, reason: str) -> None:
     nobody = told(FROZEN, situation=situation)
     assert nobody.shares == {"nobody": 1}
     assert nobody.typical.reason is not None and reason in nobody.typical.reason.text
@@ -123,14 +123,14 @@ def test_who_is_left_behind_is_not_promoted(situation: InitialState, reason: str
     ],
     ids=lambda fault: fault.kind,
 )
-def test_a_replica_that_is_not_well_does_not_take_over(fault: Fault) -> None:
+def test_unhealthy_replica_is_not_promoted(fault: Fault) -> None:
     assert told(fault, FROZEN).shares == {"nobody": 1}
     alone = Fault(fault.kind, (ONE,), at=fault.at)
     assert OTHER in told(alone, FROZEN).leaders
 
 
 @pytest.mark.parametrize(("until", "is_back"), [(40, True), (None, False)])
-def test_a_copy_lasts_as_long_as_its_fault(until: float | None, is_back: bool) -> None:
+def test_reinitializing_member_returns_only_when_its_copy_ends(until: float | None, is_back: bool) -> None:
     trace = simulate(CLUSTER, [Fault("copy", (ONE,), at=-10, until=until)], InitialState(LEADER), watch_seconds=90)
     back = [state.at for state in trace.states if state.member == ONE and state.role == "replica"]
     assert bool(back) == is_back and all(at >= 40 for at in back)
@@ -155,7 +155,7 @@ def test_a_slow_link_matters_where_much_is_written() -> None:
 
 
 @pytest.mark.parametrize("kind", ["freeze", "power-cut", "shutdown", "hang-postgres", "stop-patroni", "crash-patroni"])
-def test_after_healing_one_leads_and_all_follow(kind: Any) -> None:
+def test_healed_cluster_has_one_leader_and_all_replicas_follow(kind: Any) -> None:
     trace = simulate(CLUSTER, [Fault(kind, (LEADER,), until=60)], InitialState(LEADER), watch_seconds=150)
     last = {state.member: state for state in trace.states}
     assert len(trace.outcome.writers) == 1
@@ -163,7 +163,7 @@ def test_after_healing_one_leads_and_all_follow(kind: Any) -> None:
     assert len({state.timeline for state in last.values()}) == 1
 
 
-def test_who_has_diverged_and_can_not_be_rewound_stays_behind() -> None:
+def test_diverged_member_without_rewind_does_not_rejoin() -> None:
     closed_cluster = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK, lets_members_in=False)
     trace = simulate(closed_cluster, [Fault("freeze", (LEADER,), until=60)], InitialState(LEADER), watch_seconds=150)
     assert {state.member: state.timeline for state in trace.states} == {LEADER: 1, ONE: 2, OTHER: 2}
@@ -184,7 +184,7 @@ def test_a_client_that_is_cut_off_changes_nothing_in_the_cluster() -> None:
 # Unsupported cases
 
 
-def test_what_is_left_out_is_said() -> None:
+def test_unsupported_setup_raises_not_simulated_error() -> None:
     with pytest.raises(NotSimulatedError, match="standby cluster"):
         SimulatedCluster(MEMBERS, ETCD_MEMBERS, {"standby_cluster": {"host": "elsewhere"}})
     with pytest.raises(NotSimulatedError, match="full disk"):

@@ -37,7 +37,7 @@ DERIVED = [
 
 
 @pytest.mark.parametrize("stub", DERIVED, ids=lambda each: each.__name__)
-def test_what_a_stand_in_overrides_is_there(stub: type) -> None:
+def test_methods_overridden_by_stubs_exist_in_patroni(stub: type) -> None:
     base = stub.__mro__[1]
     real = of_patroni(base.__module__.partition(".")[2], base.__name__)
     methods = {name for name, value in vars(stub).items() if callable(value) and name != "__init__"}
@@ -52,13 +52,13 @@ def test_what_a_stand_in_overrides_is_there(stub: type) -> None:
         (patroni_stubs._Logger, "log.PatroniLogger"),
     ],
 )
-def test_what_a_stand_in_ignores_is_there(stub: type[patroni_stubs._Quiet], place: str) -> None:
+def test_methods_ignored_by_stubs_exist_in_patroni(stub: type[patroni_stubs._Quiet], place: str) -> None:
     module, _, name = place.rpartition(".")
     real = of_patroni(module, name)
     assert {part for part in stub.parts if not hasattr(real, part)} <= MAY_BE_MISSING
 
 
-def test_a_part_that_is_gone_is_named() -> None:
+def test_missing_patroni_attribute_is_reported() -> None:
     script = (
         "import labhelpers.simulation, simulated_patroni.request as module\n"
         "del module.PatroniRequest\n"
@@ -77,7 +77,7 @@ def test_an_exception_that_patroni_survives_is_not_an_outcome(monkeypatch: pytes
         )
 
 
-def test_a_question_that_the_simulated_postgresql_does_not_know_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unknown_query_to_simulated_postgresql_raises(monkeypatch: pytest.MonkeyPatch) -> None:
     from simulated_patroni.postgresql import Postgresql
 
     monkeypatch.setattr(Postgresql, "resume_wal_replay", lambda self: self._query("SELECT something_new()"))

@@ -41,7 +41,7 @@ def share_and_width(compared: Compared) -> tuple[float, float]:
     return 1 - len(outside) / len(timings), width
 
 
-def test_all_come_out_as_on_the_lab() -> None:
+def test_predictions_match_all_recorded_lab_outcomes() -> None:
     assert wrong([(record, predicted(record, FEW_RUNS)) for record in RECORDS]) == []
 
 
@@ -55,6 +55,6 @@ def test_the_measured_times_are_inside_their_intervals() -> None:
 
 
 @pytest.mark.long
-def test_most_times_of_a_busy_machine_are_inside_too() -> None:
+def test_most_times_measured_under_load_are_within_the_predicted_interval() -> None:
     share, _ = share_and_width([(record, predicted(record)) for record in RECORDS if record.seconds])
     assert share >= INSIDE_SHARE_WHEN_BUSY

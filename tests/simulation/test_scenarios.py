@@ -148,7 +148,7 @@ def test_a_replica_takes_over(scenario: str, shortest_seconds: int, longest_seco
         ("longest-partition", range(7, 20)),
     ],
 )
-def test_the_limit_comes_with_a_run_that_exceeds_it(scenario: str, seconds: range) -> None:
+def test_limit_search_includes_the_log_of_a_run_beyond_the_limit(scenario: str, seconds: range) -> None:
     search = result(DEFAULT, scenario)
     assert search.limit and search.limit.seconds in seconds and not search.limit.is_lower_bound
     assert any(line.member == "db1" and "demot" in line.text.lower() for line in search.log)

@@ -19,7 +19,9 @@ ANY = Cluster("17-main", (LEADER, follows("pg-2", "quorum_standby"), follows("pg
 ALONE = Cluster("17-main", (LEADER,))
 
 
-def test_a_frozen_standby_is_waited_for_by_name_and_not_in_a_quorum(engine: Engine, driver: ScriptedDriver) -> None:
+def test_frozen_standby_blocks_commits_in_synchronous_but_not_quorum_mode(
+    engine: Engine, driver: ScriptedDriver
+) -> None:
     def frozen() -> Prediction | None:
         entry = engine.inject("replica-frozen", ["pg-3"])
         engine.undo(entry.id)
@@ -36,9 +38,7 @@ def test_a_frozen_standby_is_waited_for_by_name_and_not_in_a_quorum(engine: Engi
     assert quorum is not None and (quorum.mechanism, quorum.leaders) == ("none", ("pg-1",))
 
 
-def test_without_standbys_strict_mode_waits_and_then_nobody_follows_the_leader(
-    engine: Engine, driver: ScriptedDriver
-) -> None:
+def test_strict_mode_without_standbys_blocks_commits_and_failover(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen, driver.cluster.set_to = NAMED_STANDBY_CLUSTER, Settings(synchronous="on", strict=True)
     engine.inject("replica-power-cut", ["pg-3"])
     power_of_other = engine.inject("replica-power-cut", ["pg-2"])

@@ -34,7 +34,7 @@ def test_a_leader_that_slept_may_take_the_free_key_back_and_lose_commits(mode: b
     ("mode", "gone", "kind"),
     [(True, STANDBY, "nobody"), (True, OTHER, "another"), ("quorum", STANDBY, "nobody"), ("quorum", OTHER, "nobody")],
 )
-def test_nobody_leads_if_the_leader_follows_a_replica_too_soon(mode: bool | str, gone: str, kind: str) -> None:
+def test_no_failover_if_the_leader_fails_soon_after_a_replica(mode: bool | str, gone: str, kind: str) -> None:
     """Until the lost replica's lease has ended, its vote is needed. In quorum mode this is so for each replica."""
     situation = InitialState(LEADER, synchronous=(STANDBY,) if mode is True else ())
     faults = [Fault("power-cut", (gone,), at=-10), Fault("freeze", (LEADER,))]
@@ -44,24 +44,24 @@ def test_nobody_leads_if_the_leader_follows_a_replica_too_soon(mode: bool | str,
     assert prediction.shares == {kind: 1.0}
 
 
-def test_somebody_leads_if_the_lost_replica_has_been_given_up() -> None:
+def test_failover_succeeds_if_the_leader_fails_long_after_a_replica() -> None:
     faults = [Fault("power-cut", (OTHER,), at=-60), Fault("freeze", (LEADER,))]
     cluster = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK | {"synchronous_mode": "quorum"})
     assert predict(cluster, faults, InitialState(LEADER), runs=6).shares == {"another": 1.0}
 
 
-def test_a_patroni_that_starts_while_etcd_has_no_quorum_ends_and_stays_away() -> None:
+def test_patroni_exits_if_it_starts_without_etcd_quorum() -> None:
     faults = [Fault("freeze", ETCD_MEMBERS[1:], until=90), Fault("power-cut", (OTHER,), at=5, until=10)]
     trace = simulate(SimulatedCluster(MEMBERS, ETCD_MEMBERS), faults, InitialState(LEADER), watch_seconds=150)
     assert "EtcdConnectionFailed" in [line.text for line in trace.lines if line.member == OTHER][-1]
     assert trace.outcome.writers and OTHER not in trace.could_lead
 
 
-def test_random_traces_never_fail_for_a_reason_of_ours() -> None:
+def test_random_traces_never_crash_the_simulator() -> None:
     assert [seed for seed in range(100) if OURS in broken(drawn(seed))] == []
 
 
-def test_a_finding_is_reduced_to_what_it_needs() -> None:
+def test_failing_trace_is_minimized() -> None:
     assert len(drawn(2).faults) > 1
     assert reduced(2, "one-writer").kind == "crash-patroni"
 
@@ -72,5 +72,5 @@ def test_a_watchdog_may_reset_the_leader_before_failsafe_mode_begins(ttl: int, k
     assert predict(cluster, [Fault("freeze", ETCD_MEMBERS)], InitialState(LEADER), runs=4).shares == {kind: 1.0}
 
 
-def test_a_shutdown_that_is_undone_before_it_begins_is_no_finding() -> None:
+def test_shutdown_undone_before_it_begins_breaks_no_invariant() -> None:
     assert [broken(drawn(seed)) for seed in (289, 835, 1096)] == [[], [], []]

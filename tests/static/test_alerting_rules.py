@@ -13,7 +13,7 @@ GROUPS = yaml.safe_load((MONITORING / "patroni.rules.yml").read_text(encoding="u
 RULES = {rule["alert"]: rule for group in GROUPS for rule in group["rules"]}
 
 
-def test_each_rule_is_awaited_in_an_incident() -> None:
+def test_each_alerting_rule_is_tested_with_an_incident() -> None:
     (chapter,) = (chapter for chapter in read_course() if chapter.number == "23")
     code = "\n".join(cell.text for cell in chapter.cells if cell.kind == "code")
     code += (clone_root() / "tests" / "production" / "test_alerts.py").read_text(encoding="utf-8")

@@ -22,7 +22,7 @@ def cells_of(path: Path) -> list[Any]:
     return list(json.loads(path.read_bytes())["cells"])
 
 
-def test_no_chapter_has_a_grey_line(path: Path) -> None:
+def test_folded_and_course_cells_are_tagged_automatic(path: Path) -> None:
     """JupyterLab draws a folded cell as a grey line, unless the extension hides it."""
     for cell in cells_of(path):
         source, is_folded = "".join(cell["source"]), cell["metadata"].get("jupyter", {}).get("source_hidden")

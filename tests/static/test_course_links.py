@@ -13,7 +13,7 @@ from tests.support.book_links import broken
 
 
 @pytest.mark.slow
-def test_pages_of_the_whole_course_lead_somewhere(tmp_path: Path) -> None:
+def test_course_pages_have_no_broken_links(tmp_path: Path) -> None:
     notebook = nbformat.read(notebooks_directory() / "en" / "01_principles.ipynb", as_version=4)
     for cell in notebook.cells:
         if cell.cell_type == "code":

@@ -9,6 +9,6 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 
 
-def test_a_part_imports_only_from_those_below_it() -> None:
+def test_package_imports_only_from_lower_layers() -> None:
     """In a process of its own, because ``lint-imports`` disables all existing loggers, which later tests need."""
     subprocess.run([Path(sys.executable).with_name("lint-imports"), "--no-cache"], cwd=ROOT, check=True)

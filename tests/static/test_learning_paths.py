@@ -13,13 +13,13 @@ from labhelpers.course.authoring.catalogue import PATH_TITLES, PATHS, chapter_fi
 HOURS = {"two-hours": 2, "tutorial": 3, "one-day": 6, "three-days": 18, "second-year": 9}
 
 
-def test_each_fits_into_its_time() -> None:
+def test_each_learning_path_fits_its_duration() -> None:
     minutes = {chapter.number: chapter.minutes or 0 for chapter in read_course()}
     assert [name for name, path in PATHS.items() if sum(minutes[number] for number in path) > 60 * HOURS[name]] == []
 
 
 @pytest.mark.parametrize("path", PATHS.values(), ids=PATHS)
-def test_it_has_the_chapters_that_build_what_it_needs(path: tuple[str, ...]) -> None:
+def test_each_learning_path_includes_its_prerequisites(path: tuple[str, ...]) -> None:
     course = all_chapter_code()
     prerequisites = {prerequisite.number for number in path for prerequisite in required_chapters(number, course)}
     assert prerequisites - set(path) in (

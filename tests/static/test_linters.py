@@ -12,7 +12,7 @@ ROOT = Path(__file__).parents[2]
 
 
 @pytest.mark.parametrize("tool", ["ruff check", "ruff format --check", "mypy"])
-def test_the_house_is_in_order(tool: str) -> None:
+def test_linter_passes(tool: str) -> None:
     result = subprocess.run(
         [sys.executable, "-m", *tool.split()], cwd=ROOT, capture_output=True, text=True, timeout=600, check=False
     )

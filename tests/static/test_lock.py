@@ -114,7 +114,7 @@ def test_ci_tries_the_newest_supported_python() -> None:
 
 
 @pytest.mark.parametrize("python", PYTHONS)
-def test_lock_leaves_out_what_makes_each_start_slow(python: str) -> None:
+def test_lock_omits_packages_that_slow_startup(python: str) -> None:
     """docs/contributing/locks.md says why, and how the lock is made without them."""
     assert not locked_for(python).keys() & {"rfc3987-syntax", "lark"}
 

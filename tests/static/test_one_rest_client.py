@@ -53,5 +53,5 @@ def test_no_check_task_fault_or_watch_condition_has_a_fixed_endpoint() -> None:
         ("task(name, title, goal, hint, 'patronictl list', observe=output('curl pg-2:8008/primary'))", True),
     ],
 )
-def test_a_request_is_rejected_unless_it_is_a_hint(source: str, is_rejected: bool) -> None:
+def test_hard_coded_request_is_allowed_only_in_hints(source: str, is_rejected: bool) -> None:
     assert bool(fixed_endpoints(source)) == is_rejected

@@ -66,17 +66,17 @@ def test_no_block_has_a_known_kind_of_mistake(name: str) -> None:
         ("curl -fsS -m 5 $leader:8008/primary", "plain HTTP"),
     ],
 )
-def test_mistake_is_found(script: str, mistake: str) -> None:
+def test_runbook_lint_detects_known_mistakes(script: str, mistake: str) -> None:
     assert mistake in _mistakes(script)
 
 
 @each_runbook
-def test_a_test_executes_it(name: str) -> None:
+def test_each_runbook_is_executed_by_a_test(name: str) -> None:
     tests = "".join(path.read_text() for path in (ROOT / "tests/runbooks").glob("*.py"))
     assert re.search(rf'Runbook\(\s*(cluster\.)?lab, "{name}"', tests)
 
 
 @each_runbook
-def test_the_index_leads_to_its_page(name: str) -> None:
+def test_index_links_to_each_runbook(name: str) -> None:
     assert f"]({name}.md)" in (ROOT / "docs/runbooks/index.md").read_text()
     assert (ROOT / f"docs/runbooks/{name}.md").read_text() == f"<!-- generated: runbook {name} -->\n"

@@ -15,7 +15,7 @@ def test_every_check_has_a_wrong_state_or_a_reason() -> None:
     assert set(WITHOUT_A_CASE) == CHECKS - TESTED_CHECKS
 
 
-def test_cases_name_checks_that_there_are() -> None:
+def test_cases_refer_to_existing_checks() -> None:
     assert {case.check for case in CASES} <= CHECKS
 
 

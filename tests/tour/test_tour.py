@@ -65,7 +65,7 @@ def shuffled(times: int) -> list[str]:
 
 
 @pytest.mark.parametrize("position", range(len(chapter_numbers())))
-def test_any_chapter_alone_in_any_order(lab: Lab, position: int, tmp_path: Path) -> None:
+def test_chapters_pass_alone_in_any_order(lab: Lab, position: int, tmp_path: Path) -> None:
     chapter = shuffled(1)[position]
     print(f"chapter {chapter}")
     result = workshop("run", chapter, "--lab", LAB, "--output", str(tmp_path), timeout=RUN_SECONDS)
@@ -74,7 +74,7 @@ def test_any_chapter_alone_in_any_order(lab: Lab, position: int, tmp_path: Path)
     assert [(entry["number"], entry["outcome"]) for entry in report["chapters"]] == [(chapter, "passed")]
 
 
-def test_what_was_acknowledged_is_there_after_a_snapshot_and_the_return(lab: Lab) -> None:
+def test_acknowledged_commits_survive_snapshot_and_restore(lab: Lab) -> None:
     """A client writes until the moment at which ``goto`` takes the disks away."""
     start_states.goto(lab, "05")
     leader = lab.patroni.wait_for_leader()
@@ -134,7 +134,7 @@ def test_random_tour_visits_each_chapter_twice_and_ends_well(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("switched", [False, True], ids=["before the disks are switched", "after it"])
-def test_a_goto_that_a_reboot_cut_off_goes_on_with_the_leader_first(lab: Lab, switched: bool) -> None:
+def test_a_goto_that_a_reboot_cut_off_continues_with_the_leader_first(lab: Lab, switched: bool) -> None:
     """A replica that started with it could lead, and lose what the leader alone has."""
     start_states.goto(lab, "05")
     lab.patroni.switchover("pg-2")  # not the one that starts first by itself
@@ -216,7 +216,7 @@ def kill_goto(lab: Lab, target: Snapshot, *, switched: bool) -> None:
     assert is_interrupted(lab.paths)
 
 
-def test_a_chapter_that_is_done_is_told_so(lab: Lab) -> None:
+def test_completed_chapter_prints_a_notice(lab: Lab) -> None:
     start_states.goto(lab, "10")
     for chapter in ("03", "04", "09"):
         assert [finding.key for finding in start_results(lab, chapter)[-1].findings] == [ALREADY_DONE]

@@ -32,7 +32,7 @@ def kernel() -> Iterator[Kernel]:
     kernel.close()
 
 
-def test_a_traceback_is_found_and_a_sentence_is_none(kernel: Kernel) -> None:
+def test_tracebacks_are_detected_and_clear_errors_are_accepted(kernel: Kernel) -> None:
     """The positive control of every cell's verdict."""
     assert kernel.run("1/0")[0] == "traceback"
     assert kernel.run("%load_ext labhelpers\n1 + 1") == ("result", "")
@@ -60,7 +60,7 @@ def test_a_sequence_much_like_an_earlier_one_is_not_run() -> None:
     assert not is_different(steps(1, 2, 3, 4), [steps(9, 8, 7, 6), steps(4, 3, 2, 9)])
 
 
-def test_fewer_sequences_than_asked_for_are_told() -> None:
+def test_shortfall_of_sequences_is_reported() -> None:
     assert missing_sentence(50, 50, 120) == ""
     assert missing_sentence(14, 50, 14) == (
         "✗ Only 14 of the 50 sequences that were asked for ran: the 14 minutes or the draws were up."

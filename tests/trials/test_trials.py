@@ -13,7 +13,7 @@ from tests.trials.trial import run_trial, wait_until_clean
 pytestmark = pytest.mark.live
 
 
-def test_check_finds_a_residue_that_is_left_on_purpose(lab: Lab) -> None:
+def test_check_detects_a_deliberate_leftover(lab: Lab) -> None:
     """The positive control of every trial's verdict."""
     assert left_behind(lab) == []
     command("lxc-freeze", "-P", str(lab.topology.lxc_path), "-n", "e2")
@@ -23,7 +23,7 @@ def test_check_finds_a_residue_that_is_left_on_purpose(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("number", range(1, 6))
-def test_lab_comes_back(lab: Lab, number: int) -> None:
+def test_lab_recovers_after_each_trial(lab: Lab, number: int) -> None:
     outcome = run_trial(lab, number, dice(number))
     assert outcome.passed, outcome
 

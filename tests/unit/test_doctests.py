@@ -20,6 +20,6 @@ MODULES = [
 
 @pytest.mark.usefixtures("english")
 @pytest.mark.parametrize("module", MODULES)
-def test_examples_of_module(module: str) -> None:
+def test_doctests_of_module_pass(module: str) -> None:
     failed, attempted = doctest.testmod(importlib.import_module(module), optionflags=doctest.ELLIPSIS)
     assert attempted and not failed

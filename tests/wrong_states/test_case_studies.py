@@ -43,7 +43,7 @@ def back_afterwards(lab: Lab) -> Iterator[None]:
     operations.goto(lab, before.id, keep=False)
 
 
-def test_a_lost_order_is_named_and_is_really_missing(lab: Lab) -> None:
+def test_a_lost_order_is_reported_and_is_really_missing(lab: Lab) -> None:
     lab.patroni.patch_config(SHORT)
     verdict = runner.judge(lab, CASE_STUDIES["11"], CASE_STUDIES["11"].always[0])
     order = verdict.lost[0]

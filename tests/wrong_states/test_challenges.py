@@ -27,7 +27,7 @@ FAST = ("after-the-storm",)
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=() if name in FAST else pytest.mark.long) for name in CHALLENGES]
 )
-def test_the_symptom_is_true_and_the_hidden_solution_alone_ends_the_challenge(lab: Lab, name: str) -> None:
+def test_challenge_shows_its_symptom_and_only_the_solution_ends_it(lab: Lab, name: str) -> None:
     challenge, case = engine.find(name), CASES[name]
     prerequisites = [REWIND] if "07.rewind" in challenge.checks else []
     for step in prerequisites:

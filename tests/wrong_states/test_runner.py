@@ -15,7 +15,7 @@ def is_caught(*findings: Finding) -> bool:
     return caught_by(CASE, CheckResult(find_check("09.config"), findings))
 
 
-def test_a_wrong_state_is_caught_only_where_a_trainee_sees_it() -> None:
+def test_wrong_state_counts_as_caught_only_with_a_visible_complete_finding() -> None:
     right = Finding("stanza-section", "pg-2", "f", "e", "h", "s", "c")
     assert is_caught(right)
     assert not is_caught(

@@ -94,7 +94,7 @@ def test_a_good_repair_earns_all_points(lab: Lab) -> None:
     assert "<code>lxc-unfreeze pg-1</code>" in page and "The node pg-1 is frozen." in page
 
 
-def test_a_bad_repair_pays_for_what_it_has_destroyed(lab: Lab) -> None:
+def test_destructive_repair_loses_points(lab: Lab) -> None:
     for arguments in (["heal"], ["goto", "fresh"], ["shift", "--hint"]):
         assert "--give-up" in workshop(lab, *arguments, fails=True)
     leader = lab.patroni.wait_for_leader()

@@ -15,7 +15,7 @@ from tests.wrong_states.runner import try_case
     "case",
     [pytest.param(case, id=case.name, marks=() if case.fast else pytest.mark.long) for case in CASES],
 )
-def test_state_is_judged_rightly(lab: Lab, case: Case) -> None:
+def test_check_gives_the_expected_verdict_for_each_state(lab: Lab, case: Case) -> None:
     outcome = try_case(lab, case)
     assert outcome.caught, outcome.line()
     assert outcome.restored, outcome.line()

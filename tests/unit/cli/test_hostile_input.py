@@ -18,7 +18,7 @@ from labhelpers.lab.lab import Lab
 from tests.support.scripted_lab import topology
 
 
-def test_what_was_typed_never_drives_the_terminal() -> None:
+def test_user_input_cannot_emit_terminal_escape_sequences() -> None:
     assert (
         str(LabError("no node \x1b[31mred\x07, one\ntwo\tthree é"))
         == r"no node \x1b[31mred\x07, one" + "\ntwo\tthree é"
@@ -26,7 +26,7 @@ def test_what_was_typed_never_drives_the_terminal() -> None:
 
 
 @pytest.mark.parametrize("text", ["nan", "inf", "-1", "1e999", "soon", ""])
-def test_option_refuses_a_time_that_never_ends(text: str) -> None:
+def test_option_refuses_an_infinite_duration(text: str) -> None:
     with pytest.raises(argparse.ArgumentTypeError, match="seconds"):
         duration(text)
     assert duration("2.5") == 2.5
@@ -45,7 +45,7 @@ def test_secret_stays_in_its_directory(name: str) -> None:
         Lab(topology()).secret(name)
 
 
-def test_missing_name_is_a_sentence_and_the_cell_still_fails() -> None:
+def test_undefined_name_fails_the_cell_with_a_clear_error() -> None:
     shell = InteractiveShell()
     explain_cell_errors(shell)
     out = io.StringIO()

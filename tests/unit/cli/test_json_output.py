@@ -48,7 +48,7 @@ PROMISED = {
 }
 
 
-def test_no_field_is_taken_from_a_model_that_is_printed() -> None:
+def test_json_models_keep_their_documented_fields() -> None:
     for model, names in PROMISED.items():
         assert [name for name in names.split() if not hasattr(model, name)] == [], model
 
@@ -70,7 +70,7 @@ def lab(state: Path) -> str:
     return LAB
 
 
-def test_each_document_is_described_at_its_command() -> None:
+def test_each_json_document_is_described_in_its_commands_help() -> None:
     assert sorted(DOCUMENTS) == sorted(WITH_JSON)
 
 
@@ -85,7 +85,7 @@ def test_each_document_is_described_at_its_command() -> None:
         *([["snapshots"], ["labs"]] if os.geteuid() == 0 else []),  # root measures their size
     ],
 )
-def test_an_answer_has_the_documented_fields(lab: str, words: list[str], capfd: pytest.CaptureFixture[str]) -> None:
+def test_json_output_has_the_documented_fields(lab: str, words: list[str], capfd: pytest.CaptureFixture[str]) -> None:
     command, *arguments = words
     lab_options = [] if command == "labs" else ["--lab", lab]
     exit_status, out, _ = answer(capfd, command, "--json", *lab_options, *arguments)
@@ -114,7 +114,7 @@ def test_a_finding_has_the_hints_that_were_asked_for(lab: str, capfd: pytest.Cap
         ["progress", "--lab", "test-none"],
     ],
 )
-def test_an_error_is_a_document_with_the_same_sentence_and_status(
+def test_json_error_has_the_same_message_and_exit_status(
     state: Path, words: list[str], capfd: pytest.CaptureFixture[str]
 ) -> None:
     exit_status, nothing, err = answer(capfd, *words)
@@ -124,6 +124,6 @@ def test_an_error_is_a_document_with_the_same_sentence_and_status(
     assert read_document(out, schemas.ErrorJson)["error"] in err
 
 
-def test_the_option_of_a_command_on_a_node_is_not_ours(state: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_json_option_of_a_remote_command_is_not_intercepted(state: Path, capfd: pytest.CaptureFixture[str]) -> None:
     exit_status, out, err = answer(capfd, "ssh", "--lab", "test-none", "pg-1", "patronictl", "--json")
     assert (exit_status, out) == (1, "") and "does not exist" in err

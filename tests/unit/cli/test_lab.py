@@ -58,11 +58,11 @@ def test_the_nearest_name_is_proposed(capsys: pytest.CaptureFixture[str], words:
     assert f"Did you mean {meant!r}?" in typed(capsys, *words)
 
 
-def test_nothing_is_proposed_where_nothing_is_like_it() -> None:
+def test_no_name_is_suggested_without_a_close_match() -> None:
     assert did_you_mean("xyz", ["heal", "goto"]) == ""
 
 
-def test_minutes_that_cannot_be_are_refused_before_anything_is_announced(capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_minutes_are_refused_before_any_output(capsys: pytest.CaptureFixture[str]) -> None:
     message = typed(capsys, "break", "--minutes", "-1", "--lab", ABSENT, "primary-frozen")
     assert "not -1" in message
     assert "…" not in message
@@ -79,7 +79,9 @@ def test_minutes_that_cannot_be_are_refused_before_anything_is_announced(capsys:
         ({"target": "pg-1"}, UsageError),
     ],
 )
-def test_values_out_of_range_are_told_before_the_first_cell(given: dict[str, object], error: type[Exception]) -> None:
+def test_values_out_of_range_are_reported_before_the_first_cell(
+    given: dict[str, object], error: type[Exception]
+) -> None:
     with pytest.raises(error):
         require_in_range(given)
 
@@ -100,7 +102,7 @@ def test_a_table_is_whole_on_a_narrow_terminal(
     assert row.startswith(name) and row.endswith("1234 MB")
 
 
-def test_a_table_leaves_the_terminal_alone_whatever_is_in_it(capsys: pytest.CaptureFixture[str]) -> None:
+def test_table_emits_no_escape_sequences_from_its_data(capsys: pytest.CaptureFixture[str]) -> None:
     print_table(("Answer",), [("\x1b]0;mine\x07 :smile: [bold]x",)])
     assert capsys.readouterr().out.splitlines()[1].strip() == r"\x1b]0;mine\x07 :smile: [bold]x"
 
@@ -153,7 +155,7 @@ def test_purging_a_lab_that_is_not_there_leaves_the_image(tmp_path: Path) -> Non
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="root removes these files")
 @pytest.mark.parametrize("another_lab", [False, True])
-def test_what_labs_share_is_purged_with_the_last_one(
+def test_shared_files_are_purged_with_the_last_lab(
     another_lab: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -188,13 +190,13 @@ def test_a_snapshot_that_replaces_another_takes_its_place(paths: LabPaths, monke
     assert [snapshot.id for snapshot in read_snapshots(paths) if snapshot.name == "mine"] == ["ffffffff"]
 
 
-def test_a_lab_is_what_its_nodes_are() -> None:
+def test_lab_state_is_derived_from_node_states() -> None:
     assert state_of({"e1": "running", "e2": "frozen"}) == "running"
     assert state_of({"e1": "running", "e2": "stopped"}) == "partly running"
     assert state_of({"e1": "stopped", "e2": "stopped"}) == "stopped"
 
 
-def test_an_incident_is_told_in_the_persons_clock_with_the_time_left() -> None:
+def test_incident_is_shown_in_local_time_with_the_time_left() -> None:
     since = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
     active_incident = new_incident("primary-frozen", [("pg-1",)], Freeze(("pg-1",)), minutes=200.2 / 60, owner=None)
     incident = replace(active_incident, since=since)
@@ -204,20 +206,20 @@ def test_an_incident_is_told_in_the_persons_clock_with_the_time_left() -> None:
     )
 
 
-def test_the_images_steps_are_a_persons_not_the_package_managers() -> None:
+def test_image_build_progress_uses_plain_step_names() -> None:
     log = "I: automatically chosen format: directory\nI: downloading packages with apt...\n"
     assert _work_on_image(log) == "downloading Debian"
     assert _work_on_image(f"{log}I: extracting archives...\n") == "downloading Debian"
     assert _work_on_image("I: chroot architecture amd64 is equal to the host's architecture\n") == "beginning"
 
 
-def test_a_chapter_that_leaves_no_trace_is_known_as_such() -> None:
+def test_chapters_that_leave_the_lab_unchanged_are_recognized() -> None:
     assert leaves_no_trace("06") and not leaves_no_trace("04")
     assert not leaves_no_trace("99")
     assert checks_of("06")
 
 
-def test_the_incidents_stand_below_headings(capsys: pytest.CaptureFixture[str]) -> None:
+def test_incident_list_is_grouped_under_headings(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["break"])
     heading, *lines = capsys.readouterr().out.splitlines()

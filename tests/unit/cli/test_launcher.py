@@ -38,12 +38,12 @@ def version(clone: Path) -> str:
     ).stdout.split()[0]
 
 
-def test_the_environment_that_was_made_answers(clone: Path) -> None:
+def test_launcher_uses_the_existing_environment(clone: Path) -> None:
     assert version(clone) == "environment"
 
 
 @pytest.mark.parametrize("python", ["python3.13", "python3.14"])
-def test_an_environment_whose_python_was_upgraded_or_removed_is_none(clone: Path, python: str) -> None:
+def test_launcher_ignores_an_environment_whose_python_changed(clone: Path, python: str) -> None:
     link = clone / ".venv" / "bin" / "python"
     link.unlink()
     link.symlink_to(clone / python)

@@ -35,9 +35,7 @@ print(entrypoint.run_course(None, []), started[0].returncode)
 """
 
 
-def test_another_process_with_the_pid_of_a_killed_server_is_no_server(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_reused_pid_is_not_mistaken_for_a_running_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     process = Owner.of()
     assert process is not None
     monkeypatch.setenv("JUPYTER_RUNTIME_DIR", str(tmp_path))

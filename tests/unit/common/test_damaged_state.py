@@ -78,14 +78,14 @@ def describe(state: Path, lab: str, content: bytes) -> Path:
     return path
 
 
-def test_a_lab_is_as_its_description_says(state: Path) -> None:
+def test_topology_is_read_from_the_lab_config(state: Path) -> None:
     describe(state, "test-x", json.dumps(DESCRIPTION).encode())
     assert read_lab_config("test-x") == LabConfig("10.9.9", "w0909-br", "f32813df0490", 165536)
     assert load_topology("test-x").node("pg-1").address == "10.9.9.201"
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_a_lab_without_a_sound_description_is_as_it_would_be_built(
+def test_damaged_lab_config_falls_back_to_the_default_topology(
     state: Path, damage: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
     topology = load_topology("test-x")
@@ -98,7 +98,7 @@ def test_a_lab_without_a_sound_description_is_as_it_would_be_built(
         read_lab_config("test-x")
 
 
-def test_a_network_that_is_none_is_damage_too(state: Path) -> None:
+def test_invalid_network_counts_as_a_damaged_lab_config(state: Path) -> None:
     describe(state, "test-x", json.dumps({**DESCRIPTION, "network": "here"}).encode())
     with pytest.raises(LabConfigDamagedError, match="'here' is not a network"):
         read_lab_config("test-x")
@@ -187,7 +187,7 @@ ELSEWHERE = {LabConfig, RunRequest, RunRecord, Holder, Batch, ClassLinks, Bookma
 
 
 @pytest.mark.parametrize("kept", FILES, ids=lambda kept: kept.name)
-def test_a_damaged_file_is_set_aside_and_the_rest_goes_on(
+def test_a_damaged_file_is_set_aside_and_the_rest_continues(
     state: Path, kept: Kept, capfd: pytest.CaptureFixture[str]
 ) -> None:
     paths = LabPaths(LAB)
@@ -238,7 +238,7 @@ def test_a_snapshot_without_a_time_is_damaged(state: Path, created_at: object) -
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_commands_on_a_lab_whose_every_file_is_damaged_end_well(
+def test_commands_handle_a_lab_whose_files_are_all_damaged(
     state: Path, damage: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
     paths = LabPaths(LAB)
@@ -254,7 +254,7 @@ def test_commands_on_a_lab_whose_every_file_is_damaged_end_well(
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_layers_of_a_damaged_snapshot_go_only_where_nothing_names_them(tmp_path: Path, damage: str) -> None:
+def test_layers_of_a_damaged_snapshot_are_removed_only_if_unreferenced(tmp_path: Path, damage: str) -> None:
     snapshots_directory, other = tmp_path / "snapshots", replace(SNAPSHOT, id="0b0b0b0b", layers=("22222222",))
     for layer in ("11111111", "22222222", "33333333"):
         (snapshots_directory / "layers" / layer).mkdir(parents=True)
@@ -274,7 +274,7 @@ RECORD = RunRecord("test-x", "en", "2026-01-01T00:00:00+00:00", 3.0, ())
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_a_damaged_run_is_a_sentence_and_another_one_is_resumed(tmp_path: Path, damage: str) -> None:
+def test_damaged_run_is_reported_and_another_one_is_resumed(tmp_path: Path, damage: str) -> None:
     for name in ("one", "two", "three"):
         write(tmp_path / name / "order.json", REQUEST)
         write(tmp_path / name / "report.json", RECORD)
@@ -296,14 +296,14 @@ def test_disks_are_replaced_though_a_file_of_the_lab_is_no_text(tmp_path: Path, 
     assert status == 0, stderr
 
 
-def test_a_damaged_list_of_layers_is_a_sentence_and_in_no_snapshot(state: Path) -> None:
+def test_damaged_layer_list_is_reported_and_not_snapshotted(state: Path) -> None:
     lab = Lab(load_topology(LAB))
     write_text(lab.paths.root / "current" / "layers", b"\xff\xfe{{[")
     with pytest.raises(LabError, match="layers is damaged"):
         compatibility.present_layers(lab)
 
 
-def test_a_damaged_secret_is_a_sentence_and_in_no_snapshot(state: Path) -> None:
+def test_damaged_secret_is_reported_and_not_snapshotted(state: Path) -> None:
     lab = Lab(load_topology(LAB))
     write_text(lab.paths.keys / "app.secret", "s")
     (lab.paths.keys / "other.secret").write_bytes(b"\xff")
@@ -322,7 +322,7 @@ def calls() -> list[tuple[Path, ast.Call]]:
 
 
 @pytest.mark.slow
-def test_every_kind_that_the_package_reads_is_damaged_here() -> None:
+def test_every_state_file_type_has_a_damage_test() -> None:
     kinds = {
         call.args[1].id
         for _, call in calls()
@@ -335,7 +335,7 @@ def test_every_kind_that_the_package_reads_is_damaged_here() -> None:
 
 
 @pytest.mark.slow
-def test_files_of_state_have_one_reader() -> None:
+def test_state_files_are_read_through_one_module() -> None:
     """Others' files are read otherwise: a notebook, and what Debian's own Python reads before there is a lab."""
     record_types = {
         str(path)

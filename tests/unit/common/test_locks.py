@@ -53,7 +53,7 @@ def test_a_held_lock_says_who_holds_it(tmp_path: Path) -> None:
     assert locks.holder_of(path) is None
 
 
-def test_a_lock_whose_file_was_taken_away_is_another_one(tmp_path: Path) -> None:
+def test_deleted_lock_file_gives_a_new_lock(tmp_path: Path) -> None:
     path = tmp_path / "lock"
     with locks.held(path):
         path.unlink()
@@ -61,7 +61,7 @@ def test_a_lock_whose_file_was_taken_away_is_another_one(tmp_path: Path) -> None
             assert locks.is_locked(path)
 
 
-def test_a_link_in_its_place_is_not_followed(tmp_path: Path) -> None:
+def test_lock_does_not_follow_a_symlink(tmp_path: Path) -> None:
     precious, path = tmp_path / "precious", tmp_path / "lock"
     precious.write_text("not to be lost")
     path.symlink_to(precious)
@@ -72,7 +72,7 @@ def test_a_link_in_its_place_is_not_followed(tmp_path: Path) -> None:
 
 
 @only_root
-def test_a_stranger_can_hold_no_lock_of_a_lab(place: Path) -> None:
+def test_other_users_cannot_hold_a_lab_lock(place: Path) -> None:
     before = os.umask(0)
     try:
         journal = Journal(place / "journal")
@@ -95,7 +95,7 @@ def test_a_lock_that_root_makes_in_a_users_directory_is_the_users(place: Path) -
 
 
 @only_root
-def test_the_locks_of_labs_are_made_anew_where_all_could_write(place: Path) -> None:
+def test_world_writable_lock_directory_is_recreated(place: Path) -> None:
     """Somebody has put a pipe, a link and a lock that he holds there."""
     directory, precious = place / "locks", place / "precious"
     precious.write_text("not to be lost")
@@ -123,7 +123,7 @@ def test_the_locks_of_labs_are_made_anew_where_all_could_write(place: Path) -> N
 
 
 @only_root
-def test_another_users_lab_may_be_at_work(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unreadable_lock_counts_as_held(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Who has no right to its lock is told so by no error: `status` of an interrupted goto goes on."""
     monkeypatch.setattr(lock, "LabPaths", lambda lab: SimpleNamespace(lock=place / lab))
     with locks.held(place / "main"):
@@ -140,7 +140,7 @@ def lab_with(journal: Path) -> Any:
     return SimpleNamespace(name="scripted", paths=SimpleNamespace(journal=journal))
 
 
-def test_a_process_that_only_has_the_auto_undos_number_is_not_ended(tmp_path: Path) -> None:
+def test_process_reusing_the_auto_undo_pid_is_not_killed(tmp_path: Path) -> None:
     bystander = subprocess.Popen([sys.executable, "-c", "import time; time.sleep(60)"])
     try:
         process = Owner.of(bystander.pid)
@@ -186,7 +186,7 @@ def test_the_holder_of_the_lock_is_ended(tmp_path: Path) -> None:
         holder.wait()
 
 
-def test_a_second_auto_undo_leaves_at_once_and_one_after_a_dead_one_watches(tmp_path: Path) -> None:
+def test_second_auto_undo_exits_unless_the_first_is_dead(tmp_path: Path) -> None:
     lock = tmp_path / "auto_undo.lock"
     first = auto_undo._take_lock(lock)
     assert first is not None

@@ -54,7 +54,7 @@ def test_a_line_of_any_length_is_read_through_once() -> None:
     assert stream.text.endswith("x\nnext")
 
 
-def test_without_a_reader_the_text_is_whole() -> None:
+def test_output_is_kept_in_full_without_a_line_callback() -> None:
     stream = OutputStream()
     for _ in range(3):
         stream.write("x" * KEPT_END)
@@ -72,7 +72,7 @@ def test_lines_are_handed_on_as_they_were_written() -> None:
     assert lines == ["ab", "", "c", "de"]
 
 
-def test_of_a_progress_bar_the_last_drawing_is_left() -> None:
+def test_progress_bar_keeps_only_its_last_frame() -> None:
     lines: list[str] = []
     stream = OutputStream(lines.append)
     for percent in range(200_000):
@@ -81,7 +81,7 @@ def test_of_a_progress_bar_the_last_drawing_is_left() -> None:
     assert lines[0].rstrip("\r").endswith("199999 of 199999")
 
 
-def test_a_character_across_two_pieces_stays_whole() -> None:
+def test_character_split_across_chunks_is_decoded() -> None:
     stream = io.BytesIO(("é" * CHUNK).encode()[1:])  # so that each piece ends within one
     assert "".join(decoded(stream.read))[1:] == "é" * (CHUNK - 1)
 
@@ -96,7 +96,7 @@ def test_what_a_block_shows_is_bounded_whatever_its_lines_are() -> None:
     assert block.dropped + len(block.lines) == 200
 
 
-def test_a_long_line_on_this_machine_arrives_and_leaves_little() -> None:
+def test_long_line_from_a_host_command_is_truncated() -> None:
     lines: list[str] = []
     result = run_on_host(
         f"head -c {LONG} /dev/zero | tr '\\0' x; echo; echo end >&2",

@@ -70,7 +70,7 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "thing.json"
 
 
-def test_what_is_written_is_read_again(path: Path) -> None:
+def test_state_file_round_trips(path: Path) -> None:
     write(path, THING, mode=0o600)
     assert read(path, Thing) == THING == try_read(path, Thing)
     assert path.stat().st_mode & 0o777 == 0o600
@@ -78,13 +78,15 @@ def test_what_is_written_is_read_again(path: Path) -> None:
     assert [file.name for file in path.parent.iterdir()] == ["thing.json"]
 
 
-def test_fields_of_a_later_version_are_passed_over(path: Path) -> None:
+def test_fields_of_a_later_version_are_skipped(path: Path) -> None:
     path.write_bytes(WHOLE[:-1] + b',"added_later":{"x":[1]}}')
     assert read(path, Thing).name == "x"
 
 
 @pytest.mark.parametrize("damage", DAMAGE)
-def test_damage_is_set_aside_named_once_and_none(damage: str, path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_damaged_file_is_renamed_reported_once_and_read_as_none(
+    damage: str, path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     path.write_bytes(DAMAGE[damage])
     assert try_read(path, Thing) is None
     [aside] = set_aside_of(path)
@@ -95,7 +97,7 @@ def test_damage_is_set_aside_named_once_and_none(damage: str, path: Path, capfd:
     assert capfd.readouterr().err == ""
 
 
-def test_who_reads_only_leaves_the_file_where_it_is(path: Path) -> None:
+def test_read_only_access_does_not_rename_a_damaged_file(path: Path) -> None:
     path.write_bytes(b"[]")
     with pytest.raises(StateFileDamagedError) as error_info:
         read(path, Thing)
@@ -145,7 +147,7 @@ def test_a_file_of_a_later_version_stays(path: Path, capfd: pytest.CaptureFixtur
     assert not path.exists()
 
 
-def test_a_damaged_file_takes_no_place_of_an_older_one_and_a_few_stay(path: Path) -> None:
+def test_damaged_copies_are_not_overwritten_and_are_limited_in_number(path: Path) -> None:
     for number in range(8):
         path.write_text(f"[{number}]")
         assert try_read(path, Thing) is None
@@ -153,7 +155,7 @@ def test_a_damaged_file_takes_no_place_of_an_older_one_and_a_few_stay(path: Path
     assert len(contents) == state_files.SET_ASIDE_KEPT and "[7]" in contents
 
 
-def test_a_file_that_somebody_mended_meanwhile_is_not_set_aside(path: Path) -> None:
+def test_a_file_that_somebody_repaired_meanwhile_is_not_set_aside(path: Path) -> None:
     path.write_text("[]")
     with pytest.raises(StateFileDamagedError) as error_info:
         read(path, Thing)
@@ -162,7 +164,9 @@ def test_a_file_that_somebody_mended_meanwhile_is_not_set_aside(path: Path) -> N
     assert read(path, Thing) == THING
 
 
-def test_who_may_not_rename_names_it_only(path: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_damaged_file_is_only_reported_without_permission_to_rename(
+    path: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     if os.geteuid() != 0:
         pytest.skip("root gives up his rights for this")
     path.write_text("[]")

@@ -46,35 +46,35 @@ def thaw(lab: str, node: str) -> None:
     click.echo(f"{default_lab()} {load_topology().lab} {lab} {node} is stopped. Bring it back: {command_hint('heal')}")
 
 
-def test_the_trainees_lab_needs_no_option() -> None:
+def test_hint_omits_the_lab_option_for_the_default_lab() -> None:
     assert command_hint("heal") == command_hint("heal", "main") == "./workshop heal"
 
 
-def test_another_lab_is_named() -> None:
+def test_hint_has_the_lab_option_for_another_lab() -> None:
     assert command_hint("snapshots --delete mine", "scratch") == "./workshop snapshots --delete mine --lab scratch"
 
 
-def test_a_notebooks_lab_needs_no_option_there_and_the_trainees_does(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hint_omits_the_lab_option_only_for_the_lab_of_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LAB", "scratch")
     assert default_lab() == shell_lab() == "scratch"
     assert command_hint("heal") == command_hint("heal", "scratch") == "./workshop heal"
     assert command_hint("heal", "main") == "./workshop heal --lab main"
 
 
-def test_where_the_shell_finds_the_workshop_its_name_is_enough(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hint_omits_the_path_when_workshop_is_on_the_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "workshop").touch(mode=0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
     assert command_hint("up", "scratch") == "workshop up --lab scratch"
 
 
-def test_what_lab_says_is_meant_in_all_that_the_command_says() -> None:
+def test_lab_option_applies_to_every_hint_of_the_command() -> None:
     result = CliRunner().invoke(thaw, ["--lab", "scratch", "pg-1"])
     assert result.output.startswith("scratch scratch scratch pg-1 is stopped.")
     assert result.output.endswith("./workshop heal --lab scratch\n")
 
 
 @pytest.mark.parametrize("arguments", [["--lab", "scratch", "pg-1"], ["--lab", "scratch"]])
-def test_it_is_forgotten_after_the_command_also_where_that_failed(arguments: list[str]) -> None:
+def test_lab_selection_is_reset_even_after_a_failed_command(arguments: list[str]) -> None:
     CliRunner().invoke(thaw, arguments)
     assert default_lab() == "main"
     assert command_hint("heal") == "./workshop heal"
@@ -83,26 +83,24 @@ def test_it_is_forgotten_after_the_command_also_where_that_failed(arguments: lis
     )
 
 
-def test_a_command_of_ours_names_the_lab_that_it_did_not_find(capsys: pytest.CaptureFixture[str]) -> None:
+def test_missing_lab_error_suggests_up_for_that_lab(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["snapshots", "--lab", "test-absent"])
     assert capsys.readouterr().err.endswith("Build it: ./workshop up --lab test-absent\n")
     assert default_lab() == "main"
 
 
-def test_errors_that_are_told_the_lab_name_it_without_a_command() -> None:
+def test_error_hint_uses_the_lab_passed_to_the_error() -> None:
     assert str(PatroniUnreachableError("pg-1", "refused", "scratch")).endswith("./workshop status --lab scratch")
     assert str(PatroniUnreachableError("pg-1", "refused")).endswith("./workshop status")
 
 
-def test_a_process_of_a_lab_names_that_one() -> None:
+def test_error_hint_names_the_selected_lab() -> None:
     with selecting("scratch"):
         assert str(EtcdUnreachableError("e1", "frozen")).endswith("./workshop status --lab scratch")
 
 
-def test_the_shell_that_started_jupyterlab_is_spoken_to_whatever_the_servers_environment(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_hints_suit_the_shell_that_started_jupyterlab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "workshop").touch(mode=0o755)
     with selecting("scratch"), selecting("other"):
         monkeypatch.setenv("WORKSHOP_LAB", "other")
@@ -125,7 +123,7 @@ def test_status_names_the_lab_of_an_incident(capsys: pytest.CaptureFixture[str])
         ("images", "./workshop up"),
     ],
 )
-def test_another_users_file_says_whose_lab_is_to_be_taken_over(path: str, wanted: str) -> None:
+def test_permission_error_suggests_taking_over_the_right_lab(path: str, wanted: str) -> None:
     assert _not_permitted(PermissionError(13, "Permission denied", f"{STATE}/{path}")).endswith(f": {wanted}")
 
 

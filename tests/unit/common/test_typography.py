@@ -36,7 +36,7 @@ N, W = "\u202f", "\u00a0"
         ("Avant ?\n\n```bash\na ? b : c\n```\n\nAprès ?", f"Avant{N}?\n\n```bash\na ? b : c\n```\n\nAprès{N}?"),
     ],
 )
-def test_spaces_of_prose_hold(typed: str, set_as: str) -> None:
+def test_french_prose_gets_no_break_spaces(typed: str, set_as: str) -> None:
     assert french(typed) == set_as
     assert french(set_as) == set_as
 
@@ -64,7 +64,7 @@ def test_spaces_of_prose_hold(typed: str, set_as: str) -> None:
         "Pas d'espace: rien. Une fin de ligne\n: reste.",
     ],
 )
-def test_what_is_no_prose_stays(text: str) -> None:
+def test_typography_leaves_code_and_markup_unchanged(text: str) -> None:
     assert french(text) == text
 
 
@@ -90,7 +90,7 @@ def test_course_changes_in_spaces_only_and_no_code_tag_or_address_changes() -> N
 
 
 @pytest.mark.slow
-def test_no_sign_of_the_course_can_wrap_alone() -> None:
+def test_french_punctuation_cannot_wrap_onto_its_own_line() -> None:
     no_prose = re.compile(r"^```.*?^```$|`[^`]*`|<[^>]*>|!=", re.DOTALL | re.MULTILINE)
     alone = re.compile(r".{0,20}(?: [;?!:»]|« )")
     assert [match[0] for text in prose() for match in alone.finditer(no_prose.sub("", french(text)))] == []

@@ -9,7 +9,7 @@ from labhelpers.common.waiting import wait_until
 
 
 @pytest.mark.parametrize("given", ["fast", "inf", "nan", "0", "-1"])
-def test_slowness_that_is_no_number_is_said(given: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_non_numeric_timeout_factor_is_reported(given: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_SLOWNESS", given)
     with pytest.raises(UsageError, match="WORKSHOP_SLOWNESS"):
         wait_until(lambda: True, goal="nothing", timeout=1)

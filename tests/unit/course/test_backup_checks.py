@@ -54,12 +54,12 @@ def failing(error: LabError, **parts: Any) -> Lab:
     return scripted_lab
 
 
-def test_the_path_may_stand_in_global() -> None:
+def test_repository_path_is_accepted_in_the_global_section() -> None:
     common = "[global]\npg1-path=/var/lib/postgresql/17/main\nrepo1-host=backup\nrepo1-host-user=postgres\n"
     assert run_check(configured({"pg-2": common}), "09.config").passed
 
 
-def test_the_file_that_pgbackrest_reads_first_is_the_one_that_is_mended() -> None:
+def test_hint_edits_the_file_that_pgbackrest_reads_first() -> None:
     result = run_check(configured({"pg-2": "[demo]\n"}, "/etc/pgbackrest/pgbackrest.conf"), "09.config")
     (finding,) = result.findings
     assert finding.key == "stanza-section"
@@ -68,7 +68,7 @@ def test_the_file_that_pgbackrest_reads_first_is_the_one_that_is_mended() -> Non
 
 
 @pytest.mark.parametrize("name", ["09.stanza", "09.archiving", "09.backup", "10.backup-after", "start.backup"])
-def test_a_frozen_backup_node_is_named(name: str) -> None:
+def test_a_frozen_backup_node_is_reported(name: str) -> None:
     scripted_lab = failing(
         BackupInfoUnreadableError("backup", "no answer"), containers=ScriptedContainers({"backup": "frozen"})
     )
@@ -77,7 +77,7 @@ def test_a_frozen_backup_node_is_named(name: str) -> None:
     ]
 
 
-def test_the_clients_table_missing_is_named_with_its_node() -> None:
+def test_the_clients_table_missing_is_reported_with_its_node() -> None:
     finding = run_check(failing(SqlError("pg-1", "relation does not exist", "42P01")), "07.one-history").findings[0]
     assert (finding.key, finding.node) == ("commits-missing", "pg-1")
 

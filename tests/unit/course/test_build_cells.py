@@ -53,16 +53,16 @@ def test_first_chapters_start_from_fresh_nodes(course: Path) -> None:
     assert [numbers(course, number) for number in ("00", "02", "03")] == [[], [], []]
 
 
-def test_chapter_starts_where_those_it_builds_on_end(course: Path) -> None:
+def test_start_state_is_the_end_state_of_the_prerequisites(course: Path) -> None:
     assert numbers(course, "04") == ["03"]
     assert numbers(course, "08") == ["03", "04"]
 
 
-def test_without_a_word_it_is_the_chapter_before(course: Path) -> None:
+def test_prerequisite_defaults_to_the_previous_chapter(course: Path) -> None:
     assert numbers(course, "05") == ["03", "04"]
 
 
-def test_chapters_in_between_that_it_does_without_are_known(course: Path) -> None:
+def test_skipped_intermediate_chapters_are_listed(course: Path) -> None:
     assert [code.number for code in left_out("08", all_chapter_code(course))] == ["05"]
     assert left_out("05", all_chapter_code(course)) == ()
 
@@ -76,19 +76,19 @@ def state_of(course: Path, chapter: str) -> str:
     return digest(required_chapters(chapter, all_chapter_code(course)))
 
 
-def test_other_code_is_another_state(course: Path) -> None:
+def test_changed_build_code_changes_the_start_state(course: Path) -> None:
     before = state_of(course, "08")
     write(course, "03_etcd", builds_on="[]", code="2 + 22")
     assert state_of(course, "08") != before
 
 
-def test_other_prose_is_the_same_state(course: Path) -> None:
+def test_changed_prose_keeps_the_start_state(course: Path) -> None:
     before = state_of(course, "08")
     write(course, "03_etcd", builds_on="[]", prose='+++ {"lang": "en"}\nOther words, more of them.\n')
     assert state_of(course, "08") == before
 
 
-def test_what_does_not_build_is_no_part_of_the_state(course: Path) -> None:
+def test_non_build_cells_do_not_affect_the_start_state(course: Path) -> None:
     before = state_of(course, "08")
     write(course, "03_etcd", builds_on="[]", prose=PROSE + CODE.format(code="4 + 4", tags="hide-input"))
     assert state_of(course, "08") == before
@@ -101,13 +101,13 @@ def test_a_chapter_that_builds_nothing_leaves_the_state_of_those_before_it(cours
     assert state_of(course, "06") == state_of(course, "05")
 
 
-def test_code_of_a_chapter_that_is_not_in_the_way_changes_nothing(course: Path) -> None:
+def test_unrelated_chapter_does_not_affect_the_start_state(course: Path) -> None:
     before = state_of(course, "08")
     write(course, "05_switchover", code="3 + 33")
     assert state_of(course, "08") == before
 
 
-def test_own_course_has_a_way_to_each_chapter() -> None:
+def test_every_chapter_has_a_reachable_start_state() -> None:
     course = all_chapter_code()
     for chapter in course:
         assert all(code.number < chapter.number for code in required_chapters(chapter.number, course))

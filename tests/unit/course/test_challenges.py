@@ -70,7 +70,7 @@ def test_each_chapter_that_teaches_on_the_cluster_has_two_challenges() -> None:
 
 
 @each_challenge
-def test_a_symptom_is_two_sentences_without_a_command_and_tells_only_what_can_be_seen(challenge: Challenge) -> None:
+def test_a_symptom_is_two_sentences_without_a_command_and_reports_only_what_can_be_seen(challenge: Challenge) -> None:
     values = challenge.draw(1, load_topology(LAB), "pg-1")
     english, french = (challenge.symptom_text.translate(of) for of in LANGUAGES)
     for text in (english, french):
@@ -81,7 +81,7 @@ def test_a_symptom_is_two_sentences_without_a_command_and_tells_only_what_can_be
 
 
 @each_challenge
-def test_its_checks_are_there_and_one_is_its_chapters(challenge: Challenge) -> None:
+def test_challenge_uses_a_check_of_its_own_chapter(challenge: Challenge) -> None:
     assert challenge.chapter in {find_check(name).chapter for name in challenge.checks}
 
 
@@ -101,7 +101,7 @@ def test_faults_of_one_challenge_share_a_value_only_where_they_mean_the_same(cha
 
 
 @pytest.mark.parametrize("name", FAULTS)
-def test_scripts_are_bash_for_nodes_that_there_are(name: str) -> None:
+def test_fault_scripts_are_valid_bash_for_existing_nodes(name: str) -> None:
     fault, topology = FAULTS[name], load_topology(LAB)
     for script in (*fault.injection, *fault.repair):
         assert script.where in ("leader", *topology.names, *fault.draws)
@@ -110,7 +110,7 @@ def test_scripts_are_bash_for_nodes_that_there_are(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", FAULTS)
-def test_a_repair_does_not_know_what_was_drawn(name: str) -> None:
+def test_repair_script_does_not_use_the_faults_random_values(name: str) -> None:
     draw_pattern = "|".join(FAULTS[name].draws)
     repair_script = " ".join(script.text for script in FAULTS[name].repair)
     assert not draw_pattern or not re.search(rf"\$\{{?({draw_pattern})\b", repair_script)
@@ -139,11 +139,11 @@ def attempt(at: float, outcome: AttemptOutcome = "acknowledged") -> Attempt:
     return Attempt(at - 0.01, at, "app", round(at * 100), 1, outcome)
 
 
-def test_a_clients_pace_is_no_outage() -> None:
+def test_interval_between_commits_is_not_an_outage() -> None:
     assert sum(pauses([attempt(n * 0.05) for n in range(1, 100)], 5.0).values()) == 0.0
 
 
-def test_all_pauses_count_until_the_lab_was_right() -> None:
+def test_outage_sums_all_pauses_until_the_repair() -> None:
     commits = [attempt(at) for at in (1.0, 1.05, 4.05, 4.1, 9.1, 9.15, 20.0)]
     refusals = [attempt(at, "refused") for at in (2.0, 3.0, 6.0)]
     assert sum(pauses([*refusals, *commits], 9.2).values()) == pytest.approx(8.0)
@@ -163,7 +163,7 @@ def test_what_could_not_be_measured_is_unknown() -> None:
     assert Meter(cast(Session, uncounted)).cost() == Cost(0.0, None)
 
 
-def test_the_cost_is_told_in_a_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_cost_is_reported_in_a_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")
     assert str(Cost()) == "The application could always write, and lost no acknowledged commit."
     assert str(Cost(8.2) + Cost(0.0, 1)) == "The application could not write for 8.2 s, and lost 1 acknowledged commit."
@@ -187,7 +187,7 @@ def test_the_end_explains_each_fault_in_both_languages(challenge: Challenge) -> 
     assert not re.search(r"[{$]\w", "".join(explanations))
 
 
-def test_one_challenge_at_a_time(lab: Lab) -> None:
+def test_second_concurrent_challenge_is_refused(lab: Lab) -> None:
     write_challenge(lab.paths, RECORD)
     with pytest.raises(BusyError, match="noon-reboot"):
         engine.begin_or_continue(lab, "unreachable-etcd")
@@ -201,7 +201,7 @@ def test_the_wait_ends_when_another_challenge_has_begun(lab: Lab) -> None:
     assert read_challenge(lab.paths) == other
 
 
-def test_one_that_was_cut_off_before_it_began_can_only_be_given_up(lab: Lab) -> None:
+def test_challenge_interrupted_during_setup_can_only_be_given_up(lab: Lab) -> None:
     write_challenge(lab.paths, replace(RECORD, began_at=None))
     for command in (engine.hint, engine.status, lambda lab: engine.begin_or_continue(lab, "noon-reboot")):
         with pytest.raises(LabError, match="--give-up"):
@@ -218,13 +218,13 @@ def test_hints_go_from_where_to_look_to_what_to_type_and_are_counted(lab: Lab) -
     assert "4 hints" in engine.status(lab) and "etcd member" in engine.status(lab)
 
 
-def test_who_looks_at_the_lab_is_reminded_of_it(lab: Lab) -> None:
+def test_status_reminds_of_the_running_challenge(lab: Lab) -> None:
     assert reminder(lab) is None
     write_challenge(lab.paths, RECORD)
     assert "'noon-reboot' is in this lab" in (reminder(lab) or "")
 
 
-def test_nothing_finds_or_repairs_the_cause_in_the_trainees_place(lab: Lab) -> None:
+def test_check_and_hint_magics_are_refused_during_a_challenge(lab: Lab) -> None:
     require_no_challenge(lab)
     write_challenge(lab.paths, RECORD)
     course = CourseMagics(None, NotebookSession(chapter="06", lab=lambda: lab))
@@ -233,20 +233,20 @@ def test_nothing_finds_or_repairs_the_cause_in_the_trainees_place(lab: Lab) -> N
             command("")
 
 
-def test_a_lab_that_was_put_elsewhere_reminds_nobody(lab: Lab) -> None:
+def test_challenge_reminder_is_dropped_after_the_lab_was_restored(lab: Lab) -> None:
     """The node answers, and the mark is not on it."""
     write_challenge(lab.paths, RECORD)
     lab.nodes = ScriptedNodes(lab.topology, {"backup": (1, "", "")})  # type: ignore[assignment]
     assert reminder(lab) is None and read_challenge(lab.paths) is None
 
 
-def test_without_one_there_is_neither_hint_nor_status_nor_a_way_back(lab: Lab) -> None:
+def test_hint_status_and_give_up_need_a_running_challenge(lab: Lab) -> None:
     for command in (engine.hint, engine.status, engine.give_up):
         with pytest.raises(LabError, match="No challenge is in this"):
             command(lab)
 
 
-def test_the_command_lists_them_without_a_lab(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
+def test_challenges_are_listed_without_a_lab(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as exit_info:
         main(["challenge", "--lab", "test-none"])
     output = capsys.readouterr().out

@@ -59,7 +59,7 @@ def test_every_chapter_module_and_every_check_is_registered() -> None:
                 assert find_check(value.name) is value
 
 
-def test_starts_name_checks_that_there_are() -> None:
+def test_start_conditions_refer_to_existing_checks() -> None:
     for chapter in all_chapters():
         for name in chapter.requires:
             assert find_check(name).chapter == "start"
@@ -81,7 +81,7 @@ def test_several_facts_come_in_one_round_trip() -> None:
     assert len(scripted_lab.nodes.asked) == 1
 
 
-def test_a_frozen_node_is_a_finding_with_the_way_back() -> None:
+def test_frozen_node_is_a_finding_with_a_remedy() -> None:
     scripted_lab: Any = ScriptedLab(
         ScriptedNodes(topology(), {"e2": (None, "", "")}), containers=ScriptedContainers({"e2": "frozen"})
     )
@@ -98,7 +98,7 @@ def test_packages_missing_on_all_three_show_as_one_finding() -> None:
     assert merged_finding.command.startswith("%%on e1 e2 e3 ")
 
 
-def test_packages_there_pass() -> None:
+def test_check_passes_when_packages_are_installed() -> None:
     assert run_check(lab(answering(commands="etcd etcdctl curl jq ping", unit="x")), "03.packages").passed
 
 
@@ -106,11 +106,11 @@ def test_packages_there_pass() -> None:
     ("line", "passes"),
     [("", False), ("ETCD_AUTO_COMPACTION_RETENTION='0'", False), ("ETCD_AUTO_COMPACTION_RETENTION=10m", True)],
 )
-def test_etcd_that_keeps_every_old_value_will_run_full(line: str, passes: bool) -> None:
+def test_check_detects_etcd_without_auto_compaction(line: str, passes: bool) -> None:
     assert run_check(lab(answering(file=f"ETCD_NAME='e1'\n{line}")), "03.compaction").passed is passes
 
 
-def test_a_node_that_has_not_heard_yet_gets_some_time(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_check_retries_until_a_change_reaches_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
     late = Finding("late", "pg-1", "the old value", "the new value", "Has it heard of the change?")
     answers = iter([[late], []])
     check = replace(find_check("11.settings"), body=lambda lab: next(answers))
@@ -139,7 +139,7 @@ def test_a_failed_check_names_node_and_next_hint() -> None:
     assert "%hint" in str(error) and "03.enabled" not in str(error)
 
 
-def test_a_lab_before_chapter_03_may_start_it() -> None:
+def test_chapter_03_starts_on_a_fresh_lab() -> None:
     assert wrong_state("03", start_results(lab(answering()), "03")) is None
 
 
@@ -150,7 +150,7 @@ def test_a_chapter_done_already_says_how_to_do_it_again() -> None:
     assert error and "goto 03" in str(error)
 
 
-def test_a_stopped_node_comes_before_everything_else() -> None:
+def test_stopped_node_is_reported_first() -> None:
     scripted_lab = lab(answering(etcd="/usr/bin/etcd"), containers=ScriptedContainers({"pg-2": "stopped"}))
     results = start_results(scripted_lab, "03")
     assert len(results) == 1
@@ -171,17 +171,17 @@ def test_a_resumed_chapter_warns_of_what_the_lab_lacks_but_not_of_its_own_work()
     assert not begun[-1].passed and start_warning(begun, has_experiment=False) is None
 
 
-def test_a_paused_cluster_is_told_with_what_ends_the_pause() -> None:
+def test_paused_cluster_is_reported_with_the_resume_command() -> None:
     finding = Finding("paused", "pg-1", "the cluster is paused", "", "", "", "%%on pg-1\npatronictl resume 17-main")
     error = wrong_state("06", [CheckResult(find_check("start.healthy"), (finding,))])
     assert error and "patronictl resume 17-main" in str(error) and "goto" not in str(error)
 
 
-def test_chapters_without_a_start_work_anywhere() -> None:
+def test_chapters_without_start_conditions_accept_any_state() -> None:
     assert start_results(lab(), "01") == []
 
 
-def test_a_chapter_that_asks_every_node_says_at_its_start_that_one_does_not_run() -> None:
+def test_chapter_that_needs_all_nodes_reports_a_stopped_one() -> None:
     scripted_lab = lab(containers=ScriptedContainers({"e3": "frozen"}))
     for chapter in ("00", "02"):
         error = wrong_state(chapter, start_results(scripted_lab, chapter))

@@ -57,7 +57,7 @@ def trial(name: str, fault: str, waited: dict[str, float]) -> RoutingExperiment:
     return experiment
 
 
-def test_silence_and_an_error_are_told_apart() -> None:
+def test_hanging_and_failed_connections_are_distinguished() -> None:
     assert [state_of(outcome) for outcome in (idle("acknowledged"), idle("refused"), idle("unknown"))] == [
         "writes",
         "error",
@@ -66,7 +66,7 @@ def test_silence_and_an_error_are_told_apart() -> None:
     assert state_of(idle("unknown", route_comparison.HANGS_SECONDS)) == "hangs"
 
 
-def test_the_table_has_each_ways_own_outage_beside_the_published_one(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_table_shows_each_routes_outage_beside_the_published_one(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")
     freeze = trial("freeze", "primary-frozen", dict(zip(NAMES, (20, 24, 23, 22), strict=True)))
     table = compare(freeze)
@@ -84,7 +84,7 @@ def test_two_recordings_of_one_fault_are_told_apart_by_name(monkeypatch: pytest.
     assert list(table["recording"].unique()) == ["slow", "quick"]
 
 
-def test_nothing_to_compare_is_one_sentence() -> None:
+def test_empty_comparison_gives_a_clear_error() -> None:
     with pytest.raises(UsageError, match=r"client_routing\.compare\(switchover, freeze\)"):
         compare()
 

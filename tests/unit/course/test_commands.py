@@ -116,7 +116,7 @@ def test_secret_is_shown_on_the_host_and_read_on_the_node() -> None:
 @pytest.mark.parametrize(
     "cell", [code("%%host\nworkshop status"), code("%%on e1", "exercise"), code("%%on e1\nls", "no-terminal")]
 )
-def test_cell_without_a_block(cell: str) -> None:
+def test_some_cells_get_no_terminal_block(cell: str) -> None:
     assert blocks(cell) == []
     assert "no-terminal" not in str(parse(prose(), cell).cells)
 

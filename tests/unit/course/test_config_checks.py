@@ -42,7 +42,7 @@ def judge(**changed: str) -> list[tuple[str, str]]:
     return [(fault.key, fault.node) for fault in faults(files, ADDRESSES, ETCD)]
 
 
-def test_the_chapters_files_are_right() -> None:
+def test_chapter_configuration_files_pass() -> None:
     assert judge() == []
 
 
@@ -62,7 +62,7 @@ def test_the_chapters_files_are_right() -> None:
         lambda text: text.replace("http://10.0.3.102:2379", "https://10.0.3.102:2381") + "ETCD_CERT_FILE=/e2.pem\n",
     ],
 )
-def test_right_in_another_way_passes(change) -> None:  # type: ignore[no-untyped-def]
+def test_equivalent_configuration_passes(change) -> None:  # type: ignore[no-untyped-def]
     assert judge(e2=change(right("e2"))) == []
 
 
@@ -113,7 +113,7 @@ def test_members_may_use_tls_among_themselves() -> None:
         ),
     ],
 )
-def test_a_wrong_file_is_named_with_its_kind(old: str, new: str, key: str) -> None:
+def test_a_wrong_file_is_reported_with_its_kind(old: str, new: str, key: str) -> None:
     wrong = right("e2").replace(old, new)
     assert wrong != right("e2")
     findings = judge(e2=wrong)
@@ -154,11 +154,11 @@ def test_the_dcs_may_be_written_in_several_ways(text: str) -> None:
         ("etcd3:\nhosts: e1:2379\n", "dcs-hosts"),
     ],
 )
-def test_a_wrong_dcs_is_named(text: str, key: str) -> None:
+def test_a_wrong_dcs_is_reported(text: str, key: str) -> None:
     assert dcs(text) == [key]
 
 
-def test_what_is_not_yaml_says_where() -> None:
+def test_invalid_yaml_is_reported_with_its_position() -> None:
     assert read_yaml("a: [1\nb")[0] is None
     assert read_yaml("- a\n") == (None, "not a mapping")
 
@@ -193,7 +193,7 @@ postgresql:
         ('listen: "*:5432"', 'listen: "*:5433"', "config-address"),
     ],
 )
-def test_a_wrong_patroni_configuration_is_named(old: str, new: str, key: str) -> None:
+def test_a_wrong_patroni_configuration_is_reported(old: str, new: str, key: str) -> None:
     document, _ = read_yaml(GENERATED.replace(old, new))
     assert document
     assert [wrong.key for wrong in config_faults(document, "pg-1", "17-main", ADDRESSES, ETCD)] == [key]
@@ -213,7 +213,7 @@ def test_hosts_file_is_read_as_the_resolver_does() -> None:
     assert "e2" not in table
 
 
-def test_hosts_of_nothing_is_nothing() -> None:
+def test_hosts_of_none_is_empty() -> None:
     assert hosts_of(None) == []
 
 
@@ -228,7 +228,7 @@ def test_hosts_of_nothing_is_nothing() -> None:
         ([], None, []),
     ],
 )
-def test_a_history_that_is_cut_short_accuses_nobody(
+def test_truncated_history_gives_no_unexplained_timeline(
     told: list[tuple[int, str | None]], timeline: int | None, untold: list[int]
 ) -> None:
     lines = [HistoryLine(number, 0, "", None, leader) for number, leader in told]

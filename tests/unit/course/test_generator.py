@@ -75,7 +75,7 @@ def test_generation_is_deterministic_and_the_check_agrees(course: Path) -> None:
     assert before == {path: path.read_bytes() for path in course.rglob("*.ipynb")}
 
 
-def test_the_check_names_what_differs_misses_or_has_no_source(course: Path) -> None:
+def test_check_reports_outdated_missing_and_orphan_notebooks(course: Path) -> None:
     generate(read_course(course), course)
     edited, missing, orphan = (
         course / "en/03_etcd.ipynb",
@@ -198,7 +198,7 @@ def test_a_chapter_builds_upon_the_one_before_unless_it_says_otherwise(course: P
     }
 
 
-def test_all_sources_errors_are_told_at_once(course: Path) -> None:
+def test_all_sources_errors_are_reported_at_once(course: Path) -> None:
     write_chapter(course, "04_patroni", "Patroni", "Patroni", "\nbuilds_on: 07")
     write_chapter(course, "03_again", "etcd", "etcd")
     (course / "src" / "notes.md").write_text("nothing", encoding="utf-8")

@@ -73,13 +73,13 @@ def test_beside_each_magic_stands_what_one_would_type_in_a_terminal(chapter: str
     assert cells_without_a_fold(chapter) == []
 
 
-def test_a_command_that_no_cell_runs_is_missed() -> None:
+def test_handout_check_detects_a_command_that_no_cell_runs() -> None:
     assert cells_with("03", ["etcdctl member list -w table"])
     assert not cells_with("03", ["etcdctl member lst"])
     assert not cells_with("03", ["etcdctl member list -w table", "rm -rf ~etcd/default/member"])
 
 
-def test_each_entry_says_what_and_where() -> None:
+def test_each_handout_entry_has_a_description_and_a_location() -> None:
     for entry in ENTRIES:
         assert set(entry) <= {"handout", "chapter", "cell", "today"}, entry
         assert entry["handout"] and entry["cell"] and isinstance(entry["chapter"], str), entry

@@ -69,5 +69,5 @@ def test_only_the_latest_promotion_is_accepted(answer: str, expected: str) -> No
 
 
 @pytest.mark.parametrize("leader", ["pg-1", None])
-def test_no_line_is_right_before_the_failover(leader: str | None) -> None:
+def test_no_log_line_is_accepted_before_the_failover(leader: str | None) -> None:
     assert "promoted yet" in observed(PROMOTION_LINE.with_answer(PREFIX + PROMOTED), {"pg-1": "frozen"}, leader)

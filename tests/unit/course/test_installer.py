@@ -40,7 +40,7 @@ def test_update_replaces_what_nobody_has_edited_and_leaves_the_rest(course: Path
     assert (own / "en/02_two.ipynb").read_text() == (own / "en/03_three.ipynb").read_text() == "second edition"
 
 
-def test_edited_notebook_is_named_once_and_stays_through_later_updates(course: Path, own: Path) -> None:
+def test_edited_notebook_is_reported_once_and_stays_through_later_updates(course: Path, own: Path) -> None:
     (own / "en/01_one.ipynb").write_text("my answers")
     publish(course, "en/01_one.ipynb")
     assert [deliver(course, own), deliver(course, own)] == [["en/01_one.ipynb"], []]
@@ -61,7 +61,7 @@ def test_renamed_notebook_makes_room_for_the_delivered_one(course: Path, own: Pa
     assert (own / "en/01_one.ipynb").read_text() == (own / "en/mine.ipynb").read_text()
 
 
-def test_delivery_that_was_cut_off_goes_on(course: Path, own: Path) -> None:
+def test_interrupted_notebook_installation_resumes(course: Path, own: Path) -> None:
     """Between a notebook and its copy in ``.delivered``."""
     publish(course, "fr/02_two.ipynb")
     (own / "fr/02_two.ipynb").write_text("second edition")

@@ -14,7 +14,7 @@ CHAPTERS = read_course()
 
 
 @pytest.mark.parametrize("chapter", CHAPTERS, ids=lambda chapter: chapter.name)
-def test_a_chapter_takes_a_reader_as_long_as_it_says(chapter: Chapter) -> None:
+def test_stated_chapter_duration_matches_the_reading_time(chapter: Chapter) -> None:
     pace = pace_of(chapter)
     assert pace.agrees, f"minutes: {pace.minutes}, not {chapter.minutes} (python -m benchmarks.minutes)"
 

@@ -35,7 +35,7 @@ def test_one_cell_answers_the_misconception(entry: dict[str, Any]) -> None:
     )
 
 
-def test_a_cell_that_is_not_there_is_missed() -> None:
+def test_misconception_check_detects_a_missing_cell() -> None:
     assert answers("11", ["%outcome crash --must"])
     assert not answers("11", ["%outcome crash --must", "%outcome crush"])
 

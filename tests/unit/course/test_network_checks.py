@@ -18,12 +18,12 @@ def unreachable(node: str, *ways: str) -> list[tuple[str, str, str]]:
     ]
 
 
-def test_a_dead_link_is_named_with_both_ends() -> None:
+def test_a_dead_link_is_reported_with_both_ends() -> None:
     assert unreachable("pg-3") == []
     [(node, actual, command)] = unreachable("pg-3", "e2:2379")
     assert node == "pg-3" and "e2:2379" in actual and command.startswith("%%on pg-3 e2\n")
 
 
-def test_a_service_that_does_not_answer_its_own_node_is_asked_there() -> None:
+def test_service_unreachable_from_its_own_node_is_diagnosed_there() -> None:
     [(_, _, command)] = unreachable("pg-3", "pg-3:8008")
     assert command.startswith("%%on pg-3\n")

@@ -32,7 +32,7 @@ def status(*up: str, down: str = "DOWN 1/2") -> tuple[int, str]:
     return 0, "\n".join(["# pxname,svname,status", "a,FRONTEND,OPEN", *rows, "a,BACKEND,UP"])
 
 
-def test_haproxy_may_lead_to_the_leader_only() -> None:
+def test_haproxy_must_route_only_to_the_leader() -> None:
     assert keys(told(status=status("pg-1")), "17.haproxy") == []
     assert keys(told(status=status("pg-1", "pg-2")), "17.haproxy") == ["wrong-servers", "wrong-servers"]
     assert keys(told(status=status()), "17.haproxy") == ["wrong-servers", "wrong-servers"]
@@ -46,7 +46,7 @@ def test_server_that_haproxy_does_not_check_gets_connections_too() -> None:
     assert findings[0].observed.endswith("pg-1, pg-2")
 
 
-def test_a_pool_that_knows_one_database_is_named() -> None:
+def test_a_pool_that_knows_one_database_is_reported() -> None:
     assert keys(told(file=(0, POOL.format(host="127.0.0.1"))), "17.pooler") == []
     assert keys(told(file=(0, POOL.format(host="pg-2"))), "17.pooler") == ["pooler-bypasses"]
     assert keys(told(runs=(3, "inactive")), "17.pooler") == ["pooler-stopped"]
@@ -55,7 +55,7 @@ def test_a_pool_that_knows_one_database_is_named() -> None:
 @pytest.mark.parametrize(
     ("inter", "rise", "needed"), [("3s", 2, 6.0), ("1s", 1, 1.0), ("500ms", 2, 1.0), ("2000", 1, 2.0)]
 )
-def test_a_new_leader_counts_after_inter_times_rise(inter: str, rise: int, needed: float) -> None:
+def test_haproxy_detection_time_is_inter_times_rise(inter: str, rise: int, needed: float) -> None:
     assert seconds_until_up(CONFIG.format(inter=inter, rise=rise)) == needed
 
 
@@ -73,7 +73,7 @@ def test_quick_checks_must_be_in_use() -> None:
 @pytest.mark.parametrize(
     ("row", "found"), [((1, 1, True), []), ((2, 1, False), ["ordered-twice"]), ((1, 1, False), ["key-not-unique"])]
 )
-def test_one_lamp_and_a_unique_key(row: tuple[int, int, bool], found: list[str]) -> None:
+def test_orders_check_requires_one_row_and_a_unique_key(row: tuple[int, int, bool], found: list[str]) -> None:
     scripted_lab: Any = told()
     scripted_lab.postgres = SimpleNamespace(query=lambda node, sql: (["rows", "keys", "unique"], [row]))
     assert keys(scripted_lab, "17.orders") == found

@@ -36,7 +36,7 @@ def test_each_setting_that_brings_a_killed_patroni_back_is_right(restart: str) -
         ({"restart": "no", "unread": "yes"}, "unit-not-read"),
     ],
 )
-def test_a_node_that_leaves_patroni_dead_is_named(facts: dict[str, str], key: str) -> None:
+def test_a_node_that_leaves_patroni_dead_is_reported(facts: dict[str, str], key: str) -> None:
     findings = run_check(told("pg-2", **facts), "12.restart").findings
     assert [(finding.key, finding.node) for finding in findings] == [(key, "pg-2")]
 
@@ -47,7 +47,7 @@ def test_a_process_stopped_by_a_signal_is_found_though_its_service_is_active() -
     assert run_check(told("pg-3"), "12.alive").passed
 
 
-def test_a_member_that_lacks_its_watchdog_is_named_and_a_silent_one_is_not_accused() -> None:
+def test_missing_watchdog_is_reported_but_not_for_an_unreachable_member() -> None:
     scripted_lab = lab(lambda name, command: (0, "", ""))
     answers = {"pg-1": {}, "pg-2": {"watchdog_failed": True}, "pg-3": None}
     scripted_lab.patroni = SimpleNamespace(node_status=lambda node, timeout: answers[node])

@@ -30,7 +30,7 @@ def checked(name: str, config: dict[str, Any]) -> CheckResult:
         ("start.no-archiving", {"postgresql": {"parameters": {"archive_mode": "off"}}}),
     ],
 )
-def test_a_value_written_otherwise_is_the_same(name: str, config: dict[str, Any]) -> None:
+def test_equivalent_spelling_of_a_setting_is_accepted(name: str, config: dict[str, Any]) -> None:
     result = checked(name, config)
     assert result.passed, result
 
@@ -47,15 +47,15 @@ def test_a_value_written_otherwise_is_the_same(name: str, config: dict[str, Any]
         ("start.no-archiving", {"postgresql": {"parameters": {"Archive_Mode": "yes"}}}, "already-done"),
     ],
 )
-def test_what_patroni_takes_for_another_value_is_found(name: str, config: dict[str, Any], key: str) -> None:
+def test_value_that_patroni_parses_differently_is_detected(name: str, config: dict[str, Any], key: str) -> None:
     assert [finding.key for finding in checked(name, config).findings] == [key]
 
 
-def test_the_values_in_use_are_told() -> None:
+def test_the_values_in_use_are_reported() -> None:
     [finding] = checked("08.timeouts", {"ttl": 5}).findings
     assert "ttl: 20, loop_wait: 1, retry_timeout: 9" in finding.observed
 
 
-def test_no_params_may_be_written_in_any_true_way() -> None:
+def test_no_params_accepts_a_quoted_true() -> None:
     method = {"command": "pgbackrest --delta restore", "no_params": "true"}
     assert judge_methods({"create_replica_methods": ["pgbackrest"], "pgbackrest": method}) == ("", "")

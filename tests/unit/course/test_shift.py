@@ -39,7 +39,7 @@ def commit(number: int, timeline: int) -> Attempt:
     return Attempt(0.0, 0.0, "app", number, 1, "acknowledged", timeline=timeline)
 
 
-def test_each_case_can_be_made_judged_and_named() -> None:
+def test_each_shift_case_has_a_fault_checks_and_a_cause() -> None:
     assert {name for name, challenge in CHALLENGES.items() if len(challenge.faults) == 1} < set(CASES)
     assert {name for name, case in CASES.items() if not case.challenge} <= {*CATALOGUE, FALSE_ALERT}
     assert all(len(case.challenge.faults) == 1 for case in CASES.values() if case.challenge)
@@ -147,7 +147,7 @@ def test_chapters_without_a_fault_are_refused(text: str) -> None:
         chapters_in(text)
 
 
-def test_an_outage_belongs_to_whoever_began_it() -> None:
+def test_outage_is_attributed_to_the_fault_or_repair_that_began_it() -> None:
     by_fault, by_trainee, by_colleague = {12.0: 70.0}, {90.0: 4.0}, {120.0: 2.0}
     assert divide(WELL_DONE, by_fault | by_trainee | by_colleague, [], Count()) == (Harm(72, 0), Harm(4, 0))
     assert divide(replace(WELL_DONE, noticed_at=None), by_trainee, None, Count()) == (Harm(4, None), Harm(0, None))
@@ -157,11 +157,11 @@ def test_slow_commits_are_no_outage() -> None:
     assert divide(WELL_DONE, dict.fromkeys(map(float, range(200)), 0.9), [], Count()) == (Harm(), Harm())
 
 
-def test_an_orphan_is_known_before_the_new_leader_has_its_timeline() -> None:
+def test_orphaned_commit_is_charged_to_the_fault_before_the_timeline_changes() -> None:
     assert divide(WELL_DONE, {}, [commit(11, 2)], Count(last=10, timeline=2, leader="new")) == (Harm(0, 1), Harm())
 
 
-def test_an_orphans_commits_are_the_faults_and_those_that_the_leader_had_are_the_repairs() -> None:
+def test_lost_commits_are_charged_to_the_repair_only_if_the_leader_had_them() -> None:
     at_page = Count(frozenset({8}), last=10, timeline=3, leader="new")
     assert divide(WELL_DONE, {}, [commit(8, 2), commit(11, 2)], at_page) == (Harm(0, 2), Harm(0, 0))
     assert divide(WELL_DONE, {}, [commit(2, 2), replace(commit(12, 3), node="new")], at_page) == (
@@ -190,7 +190,7 @@ def test_part_of_the_work_earns_part_of_the_points(change: dict[str, Any], point
 
 
 @pytest.mark.parametrize("chapter", CASE_STUDIES)
-def test_no_seed_spares_a_case_study_its_deciding_trials(chapter: str) -> None:
+def test_case_study_draws_its_mandatory_trials_with_any_seed(chapter: str) -> None:
     case_study = CASE_STUDIES[chapter]
     draws = {frozenset(case_study.draw(seed)) for seed in range(20)}
     assert len(draws) > 1 and all(len(trials) == 3 and trials >= set(case_study.always) for trials in draws)
@@ -198,7 +198,7 @@ def test_no_seed_spares_a_case_study_its_deciding_trials(chapter: str) -> None:
 
 
 @pytest.mark.usefixtures("state")
-def test_whoever_comes_back_after_the_end_gets_the_report_before_a_new_shift() -> None:
+def test_finished_shift_is_reported_before_a_new_one_starts() -> None:
     paths, messages = LabPaths("test-x"), list[str]()
     state_files.write(state.path_of(paths), state.ShiftState(1, 45, ("07",), False, "", "mine", 6, is_over=True))
     assert commands.has_news(paths)

@@ -44,13 +44,13 @@ def test_points_depend_only_on_what_the_trainee_did(changes: dict[str, Any], poi
     ("begin", "seconds", "fault_seconds", "repair_seconds"),
     [(59, 5, 5, 0), (60, 5, 0, 5), (109, 5, 0, 5), (110, 5, 5, 0), (70, 1.5, 0, 1.5), (70, 1.4, 0, 0)],
 )
-def test_outage_is_the_repairs_if_it_begins_between_noticing_and_closing(
+def test_outage_between_noticing_and_closing_is_charged_to_the_repair(
     begin: float, seconds: float, fault_seconds: float, repair_seconds: float
 ) -> None:
     assert divide(PERFECT_CALL, {begin: seconds}, [], Count()) == (Harm(fault_seconds), Harm(repair_seconds))
 
 
-def test_outage_during_an_open_call_is_the_repairs() -> None:
+def test_outage_during_an_open_call_is_charged_to_the_repair() -> None:
     assert divide(replace(PERFECT_CALL, closed_at=None), {500: 5}, None, Count()) == (Harm(0, None), Harm(5, None))
 
 
@@ -65,7 +65,7 @@ def test_outage_during_an_open_call_is_the_repairs() -> None:
         pytest.param(11, "pg-3", 4, False, id="acknowledged by a later leader"),
     ],
 )
-def test_lost_commit_is_the_faults_if_no_repair_could_have_kept_it(
+def test_unavoidable_lost_commit_is_charged_to_the_fault(
     sequence: int, node: str, timeline: int | None, is_by_fault: bool
 ) -> None:
     commit = Attempt(0, 0, "app", sequence, 1, "acknowledged", node, timeline)

@@ -85,19 +85,19 @@ def test_tags_pass_through_and_some_fold_the_source(tags: str, folded: bool) -> 
     assert code.metadata.get("jupyter", {}).get("source_hidden", False) is folded
 
 
-def test_an_anchor_is_the_identity_of_both_neighbours() -> None:
+def test_anchor_is_the_cell_id_in_both_languages() -> None:
     cells = parse(HEADER + BODY).cells
     assert [cell.id for cell in cells[:2]] == ["start", "start"]
 
 
-def test_identities_do_not_depend_on_what_stands_above() -> None:
+def test_cell_ids_do_not_depend_on_earlier_cells() -> None:
     before = {cell.text: cell.id for cell in parse(HEADER + BODY).cells}
     new_cells = '+++ {"lang": "en"}\nNew.\n\n+++ {"lang": "fr"}\nNeuf.\n\n'
     after = {cell.text: cell.id for cell in parse(HEADER + new_cells + BODY).cells}
     assert all(after[text] == identity for text, identity in before.items())
 
 
-def test_same_text_twice_has_two_identities() -> None:
+def test_identical_cells_get_distinct_ids() -> None:
     cells = parse(HEADER + "```{code-cell} ipython3\n%check\n```\n\n```{code-cell} ipython3\n%check\n```\n").cells
     assert len({cell.id for cell in cells}) == 2
 
@@ -130,7 +130,7 @@ def test_french_without_its_english_neighbour_is_refused() -> None:
     assert (line, reason) == (7, "this French cell does not follow its English neighbour")
 
 
-def test_code_between_the_neighbours_is_refused() -> None:
+def test_code_between_english_and_french_cells_is_refused() -> None:
     text = '+++ {"lang": "en"}\nA.\n\n```{code-cell} ipython3\n1\n```\n\n+++ {"lang": "fr"}\nB.\n'
     assert len(errors_of(HEADER + text)) == 2
 
@@ -184,7 +184,7 @@ def test_malformed_anchors_are_refused(anchor: str) -> None:
     assert any("an anchor is made of" in reason for _, reason in errors_of(HEADER + text))
 
 
-def test_header_errors_are_all_told_at_once() -> None:
+def test_header_errors_are_all_reported_at_once() -> None:
     header = "---\ntitle: Switchover\nminutes: soon\nbuilds_on: etcd\nauthor: me\n---\n"
     reason = " / ".join(reason for _, reason in errors_of(header + BODY))
     assert "a title in each language" in reason
@@ -198,7 +198,7 @@ def test_a_file_is_named_by_number_and_slug() -> None:
         parse(HEADER + BODY, name="switchover.md")
 
 
-def test_broken_yaml_is_told_in_one_line() -> None:
+def test_broken_yaml_is_reported_in_one_line() -> None:
     with pytest.raises(InvalidSourcesError) as caught:
         parse("---\ntitle: {en: x\n---\n" + BODY)
     assert "\n" not in str(caught.value)

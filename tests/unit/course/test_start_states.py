@@ -32,25 +32,25 @@ def position_before(chapter: str) -> Position:
     return Position("0a1b2c3d", "after", state, True, "f" * 64, NOTHING_EXPECTED)
 
 
-def test_a_chapter_that_goes_back_says_so(lab: Any) -> None:
+def test_notice_names_the_chapters_that_a_start_state_skips(lab: Any) -> None:
     notice = other_start(lab, "08")
     assert notice is not None
     assert notice.startswith("The lab is as chapter 04 left it. What was changed in 05, 06 and 07 is not there")
 
 
-def test_a_chapter_that_goes_on_from_the_one_before_says_nothing(lab: Any) -> None:
+def test_no_notice_when_a_chapter_builds_on_the_previous_one(lab: Any) -> None:
     write_position(lab.paths, position_before("07"))
     assert other_start(lab, "07") is None
 
 
 @pytest.mark.parametrize("left", [None, "another"])
-def test_a_lab_that_went_through_the_chapters_between_is_told_nothing(lab: Any, left: str | None) -> None:
+def test_no_notice_when_the_lab_ran_the_intermediate_chapters(lab: Any, left: str | None) -> None:
     write_position(lab.paths, replace(position_before("08"), state=left))
     assert other_start(lab, "08") is None
 
 
 @pytest.mark.parametrize("chapter", ["00", "03", "99"])
-def test_a_chapter_that_starts_from_nothing_says_nothing(lab: Any, chapter: str) -> None:
+def test_no_notice_when_a_chapter_starts_from_fresh_nodes(lab: Any, chapter: str) -> None:
     write_position(lab.paths, position_before(chapter))
     assert other_start(lab, chapter) is None
 

@@ -59,7 +59,7 @@ def test_node_that_answered_last_is_asked_first() -> None:
     assert patroni.asked[4:] == ["pg-2", "pg-1", "pg-3"]
 
 
-def test_members_are_held_against_the_look_that_is_healthy() -> None:
+def test_cluster_is_healthy_only_while_its_replicas_stream() -> None:
     """The DCS may keep a dead leader's last word in one look, and know better in the next."""
     patroni = SilentPatroni("pg-1")
     cluster = cluster_with(patroni)
@@ -70,7 +70,7 @@ def test_members_are_held_against_the_look_that_is_healthy() -> None:
     assert not cluster.is_healthy(["pg-1", "pg-2"])
 
 
-def test_nobody_is_asked_without_a_majority_of_etcd() -> None:
+def test_patroni_is_not_queried_without_etcd_quorum() -> None:
     patroni = SilentPatroni("pg-1")
     cluster = cluster_with(patroni, e1="frozen", e2="stopped")
     assert cluster.look() is None and not cluster.is_healthy([])

@@ -56,7 +56,7 @@ def test_every_incident_is_undone_and_leaves_nothing(kind: str, engine: Engine, 
 
 
 @pytest.mark.parametrize("kind", sorted(CATALOGUE))
-def test_undoing_twice_is_undoing_once(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
+def test_undo_is_idempotent(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject(kind)
     engine.undo(entry.id)
     entry.act.undo(driver, entry.id)
@@ -85,7 +85,7 @@ def test_journal_and_auto_undo_come_before_the_action(driver: ScriptedDriver) ->
     assert driver.containers.states()["pg-1"] == "frozen"
 
 
-def test_journal_tells_the_moment_at_which_the_action_was_done(driver: ScriptedDriver) -> None:
+def test_journal_reports_the_moment_at_which_the_action_was_done(driver: ScriptedDriver) -> None:
     def auto_undo() -> None:
         [entry] = engine.active()
         assert entry.acted_monotonic is None
@@ -108,7 +108,7 @@ def test_journal_that_cannot_be_written_means_no_injection(engine: Engine, drive
     assert set(driver.containers.states().values()) == {"running"}
 
 
-def test_failed_injection_is_undone_and_said(engine: Engine, driver: ScriptedDriver) -> None:
+def test_failed_injection_is_undone_and_reported(engine: Engine, driver: ScriptedDriver) -> None:
     driver.containers.failing["kill"] = RuntimeError("lxc-stop failed")
     with pytest.raises(LabError, match="could not be injected") as caught:
         engine.inject("primary-power-cut")
@@ -185,7 +185,7 @@ def interrupted(action: Callable[..., None], steps: list[str]) -> Callable[..., 
 
 
 @pytest.mark.usefixtures("another_thread")
-def test_action_is_done_whole_before_an_interrupt_arrives(engine: Engine, driver: ScriptedDriver) -> None:
+def test_interrupt_is_deferred_until_the_injection_ends(engine: Engine, driver: ScriptedDriver) -> None:
     steps: list[str] = []
     driver.containers.kill = interrupted(driver.containers.kill, steps)  # type: ignore[method-assign]
     with pytest.raises(KeyboardInterrupt):
@@ -195,7 +195,7 @@ def test_action_is_done_whole_before_an_interrupt_arrives(engine: Engine, driver
 
 
 @pytest.mark.usefixtures("another_thread")
-def test_undoing_is_done_whole_before_an_interrupt_arrives(engine: Engine, driver: ScriptedDriver) -> None:
+def test_interrupt_is_deferred_until_the_undo_ends(engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject("primary-power-cut")
     steps: list[str] = []
     driver.containers.start = interrupted(driver.containers.start, steps)  # type: ignore[method-assign]
@@ -236,13 +236,13 @@ def test_lost_majority_is_two_of_three(engine: Engine) -> None:
     assert len(engine.inject("dcs-majority-lost").nodes) == 2
 
 
-def test_one_incident_a_node(engine: Engine) -> None:
+def test_second_incident_on_the_same_node_is_refused(engine: Engine) -> None:
     engine.inject("primary-frozen")
     with pytest.raises(IncidentNotPossibleError, match="pg-1"):
         engine.inject("primary-cut-from-etcd")
 
 
-def test_wal_writer_joins_a_small_disk_and_nothing_else(engine: Engine) -> None:
+def test_only_wal_writer_can_share_a_node_with_small_disk(engine: Engine) -> None:
     disk = engine.inject("small-disk")
     writer = engine.inject("wal-writer")
     assert disk.nodes == writer.nodes == ("pg-1",)
@@ -303,7 +303,7 @@ def test_wal_is_taken_to_the_small_disk_and_back(driver: ScriptedDriver, tmp_pat
     assert sorted(path.name[-1] for path in wal.glob("0" * 7 + "20*")) == ["5", "6", "8"], "7 and 9 are outdated"
 
 
-def test_another_disk_for_the_wal_is_nobodys_to_take(driver: ScriptedDriver, tmp_path: Path) -> None:
+def test_small_disk_refuses_an_existing_pg_wal_mount(driver: ScriptedDriver, tmp_path: Path) -> None:
     action, kept_segment = SmallDisk("pg-1"), tmp_path / "pg_wal" / "000000020000000000000007"
     action.inject(driver, "disk")
     action.undo(driver, "disk")
@@ -330,14 +330,14 @@ def heard(driver: ScriptedDriver, node: str) -> set[str]:
     return {other for other in others if driver.network.passes(other, node) and driver.network.passes(node, other)}
 
 
-def test_groups_of_a_partition_do_not_hear_each_other_and_the_others_hear_all(driver: ScriptedDriver) -> None:
+def test_partition_blocks_traffic_only_between_its_groups(driver: ScriptedDriver) -> None:
     Partition((("pg-1", "e1"), ("pg-2", "e2"), ("pg-3",))).inject(driver, "one")
     assert heard(driver, "pg-1") == {"e1", "e3", "backup", CLIENT}
     assert heard(driver, "pg-3") == {"e3", "backup", CLIENT}
     assert len(heard(driver, "e3")) == len(driver.topology.names)
 
 
-def test_one_way_partition_leaves_the_way_back(driver: ScriptedDriver) -> None:
+def test_one_way_partition_allows_the_reverse_direction(driver: ScriptedDriver) -> None:
     Partition((("pg-1",), ("e1", "e2")), one_way=True).inject(driver, "one")
     assert not driver.network.passes("pg-1", "e1") and driver.network.passes("e1", "pg-1")
 
@@ -357,20 +357,18 @@ def test_partition_takes_the_groups_that_are_named(engine: Engine, driver: Scrip
     assert engine.active() == [entry]
 
 
-def test_partition_leaves_the_leader_without_a_quorum_where_nobody_says_otherwise(
-    engine: Engine, driver: ScriptedDriver
-) -> None:
+def test_default_partition_puts_the_leader_in_the_minority(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = led_by("pg-2")
     assert engine.inject("partition").sides == (("e1", "pg-2"), ("e2", "e3", "pg-1", "pg-3"))
 
 
 @pytest.mark.parametrize("groups", [["pg-1"], ["pg-1", "pg-1,e1"]])
-def test_groups_that_are_no_partition_are_wrong_usage(engine: Engine, groups: list[str]) -> None:
+def test_invalid_partition_groups_are_a_usage_error(engine: Engine, groups: list[str]) -> None:
     with pytest.raises(UsageError, match="pg-1,e1 pg-2,pg-3,e2,e3"):
         engine.inject("partition", groups)
 
 
-def test_power_cut_takes_the_link_before_the_processes(driver: ScriptedDriver, engine: Engine) -> None:
+def test_power_cut_drops_the_link_before_killing_processes(driver: ScriptedDriver, engine: Engine) -> None:
     observations: list[bool | None] = []
 
     def kill(node: str) -> None:
@@ -385,7 +383,7 @@ def test_power_cut_takes_the_link_before_the_processes(driver: ScriptedDriver, e
     assert entry.acted_monotonic is not None and entry.acted_monotonic <= killed_at[0]
 
 
-def test_unknown_incident_lists_them() -> None:
+def test_unknown_incident_error_lists_the_valid_names() -> None:
     with pytest.raises(UsageError, match="primary-frozen") as caught:
         from labhelpers.incidents.catalogue import kind_of
 
@@ -393,35 +391,35 @@ def test_unknown_incident_lists_them() -> None:
     assert caught.value.exit_code == 2
 
 
-def test_unknown_node_is_wrong_usage(engine: Engine) -> None:
+def test_unknown_node_is_a_usage_error(engine: Engine) -> None:
     with pytest.raises(UnknownNodeError):
         engine.inject("primary-frozen", ["pg-9"])
 
 
-def test_node_of_another_role_is_wrong_usage(engine: Engine) -> None:
+def test_node_of_another_role_is_a_usage_error(engine: Engine) -> None:
     with pytest.raises(UsageError, match="Without a node it picks a suitable one") as caught:
         engine.inject("primary-frozen", ["e1"])
     assert caught.value.exit_code == 2
 
 
-def test_node_that_does_not_lead_is_refused_with_the_leader(engine: Engine) -> None:
+def test_leader_incident_on_a_replica_is_refused_and_names_the_leader(engine: Engine) -> None:
     with pytest.raises(IncidentNotPossibleError, match="pg-1"):
         engine.inject("primary-frozen", ["pg-2"])
 
 
 @pytest.mark.parametrize("minutes", [0, -1, 1000, float("nan")])
-def test_time_without_sense_is_refused(minutes: float) -> None:
+def test_invalid_duration_is_refused(minutes: float) -> None:
     with pytest.raises(UsageError):
         checked_minutes(minutes)
 
 
-def test_no_leader_is_said(engine: Engine, driver: ScriptedDriver) -> None:
+def test_injection_reports_a_missing_leader(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = replace(HEALTHY, members=tuple(replace(m, role="replica") for m in HEALTHY.members))
     assert "there is no leader" in (engine.possible("primary-frozen") or "")
     assert engine.possible("dcs-lost") is None
 
 
-def test_lost_quorum_is_said_with_the_nodes(engine: Engine, driver: ScriptedDriver) -> None:
+def test_lost_quorum_is_reported_with_the_nodes(engine: Engine, driver: ScriptedDriver) -> None:
     engine.inject("dcs-majority-lost")
     driver.cluster.seen = None
     reason = engine.possible("primary-frozen") or ""
@@ -448,12 +446,12 @@ def test_dead_lab_says_how_to_start_it(engine: Engine, driver: ScriptedDriver) -
     assert "workshop up --lab test-unit" in (engine.possible("primary-frozen") or "")
 
 
-def test_stopped_node_is_said(engine: Engine, driver: ScriptedDriver) -> None:
+def test_stopped_node_is_reported(engine: Engine, driver: ScriptedDriver) -> None:
     driver.containers["e2"] = "stopped"
     assert "e2 is stopped" in (engine.possible("dcs-lost") or "")
 
 
-def test_forgotten_lab_keeps_neither_rules_nor_journal(engine: Engine, driver: ScriptedDriver) -> None:
+def test_forget_removes_firewall_rules_and_journal_entries(engine: Engine, driver: ScriptedDriver) -> None:
     engine.inject("primary-cut-from-etcd")
     engine.inject("replica-frozen")
     engine.forget(keep_data=True)
@@ -474,7 +472,7 @@ def test_wal_in_memory_is_copied_back_before_its_node_stops(
     assert engine.active() == []
 
 
-def test_event_log_tells_what_happened(engine: Engine, driver: ScriptedDriver) -> None:
+def test_event_log_reports_what_happened(engine: Engine, driver: ScriptedDriver) -> None:
     from labhelpers.incidents.eventlog import tail
 
     entry = engine.inject("primary-frozen")
@@ -494,9 +492,7 @@ class LosePackets(actions._NodeAction, frozen=True, tag="packet-loss"):
         driver.network.unslow(self.node)
 
 
-def test_incident_that_is_not_simulated_has_no_prediction_nor_has_one_beside_it(
-    engine: Engine, driver: ScriptedDriver
-) -> None:
+def test_no_prediction_during_an_unsimulated_incident(engine: Engine, driver: ScriptedDriver) -> None:
     spec = replace(CATALOGUE["replica-frozen"], id="packet-loss", lab_only=LabOnly("replica", LosePackets))  # type: ignore[arg-type]
     state = engine.lab_state()
     targets = engine.targets(spec, (), state)

@@ -61,7 +61,7 @@ def test_clean_lab_has_no_residue_and_healing_it_does_nothing(engine: Engine, dr
     assert report.ok and report.healthy and not report.undone and not report.repaired
 
 
-def test_healing_undoes_all_and_twice_is_once(engine: Engine, driver: ScriptedDriver) -> None:
+def test_heal_undoes_all_incidents_and_is_idempotent(engine: Engine, driver: ScriptedDriver) -> None:
     for kind in ("primary-cut-from-etcd", "replica-slow-link", "etcd-node-lost"):
         engine.inject(kind)
     first, second = heal(engine), heal(engine)
@@ -78,9 +78,7 @@ def test_undoing_that_fails_once_is_tried_again_and_leaves_nothing(engine: Engin
     assert engine.active() == [] and driver.containers.states()["pg-1"] == "running"
 
 
-def test_undoing_that_fails_for_good_is_said_and_the_health_is_looked_at(
-    engine: Engine, driver: ScriptedDriver
-) -> None:
+def test_heal_reports_a_failed_undo_and_still_checks_health(engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject("primary-frozen")
     driver.containers.failing["unfreeze"] = RuntimeError("the freezer is stuck")
     report = heal(engine)
@@ -103,9 +101,7 @@ def test_incident_that_comes_while_the_health_is_awaited_ends_the_wait(engine: E
     assert heal(engine).healthy is None
 
 
-def test_the_journal_is_free_while_healing_waits_and_what_begins_then_is_left_alone(
-    engine: Engine, driver: ScriptedDriver
-) -> None:
+def test_waiting_heal_releases_the_journal_and_ignores_new_incidents(engine: Engine, driver: ScriptedDriver) -> None:
     driver.containers["e1"] = "frozen"
 
     def broken_meanwhile() -> bool:
@@ -140,7 +136,7 @@ def test_an_incident_that_is_being_injected_is_awaited_and_undone(engine: Engine
     assert report.ok and len(report.undone) == 1 and engine.active() == []
 
 
-def test_nodes_that_stay_silent_are_waited_for_side_by_side(
+def test_unreachable_nodes_are_awaited_in_parallel(
     engine: Engine, driver: ScriptedDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Seven nodes that nobody reaches, each for itself, held the journal for ten minutes and more."""
@@ -214,7 +210,7 @@ def test_residue_left_on_purpose_is_found(driver: ScriptedDriver) -> None:
     ]
 
 
-def test_each_residue_inside_a_node_has_its_cure(engine: Engine, driver: ScriptedDriver) -> None:
+def test_each_leftover_inside_a_node_has_a_repair(engine: Engine, driver: ScriptedDriver) -> None:
     driver.nodes.answers["pg-1"] += f"down patroni@{driver.topology.instance}\n"
     driver.nodes.answers["pg-2"] += "suspended 412 patroni\n"
     driver.nodes.answers["pg-3"] += "replay-paused\nsmall-disk\nwal-writer\n"
@@ -254,7 +250,7 @@ def test_etcd_that_can_be_repaired_without_a_loss_is_repaired(
     )
 
 
-def test_etcd_that_stays_full_is_told_once_with_the_way_out(engine: Engine, driver: ScriptedDriver) -> None:
+def test_etcd_that_stays_full_is_reported_once_with_a_remedy(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.ails, driver.cluster.incurable["etcd-full"] = (
         [etcd_ails("etcd-full")],
         LabError("etcd still has no room"),
@@ -284,7 +280,7 @@ def test_service_that_keeps_starting_is_not_up(engine: Engine, driver: ScriptedD
     assert report.ok and report.repaired == [], "it came up by itself"
 
 
-def test_init_that_is_held_is_let_go_from_outside(engine: Engine, driver: ScriptedDriver) -> None:
+def test_heal_resumes_a_held_init_from_the_host(engine: Engine, driver: ScriptedDriver) -> None:
     driver.nodes.answers["pg-2"] += "suspended 1 systemd\n"
 
     def let_go(_: str) -> None:
@@ -295,7 +291,7 @@ def test_init_that_is_held_is_let_go_from_outside(engine: Engine, driver: Script
     assert not any("kill -CONT" in script for script in driver.nodes.scripts_on("pg-2"))
 
 
-def test_member_that_recovered_and_falls_ill_again_has_its_time_again(
+def test_grace_period_restarts_when_a_recovered_member_fails_again(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     ill = Cluster("17-main", (Member("pg-1", "replica", "running", 2), *led_by_pg_2()))
@@ -344,7 +340,7 @@ def test_replica_that_waits_for_the_leaders_next_wal_file_gets_it(
     assert driver.cluster.files_begun_by == [leader.node]
 
 
-def test_member_that_diverged_is_made_again(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
+def test_member_that_diverged_is_rebuilt(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
     members = (Member("pg-1", "replica", "running", 2), *led_by_pg_2())
     driver.cluster.seen = Cluster("17-main", members)
     driver.cluster.diverged = {"pg-1"}
@@ -354,7 +350,7 @@ def test_member_that_diverged_is_made_again(engine: Engine, driver: ScriptedDriv
     assert report.repaired == [] and ["pg-1" in line for line in report.unresolved] == [True]
 
 
-def test_replica_with_foreign_wal_is_made_again_although_it_streams(
+def test_replica_with_foreign_wal_is_rebuilt_although_it_streams(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     driver.cluster.with_foreign_wal = {"pg-3"}
@@ -394,7 +390,7 @@ def changing(clock: Clock, *seconds: float) -> Callable[[], Cluster]:
 
 
 @pytest.mark.parametrize("seconds", [2, 5, 10])
-def test_member_that_keeps_starting_and_stopping_is_made_again(
+def test_member_that_keeps_starting_and_stopping_is_rebuilt(
     engine: Engine, driver: ScriptedDriver, clock: Clock, seconds: float
 ) -> None:
     driver.cluster.look = changing(clock, *[seconds] * 20)  # type: ignore[method-assign]
@@ -478,14 +474,14 @@ def test_service_that_fails_again_is_not_called_repaired(
     assert heal(engine, wait=wait, progress=start).repaired == []
 
 
-def test_member_that_is_slow_to_follow_is_left_in_peace(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
+def test_slow_member_is_not_rebuilt(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
     """On a busy machine it comes to the new timeline late; made again it would come much later."""
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "running", 2), *led_by_pg_2()))
     assert heal(engine, timeout=14).healthy is False
     assert driver.cluster.reinitialised == []
 
 
-def test_setting_or_tag_that_keeps_a_member_from_streaming_is_named_and_its_data_stays(
+def test_setting_or_tag_that_keeps_a_member_from_streaming_is_reported_and_its_data_stays(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     """However long it lasts, the duration alone says nothing about the node's data."""
@@ -501,7 +497,7 @@ def test_setting_or_tag_that_keeps_a_member_from_streaming_is_named_and_its_data
     assert clock.now - began < 60 * timeout_factor(), "it waited for what does not come"
 
 
-def test_reason_for_which_nobody_leads_is_said(engine: Engine, driver: ScriptedDriver) -> None:
+def test_heal_reports_why_there_is_no_leader(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = Cluster("17-main", tuple(Member(f"pg-{n}", "replica", "running", 3) for n in (1, 2, 3)))
     driver.cluster.ails = [Problem("no-leader-nofailover", None, "the tag nofailover forbids it: pg-1, pg-2 and pg-3")]
     report = heal(engine, timeout=1)
@@ -521,7 +517,7 @@ def test_where_no_patroni_answers_for_a_lasting_reason_healing_ends_within_secon
     assert clock.now - began < 20 * timeout_factor()
 
 
-def test_etcd_that_keeps_patroni_from_repairs_ends_the_wait_for_them(
+def test_heal_stops_waiting_when_an_etcd_problem_blocks_patroni(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "running", 2), *led_by_pg_2()))
@@ -539,7 +535,7 @@ def test_pause_of_a_healthy_cluster_is_a_note(engine: Engine, driver: ScriptedDr
     assert report.ok and "patronictl resume 17-main" in str(report)
 
 
-def test_api_that_refuses_is_told_in_its_words(engine: Engine, driver: ScriptedDriver) -> None:
+def test_api_refusal_is_quoted(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = None
     driver.cluster.refusal = "Patroni on pg-1 refuses the request (401 no auth header received)."
     report = heal(engine, timeout=1)
@@ -550,7 +546,7 @@ def led_by_pg_2() -> tuple[Member, ...]:
     return (Member("pg-2", "leader", "running", 3), Member("pg-3", "replica", "streaming", 3))
 
 
-def test_torn_entry_is_removed_by_healing(engine: Engine, driver: ScriptedDriver) -> None:
+def test_heal_removes_a_half_written_journal_entry(engine: Engine, driver: ScriptedDriver) -> None:
     driver.journal.mkdir()
     torn = driver.journal / "dcs-lost-000000.json"
     torn.write_text("{")
@@ -589,9 +585,7 @@ def test_auto_undo_lets_a_command_of_the_dead_process_end_first(
     assert driver.containers.states()["pg-1"] == "frozen"
 
 
-def test_auto_undo_heals_what_it_undid_while_nobody_looked_on(
-    engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo
-) -> None:
+def test_auto_undo_heals_after_an_unattended_undo(engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo) -> None:
     orphan(engine, "primary-frozen")
     driver.containers["backup"] = "stopped"
     assert not auto_undo.look()
@@ -604,7 +598,7 @@ def test_auto_undo_leaves_a_running_incident_alone(engine: Engine, driver: Scrip
     assert driver.containers.states()["pg-1"] == "frozen"
 
 
-def test_auto_undo_undoes_what_is_over_time(engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo) -> None:
+def test_auto_undo_ends_expired_incidents(engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo) -> None:
     entry = engine.inject("primary-frozen")
     rewrite(engine, entry, until_monotonic=0.0)
     assert not auto_undo.look()
@@ -631,7 +625,9 @@ def test_auto_undo_undoes_what_a_dead_kernel_left(engine: Engine, driver: Script
     assert driver.containers.states()["pg-1"] == "running"
 
 
-def test_command_lines_incident_outlives_it(engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo) -> None:
+def test_incident_outlives_the_cli_process_that_injected_it(
+    engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo
+) -> None:
     engine.inject("primary-frozen", owner=None)
     assert auto_undo.look()
     assert driver.containers.states()["pg-1"] == "frozen"
@@ -726,7 +722,7 @@ def test_auto_undo_heals_again_where_the_healing_failed(engine: Engine, driver: 
     assert driver.containers.states()["backup"] == "running"
 
 
-def test_without_an_auto_undo_on_duty_there_is_a_sentence(tmp_path: Path) -> None:
+def test_auto_undo_that_fails_to_start_gives_a_clear_error(tmp_path: Path) -> None:
     """One that dies as it starts: its lab is not there."""
     lab: Any = SimpleNamespace(name="test-absent", paths=SimpleNamespace(journal=tmp_path / "j", log=tmp_path / "log"))
     with pytest.raises(AutoUndoNotRunningError, match="did not start"):
@@ -741,7 +737,9 @@ def test_auto_undo_adopts_nothing_without_a_notebook(
     assert engine.active() == [] and driver.containers.states()["e2"] == "frozen"
 
 
-def test_auto_undo_closes_what_a_hand_thawed(engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo) -> None:
+def test_auto_undo_closes_the_incident_of_a_manually_thawed_node(
+    engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo
+) -> None:
     entry = engine.inject("primary-frozen")
     rewrite(engine, entry, since_monotonic=entry.since_monotonic - 60)
     driver.containers["pg-1"] = "running"
@@ -794,7 +792,7 @@ def test_healing_rebuilds_nothing_once_a_goto_has_begun(engine: Engine, driver: 
     assert driver.cluster.kept == []
 
 
-def test_auto_undo_goes_with_the_lab(engine: Engine) -> None:
+def test_auto_undo_exits_when_the_lab_is_removed(engine: Engine) -> None:
     assert not AutoUndo(engine, lab_exists=lambda: False).look()
 
 

@@ -33,7 +33,7 @@ def entry_for(*nodes: str, minutes: float = 5, owner: Owner | None = None) -> In
 
 
 @pytest.mark.parametrize("act", [Freeze(("pg-1",)), Partition((("pg-1",), ("e1", "e2"))), SlowLink("pg-3", 256)])
-def test_entry_comes_back_from_the_disk_the_same(journal: Journal, act: Action) -> None:
+def test_journal_entry_round_trips(journal: Journal, act: Action) -> None:
     entry = replace(entry_for("pg-1", owner=Owner.of()), act=act, fault=act.fault)
     journal.write(entry)
     assert Journal(journal.directory).entries() == [entry]
@@ -59,7 +59,7 @@ def test_directory_that_is_not_there_has_no_entries(journal: Journal) -> None:
     assert journal.entries() == [] and journal.notebooks() == []
 
 
-def test_disk_without_room_is_said_and_leaves_nothing(tmp_path: Path) -> None:
+def test_disk_without_room_is_reported_and_leaves_nothing(tmp_path: Path) -> None:
     """A directory in which no file can be made stands for the full disk: for root too."""
     blocked_path = tmp_path / "journal"
     blocked_path.write_text("a file where the directory should be")
@@ -69,7 +69,7 @@ def test_disk_without_room_is_said_and_leaves_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists() or os.geteuid() != 0, reason="needs root to mount a tiny disk")
-def test_full_disk_is_said_and_leaves_no_entry(tmp_path: Path) -> None:
+def test_full_disk_is_reported_and_leaves_no_entry(tmp_path: Path) -> None:
     disk = tmp_path / "disk"
     disk.mkdir()
     mount_result = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16k", "tmpfs", str(disk)], check=False)
@@ -92,7 +92,7 @@ def test_entry_of_an_earlier_boot_has_no_time_left() -> None:
     assert entry.remaining_seconds == 0
 
 
-def test_second_injector_is_told_at_once(journal: Journal) -> None:
+def test_second_concurrent_injection_is_refused_immediately(journal: Journal) -> None:
     with journal.injecting("first"):
         began = time.monotonic()
         with (
@@ -149,7 +149,7 @@ def test_owner_is_alive_while_its_process_is() -> None:
     assert Owner.of(process.pid) is None
 
 
-def test_number_used_again_is_another_owner() -> None:
+def test_owner_is_dead_if_its_pid_was_reused() -> None:
     owner = Owner.of()
     assert owner is not None
     assert not replace(owner, start_ticks=owner.start_ticks - 1).alive
@@ -168,7 +168,7 @@ def test_notebook_counts_while_its_kernel_lives(journal: Journal) -> None:
     assert list(journal.directory.glob("*.notebook")) == []
 
 
-def test_every_action_is_found_again_by_what_the_journal_calls_it() -> None:
+def test_every_action_is_restored_from_its_journal_name() -> None:
     """An action missing from ``Action`` could be injected, but no later process could undo it."""
     action_types = {
         action for action in vars(actions).values() if isinstance(action, type) and hasattr(action, "inject")

@@ -68,14 +68,14 @@ def named(engine: Engine, incident: str) -> str:
         (MemberDetails(), "primary-frozen", "settings that could not be read (pg-2, pg-3)"),
     ],
 )
-def test_only_what_bears_on_the_incident_is_named(
+def test_only_unmodelled_settings_relevant_to_the_incident_are_listed(
     engine: Engine, driver: ScriptedDriver, details: MemberDetails, incident: str, expected: str
 ) -> None:
     driver.cluster.details_of = dict.fromkeys(("pg-1", "pg-2", "pg-3"), details)
     assert named(engine, incident) == expected
 
 
-def test_the_usual_archive_commands_are_named_while_the_backup_server_is_down(
+def test_the_usual_archive_commands_are_reported_while_the_backup_server_is_down(
     engine: Engine, driver: ScriptedDriver
 ) -> None:
     driver.cluster.details_of = {"pg-2": in_effect(**PGBACKREST)}

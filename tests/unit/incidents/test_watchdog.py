@@ -147,7 +147,7 @@ def test_only_a_section_for_the_labs_device_is_removed(driver: ScriptedDriver, t
     assert other.read_text() == text.format("/dev/no-watchdog")
 
 
-def test_reader_understands_patronis_driver_and_takes_the_fifo_with_it(tmp_path: Path) -> None:
+def test_watchdog_reader_understands_patronis_driver_and_removes_the_fifo(tmp_path: Path) -> None:
     fifo = tmp_path / "watchdog"
     with subprocess.Popen(["bash", "-c", READ_FIFO.replace(FIFO, str(fifo))], stdout=subprocess.PIPE) as reader:
         try:

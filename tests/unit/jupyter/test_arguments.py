@@ -34,7 +34,7 @@ def test_options_may_stand_between_nodes() -> None:
 
 
 @pytest.mark.parametrize("line", ["pg-1 --bogus", "pg-1 --timeout soon", "pg-1 --user"])
-def test_a_wrong_option_is_our_own_error_and_names_the_form(line: str) -> None:
+def test_wrong_option_raises_a_usage_error_with_the_syntax(line: str) -> None:
     with pytest.raises(UsageError, match=r"%%on: .*Usage: %%on \[--user USER\]"):
         parse(CommandMagics.on, line)
 
@@ -67,7 +67,7 @@ def test_groups_and_functions_name_nodes_in_node_order() -> None:
     assert len(nodes_of(fake_lab, ["all"])) == 7
 
 
-def test_no_node_and_no_leader_are_told() -> None:
+def test_missing_node_leader_or_unknown_node_raises_an_error() -> None:
     with pytest.raises(UsageError, match="at least one node"):
         nodes_of(lab(), [])
     with pytest.raises(UsageError, match="There is no leader"):
@@ -94,7 +94,7 @@ def test_the_command_after_the_dashes_is_kept_as_written() -> None:
             split_command(line)
 
 
-def test_typed_carries_script_and_answers_through_the_shell() -> None:
+def test_interactive_script_and_answers_are_shell_quoted() -> None:
     line = typed('echo "it\'s"\nread x', ["a'b", ""])
     assert line.startswith("exec python3 -c ")
     assert split(line.replace("\n", " "))[0] == "exec"

@@ -16,19 +16,19 @@ from labhelpers.jupyter.magics.sql.tables import text_frame, value_frame
 from tests.support.scripted_lab import lab, topology
 
 
-def test_fields_are_each_nodes_own() -> None:
+def test_file_fields_are_filled_per_node() -> None:
     net = topology()
     fields = fields_of(net, "e2")
     text = render("{{ node }} {{address}} {{ addresses.pg-1 }} {{ scope }}", fields)
     assert text == f"e2 {net.node('e2').address} {net.node('pg-1').address} 17-main\n"
 
 
-def test_nothing_but_fields_has_a_meaning() -> None:
+def test_file_template_expands_only_fields() -> None:
     body = "${#array[@]} {% raw %} {# note #} $HOME %p { { x } }"
     assert render(body, {}) == body + "\n"
 
 
-def test_an_unknown_field_names_those_there_are() -> None:
+def test_unknown_field_error_lists_the_valid_fields() -> None:
     with pytest.raises(UsageError, match=r"addresses\.e1"):
         render("{{ nope }}", fields_of(topology(), "e1"))
 
@@ -58,7 +58,7 @@ class OneFile:
         return self.text
 
 
-def test_a_file_that_could_not_be_looked_at_is_not_taken_for_an_empty_one() -> None:
+def test_unreadable_file_is_not_treated_as_empty() -> None:
     assert present(OneFile("a"), "/x") == "a"
     assert present(OneFile(None), "/x") == ""
     for exit_status in (None, 127, 137, 255):
@@ -66,7 +66,7 @@ def test_a_file_that_could_not_be_looked_at_is_not_taken_for_an_empty_one() -> N
             present(OneFile("a", exit_status), "/x")
 
 
-def test_a_path_is_one_word_for_the_shell() -> None:
+def test_file_path_is_shell_quoted() -> None:
     node = OneFile(None)
     present(node, "/root/it's $HOME")
     assert shlex.split(node.asked[0]) == ["test", "-e", "/root/it's $HOME"]
@@ -96,11 +96,11 @@ def test_psql_rows_have_types() -> None:
 @pytest.mark.parametrize(
     "text", ["000000010000000000000003", "0000000200000000000000E5", "007", "1.50", "nan", "9223372036854775808", "+1"]
 )
-def test_what_psql_printed_is_not_changed_by_a_type(text: str) -> None:
+def test_type_conversion_preserves_psql_output(text: str) -> None:
     assert psql_frame(f"a,b\n{text},1\n")["a"].tolist() == [text]
 
 
-def test_numbers_with_a_gap_stay_whole() -> None:
+def test_integer_column_with_nulls_stays_integer() -> None:
     frame = psql_frame("a,b\n1,2.5\n∅,∅\n")
     assert frame["a"].astype(object).tolist() == [1, pd.NA] and frame["b"].tolist()[0] == 2.5
 
@@ -114,7 +114,7 @@ def test_a_result_without_rows_keeps_its_columns() -> None:
     assert list(psql_frame("relname\n").columns) == ["relname"]
 
 
-def test_a_refusal_is_the_reason_alone() -> None:
+def test_sql_error_contains_only_the_server_message() -> None:
     fake_lab = lab({"pg-1": (1, "", "ERROR:  25006: cannot execute INSERT in a read-only transaction\n")})
     (answer,) = ask_through_psql(fake_lab, ["pg-1"], "insert …", database="postgres")
     assert answer.reason == "cannot execute INSERT in a read-only transaction"
@@ -138,7 +138,7 @@ def test_a_lost_connection_is_the_reason_and_not_the_notice_before_it() -> None:
     assert result.reason == "connection to server was lost"
 
 
-def test_null_is_neither_an_empty_string_nor_a_reason_to_round() -> None:
+def test_null_stays_distinct_from_empty_string_and_causes_no_rounding() -> None:
     frame = psql_frame("a,b\n7636233032694706021,\n∅,∅\n")
     assert frame["a"][0] == 7636233032694706021
     assert frame["b"].tolist() == ["", None]
@@ -155,7 +155,7 @@ def test_columns_of_the_same_name_stay_apart() -> None:
     ]
 
 
-def test_answers_come_together_with_the_node_first() -> None:
+def test_results_are_merged_with_the_node_as_first_column() -> None:
     columns = [Column("a", ["1"], int)]
     frame = text_frame([NodeRows("pg-1", columns), NodeRows("pg-2", reason="no"), NodeRows("pg-3", columns)])
     assert list(frame.columns) == ["node", "a", "refused"]

@@ -61,7 +61,7 @@ def test_chips_tell_the_role(engine: Engine) -> None:
     assert chip(state, "e1") == "etcd-leader: etcd leader"
 
 
-def test_unknown_role_is_said_to_be_unknown(engine: Engine, driver: ScriptedDriver) -> None:
+def test_unknown_role_is_reported_as_unknown(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = None
     assert chip(state_of(engine), "pg-1") == "unknown: role unknown"
 
@@ -191,7 +191,7 @@ def test_html_is_escaped(engine: Engine, driver: ScriptedDriver) -> None:
         assert "<script>" not in html and "&lt;script&gt;" in html
 
 
-def test_french_panel_speaks_french(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_french_panel_is_translated(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
     assert button(engine, "primary-frozen") == IncidentButton("primary-frozen", "Geler le primaire", "Geler pg-1")
 

@@ -41,7 +41,7 @@ def test_an_expected_failure_is_shown_and_not_raised() -> None:
     assert "failed, as expected: exit status 2" in canvas.plain
 
 
-def test_a_success_where_a_failure_was_the_lesson_raises() -> None:
+def test_unexpected_success_raises() -> None:
     with pytest.raises(CommandSucceededError) as error:
         run_on_nodes(
             lab({"e1": (2, "", ""), "e2": (0, "", "")}),
@@ -53,7 +53,7 @@ def test_a_success_where_a_failure_was_the_lesson_raises() -> None:
     assert error.value.nodes == ("e2",)
 
 
-def test_a_silent_node_is_named_with_the_reason() -> None:
+def test_an_unresponsive_node_is_reported_with_the_reason() -> None:
     canvas = RecordingCanvas()
     with pytest.raises(CommandFailedError):
         run_on_nodes(lab({"e1": (None, "", "")}), ["e1"], "x", canvas)
@@ -83,12 +83,12 @@ def test_a_secret_is_given_to_the_script_and_never_shown() -> None:
 
 
 @pytest.mark.parametrize("word", ["app", "=app", "1x=app", "PW="])
-def test_a_malformed_secret_is_told(word: str) -> None:
+def test_a_malformed_secret_is_reported(word: str) -> None:
     with pytest.raises(UsageError, match="--secret"):
         secrets_of([word], lab())
 
 
-def test_nothing_to_conceal_changes_nothing() -> None:
+def test_output_is_unchanged_without_secrets_to_mask() -> None:
     assert conceal("a b", [""]) == "a b"
 
 
@@ -147,7 +147,7 @@ def test_short_blocks_show_all_and_long_ones_share_what_is_left() -> None:
     assert lines_each([100] * 20) == FEWEST_LINES
 
 
-def test_an_endless_output_keeps_its_end_and_counts_what_went() -> None:
+def test_endless_output_keeps_its_tail_and_counts_dropped_lines() -> None:
     block = Block("e1", "red")
     for number in range(3 * KEPT_LINES):
         block.add(str(number))

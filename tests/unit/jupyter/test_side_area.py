@@ -5,7 +5,7 @@ from __future__ import annotations
 from labhelpers.jupyter.widgets.side_area import EdgeSidecar
 
 
-def test_the_panel_asks_for_a_neighbour_that_is_nowhere() -> None:
+def test_panel_docks_right_using_a_placeholder_reference() -> None:
     panel = EdgeSidecar(title="Incidents")
     widget_state = panel.get_state()
     assert widget_state["anchor"] == "split-right"

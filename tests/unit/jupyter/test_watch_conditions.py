@@ -92,27 +92,27 @@ def all_hold(text: str, observation: Observation) -> bool:
         ("leader!=pg-1,streaming=2", SHORT, False),
     ],
 )
-def test_condition(text: str, state: Cluster | None, holds: bool) -> None:
+def test_watch_condition_matches_the_cluster_state(text: str, state: Cluster | None, holds: bool) -> None:
     assert all_hold(text, seen(state, patroni=ScriptedPatroni(confirms=True))) is holds
 
 
-def test_healthy_is_not_the_word_of_the_dcs_alone() -> None:
+def test_healthy_condition_needs_confirmation_from_the_members() -> None:
     """Just after a power failure, the DCS still shows the dead leader with streaming replicas."""
     assert not all_hold("healthy", seen(WHOLE, patroni=ScriptedPatroni(confirms=False)))
 
 
-def test_a_node_that_runs_another_cluster_is_not_missed() -> None:
+def test_healthy_condition_ignores_a_node_of_another_cluster() -> None:
     patroni = ScriptedPatroni(confirms=True, scopes={"pg-1": "17-dr"})
     assert all_hold("healthy", seen(SHORT, patroni=patroni))
 
 
-def test_failed_is_the_commands_own_status() -> None:
+def test_failed_condition_follows_the_commands_exit_status() -> None:
     assert all_hold("failed", seen(None, failed=True))
     assert not all_hold("failed", seen(None))
 
 
 @pytest.mark.parametrize("text", ["lead", "leader=", "leader=pg-9", "streaming=two", "healthy=1", "member-gone", ""])
-def test_what_is_no_condition_names_those_there_are(text: str) -> None:
+def test_unknown_condition_error_lists_the_valid_ones(text: str) -> None:
     with pytest.raises(UsageError, match="--until"):
         parse_conditions(text, KNOWN)
 
@@ -140,7 +140,9 @@ def roles(**by_node: str) -> SimpleNamespace:
         (EtcdUnreachableError("e1", "frozen"), {"pg_1": "replica", "pg_2": "replica"}, True),
     ],
 )
-def test_nobody_leads_when_no_key_lives_and_nobody_writes(key: object, answers: dict[str, str], holds: bool) -> None:
+def test_no_leader_condition_needs_no_leader_key_and_no_writer(
+    key: object, answers: dict[str, str], holds: bool
+) -> None:
     assert all_hold("no-leader", seen(None, etcd=etcd(key), patroni=roles(**answers))) is holds
 
 
@@ -176,7 +178,7 @@ def test_a_watch_ends_with_its_last_frame_and_the_time() -> None:
 @pytest.mark.parametrize(
     ("batch", "until", "runs"), [("1", "leader", 1), ("1", None, 1), ("0", "leader", 6), ("1", "leader,failed", 5)]
 )
-def test_in_a_batch_the_command_runs_only_for_what_stays_to_be_read(
+def test_batch_watch_skips_the_command_for_intermediate_frames(
     monkeypatch: pytest.MonkeyPatch, batch: str, until: str | None, runs: int
 ) -> None:
     monkeypatch.setenv("WORKSHOP_BATCH", batch)
@@ -189,7 +191,7 @@ def test_in_a_batch_the_command_runs_only_for_what_stays_to_be_read(
     assert run.call_count == runs
 
 
-def test_a_watch_in_vain_says_what_it_saw_last() -> None:
+def test_watch_timeout_reports_the_last_state() -> None:
     canvas = RecordingCanvas()
     fake_lab = lab({}, patroni=ChangingPatroni(HEADLESS))
     with pytest.raises(LabError, match="pg-2 replica running"):

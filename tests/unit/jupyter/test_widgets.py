@@ -29,7 +29,7 @@ default: longer
 """
 
 
-def test_default_by_text_and_by_place() -> None:
+def test_default_answer_is_selected_by_text_or_position() -> None:
     assert parse_question("k", BODY).label == "longer"
     assert parse_question("k", BODY.replace("default: longer", "default: 2")).label == "3 to 10 s"
     assert parse_question("k", "question: q\nanswers: [yes, no]").label == "yes"
@@ -78,7 +78,7 @@ def test_a_malformed_prediction_says_why(body: str, why: str) -> None:
         parse_question("k", body)
 
 
-def test_a_default_that_nobody_chose_is_nobodys_opinion() -> None:
+def test_unchosen_default_answer_is_not_graded() -> None:
     question = parse_question("k", BODY)
     html = outcome_html(question, 31.8, "s")
     assert "nobody chose" in html
@@ -86,7 +86,7 @@ def test_a_default_that_nobody_chose_is_nobodys_opinion() -> None:
     assert "the answer: longer" in html
 
 
-def test_a_chosen_answer_is_held_against_the_measure() -> None:
+def test_chosen_answer_is_compared_with_the_measurement() -> None:
     question = parse_question("k", BODY)
     question.chosen, question.touched = 0, True
     assert "✗ not as predicted. The answer: longer" in outcome_text(question, 31.8, "s")
@@ -99,7 +99,7 @@ def test_an_outcome_without_a_prediction_still_shows_the_measure() -> None:
     assert "31.8" in outcome_html(None, 31.8)
 
 
-def test_what_is_known_is_not_called_measured() -> None:
+def test_known_outcome_is_labelled_answer_instead_of_measured() -> None:
     for text in (outcome_text(None, 3, known=True), outcome_html(None, 3, known=True)):
         assert "answer" in text and "measured" not in text
 
@@ -118,7 +118,7 @@ def test_the_question_reads_as_text() -> None:
     assert "(x) longer" in question_text(parse_question("k", BODY))
 
 
-def test_outcome_lines() -> None:
+def test_outcome_magic_arguments_are_parsed() -> None:
     assert split_outcome("k --unit s a + b") == OutcomeLine("k", "a + b", unit="s")
     assert split_outcome("k len(x)") == OutcomeLine("k", "len(x)")
     assert split_outcome("k --known len(x)") == OutcomeLine("k", "len(x)", known=True)
@@ -168,13 +168,13 @@ def test_a_run_that_did_not_go_as_planned_is_not_graded(
     assert not quiz.closed
 
 
-def test_a_must_that_is_no_condition_is_said_before_anything_is_measured() -> None:
+def test_invalid_must_condition_is_refused_before_measuring() -> None:
     magics: Any = PredictionMagics(None, NotebookSession())
     with pytest.raises(UsageError, match="%outcome k: 'value <' is not a condition"):
         magics.outcome('k --must "value <" nope')
 
 
-def test_an_expression_without_a_value_is_one_sentence() -> None:
+def test_an_expression_without_a_value_gives_a_clear_error() -> None:
     assert evaluate("a + 1", {"a": 1}) == 2
     with pytest.raises(LabError, match="NameError"):
         evaluate("nope", {})
@@ -190,7 +190,7 @@ def test_quorum_is_more_than_half_of_all(members: int, needed: int, tolerated: i
     assert not Quorum(members, tolerated + 1).decides
 
 
-def test_four_are_compared_with_three() -> None:
+def test_quorum_widget_says_four_members_tolerate_no_more_than_three() -> None:
     assert "4 members tolerate 1, as 3 do" in Quorum(4).comparison()
     assert Quorum(5).comparison() == ""
 

@@ -111,7 +111,7 @@ def test_replica_that_is_listed_as_streaming_and_asks_for_removed_wal_is_found()
     assert (problem.kind, problem.node) == ("wal-removed", "pg-3")
 
 
-def test_that_line_is_past_once_the_leader_sends_its_wal_and_a_cascade_is_no_problem() -> None:
+def test_removed_wal_message_is_ignored_once_the_replica_receives_wal() -> None:
     assert examined(100, Logs(REMOVED)) == []
     assert examined(200, Nodes(), fed=["pg-2"]) == []
 
@@ -141,7 +141,7 @@ def test_cause_is_listed_once_although_another_member_has_none() -> None:
     assert [(problem.kind, problem.node) for problem in problems] == [("pre-promote", "pg-2")]
 
 
-def test_members_that_nobody_leads_say_why_in_their_logs() -> None:
+def test_leaderless_cluster_is_explained_from_member_logs() -> None:
     headless = Cluster("17-main", tuple(Member(name, "replica", "running") for name in TOPOLOGY.postgres))
     problems = why(headless, REFUSED)
     assert [(problem.kind, problem.node, problem.prevents_leader) for problem in problems] == [
@@ -149,11 +149,11 @@ def test_members_that_nobody_leads_say_why_in_their_logs() -> None:
     ]
 
 
-def test_patroni_that_answers_nowhere_says_why_in_its_log() -> None:
+def test_patroni_down_on_all_nodes_is_explained_from_its_log() -> None:
     assert {(problem.kind, problem.is_permanent) for problem in why(None, BROKEN)} == {("patroni-stopped", True)}
 
 
-def test_etcd_that_refuses_everybody_is_the_cause_of_all_else() -> None:
+def test_etcd_refusing_all_clients_is_reported_as_the_root_cause() -> None:
     [message] = {str(problem) for problem in why(None, BROKEN, SmallEtcd("CommonName of client will be ignored"))}
     assert "refuses" in message and "CommonName" in message
 
@@ -179,7 +179,7 @@ def test_patroni_that_answers_outside_its_failed_unit_is_not_called_stopped() ->
 
 
 @pytest.mark.parametrize("listed", [2, 3], ids=["not listed", "listed"])
-def test_node_that_accepts_writes_beside_the_leader_is_named_although_its_patroni_is_gone(listed: int) -> None:
+def test_node_that_accepts_writes_beside_the_leader_is_reported_although_its_patroni_is_gone(listed: int) -> None:
     members = (*STREAMING.members[:2], Member("pg-3", "replica", "running", 3))
     problems = why(Cluster(TOPOLOGY.scope, members[:listed]), "unit failed enabled\nsetting in_recovery f\n")
     assert [problem.node for problem in problems if problem.kind == "second-primary"] == ["pg-3"]
@@ -207,7 +207,7 @@ def test_pending_restart_is_not_advised_while_another_member_does_not_start(stat
 
 
 @pytest.mark.parametrize(("refusing", "named"), [(["pg-3"], ["pg-3"]), (TOPOLOGY.postgres, [])])
-def test_replica_that_refuses_a_client_of_the_leader_is_named(refusing: Sequence[str], named: list[str]) -> None:
+def test_replica_that_refuses_a_client_of_the_leader_is_reported(refusing: Sequence[str], named: list[str]) -> None:
     def query(node: str, sql: str, timeout: float) -> tuple[list[str], list[str]]:
         if node in refusing:
             raise PostgresUnreachableError(node, "no pg_hba.conf entry")

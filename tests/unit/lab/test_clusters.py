@@ -14,7 +14,7 @@ REPLICA = Member("pg-2", "replica", "streaming", 3)
 STANDBY = Member("pg-3", "standby_leader", "streaming", 3)
 
 
-def test_healthy_is_what_is_expected() -> None:
+def test_health_requires_every_expected_member() -> None:
     cluster = Cluster("17-main", (LEADER, REPLICA))
     assert health(cluster, ["pg-1", "pg-2"]).ok
     assert health(cluster, ["pg-1", "pg-2", "pg-3"]).ailing == ("pg-3",)
@@ -38,7 +38,7 @@ def test_the_leader_of_a_standby_cluster_streams() -> None:
         ({"failover_priority": False}, True),  # not a number: Patroni ignores it
     ],
 )
-def test_tags_bar_a_member_as_patroni_reads_them(tags: dict[str, Any], may_lead: bool) -> None:
+def test_tags_exclude_a_member_from_failover_as_in_patroni(tags: dict[str, Any], may_lead: bool) -> None:
     assert replace(REPLICA, tags=tags).may_lead is may_lead
 
 

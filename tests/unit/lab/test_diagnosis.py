@@ -60,7 +60,7 @@ def test_log_line_explains_a_divergence_but_does_not_prove_it(words: str) -> Non
     assert "postgresql-17-main.log" in problem.log and "reinit 17-main pg-1" in problem.remedy
 
 
-def test_replica_that_has_just_begun_to_stream_is_not_said_not_to() -> None:
+def test_replica_that_just_began_streaming_is_not_reported() -> None:
     assert "not streaming" in why(report()).text
     assert "the DCS still lists it as running" in why(report(), own={"replication_state": "streaming"}).text
 
@@ -70,14 +70,14 @@ def test_failed_rewind_does_not_prove_a_divergence() -> None:
     assert not problem.diverged and "journalctl" in problem.log
 
 
-def test_words_of_an_earlier_hour_do_not_count() -> None:
+def test_old_log_lines_are_ignored() -> None:
     words = ("LOG:  new timeline 3 forked off current database system timeline 2 before current recovery point 0/5",)
     assert why(report(log=words, age=20)).line
     assert not why(report(log=words, age=40)).line
 
 
 @pytest.mark.parametrize(("replayed", "diverged"), [(0x5000000, False), (0x5000001, True)])
-def test_a_position_beyond_the_fork_is_told_with_both_timelines(replayed: int, diverged: bool) -> None:
+def test_a_position_beyond_the_fork_is_reported_with_both_timelines(replayed: int, diverged: bool) -> None:
     problem = why(report(), own={"timeline": 2, "xlog": {"replayed_location": replayed}})
     assert problem.diverged is diverged
     assert f"timeline 2 at 0/{replayed:X}" in problem.text and "which left 2 at 0/5000000" in problem.text
@@ -85,12 +85,12 @@ def test_a_position_beyond_the_fork_is_told_with_both_timelines(replayed: int, d
 
 
 @pytest.mark.parametrize(("at", "diverged"), [("0/5000000", False), ("0/5000028", True)])
-def test_a_stopped_members_control_file_tells_its_position(at: str, diverged: bool) -> None:
+def test_a_stopped_members_control_file_reports_its_position(at: str, diverged: bool) -> None:
     control = f"control Latest checkpoint location:           {at}\ncontrol Latest checkpoint's TimeLineID:       2"
     assert why(report(control=control), member=replace(REPLICA, state="stopped")).diverged is diverged
 
 
-def test_a_setting_that_keeps_it_from_starting_is_named_and_is_no_divergence() -> None:
+def test_a_setting_that_keeps_it_from_starting_is_reported_and_is_no_divergence() -> None:
     words = "2026-12-01 11:59:57.628 UTC [1956] FATAL:  could not map anonymous shared memory: Cannot allocate memory"
     problem = why(
         report(words, "2026-12-01 11:59:58,650 ERROR: postmaster is not running"),
@@ -125,22 +125,22 @@ def test_member_that_takes_long_is_given_time(state: str) -> None:
         ("FATAL:  no pg_hba.conf entry for replication connection", "pg_hba"),
     ],
 )
-def test_member_that_cannot_connect_is_told_what_to_compare(reason: str, advised: str) -> None:
+def test_connection_failure_lists_the_settings_to_compare(reason: str, advised: str) -> None:
     problem = why(report(log=(f"FATAL:  could not connect to the primary server: {reason}",)))
     assert problem.kind == "cannot-connect" and advised in problem.remedy and not problem.diverged
 
 
-def test_second_primary_is_named_as_such() -> None:
+def test_second_primary_is_reported_as_such() -> None:
     problem = why(report(), own={"role": "primary", "state": "running", "timeline": 4, "xlog": {"location": 0x6000000}})
     assert problem.kind == "second-primary" and "pg-2 is the leader" in problem.text and not problem.diverged
 
 
-def test_nostream_is_said_to_be_as_it_is_wanted() -> None:
+def test_nostream_tag_is_reported_as_intentional() -> None:
     problem = why(report(), member=replace(REPLICA, tags={"nostream": True}, state="in archive recovery"))
     assert (problem.kind, problem.diverged) == ("nostream", False)
 
 
-def test_journal_that_the_leader_no_longer_has_is_no_divergence_and_has_its_remedy() -> None:
+def test_removed_wal_is_not_divergence_and_has_a_remedy() -> None:
     words = (
         "FATAL:  could not receive data from WAL stream: ERROR:  requested WAL segment 000000020000000000000005 has "
     )
@@ -163,7 +163,7 @@ def unlisted(printed: str, *, scope: str = "17-main", leads: str = SYSTEM) -> Pr
     return why_not_listed("pg-1", told(control + printed), {"patroni": {"scope": scope}}, leads, TOPOLOGY)
 
 
-def test_masked_patroni_that_no_list_shows_is_told_with_its_remedy() -> None:
+def test_masked_unlisted_patroni_is_reported_with_a_remedy() -> None:
     """After a ttl the member is no longer listed, and two of two look healthy."""
     problem = unlisted(report(active="failed masked"))
     assert problem and problem.kind == "patroni-stopped" and "unmask patroni@17-main" in problem.remedy
@@ -176,7 +176,7 @@ def test_patroni_that_runs_without_being_listed_says_why() -> None:
     assert problem and problem.kind == "etcd-unreached" and "Failed to get list of machines" in problem.line
 
 
-def test_data_of_another_system_is_told_whether_its_patroni_still_runs_or_not() -> None:
+def test_data_of_another_system_is_reported_whether_its_patroni_still_runs_or_not() -> None:
     control = "control Database system identifier:           8\n"
     failed_report = told(control + report(active="failed enabled"))
     problem = why_not_following(REPLICA, "pg-1", LEADER, failed_report, {}, HISTORY, TOPOLOGY, SYSTEM)
@@ -185,23 +185,23 @@ def test_data_of_another_system_is_told_whether_its_patroni_still_runs_or_not() 
     assert listed_no_more and listed_no_more.kind == "other-system"
 
 
-def test_node_that_was_never_a_member_or_is_anothers_is_not_missed() -> None:
+def test_unconfigured_or_foreign_node_is_not_reported_as_missing() -> None:
     assert unlisted(report(active="inactive disabled"), leads="7") is None
     assert unlisted(report(), scope="17-dr") is None
 
 
-def test_a_silent_node_and_an_unexplained_one_are_never_diverged() -> None:
+def test_an_unresponsive_node_and_an_unexplained_one_are_never_diverged() -> None:
     assert not why_not_following(REPLICA, "pg-1", LEADER, None, {}, HISTORY, TOPOLOGY).diverged
     assert why(report()).kind == "not-following"
 
 
-def test_a_journal_that_is_read_no_further_is_told_rather_than_patronis_complaint() -> None:
+def test_unreadable_wal_is_reported_instead_of_patronis_error() -> None:
     words = "LOG:  invalid magic number 0000 in WAL segment 000000020000000000000004, LSN 0/4690000, offset 6881280"
     problem = why(report("2026-12-01 11:59:57,039 ERROR: Exception when working with leader", log=(words,)))
     assert (problem.kind, problem.diverged) == ("not-following", False) and words in problem.line
 
 
-def test_what_is_the_same_on_several_nodes_is_said_once() -> None:
+def test_same_problem_on_several_nodes_is_reported_once() -> None:
     refusals = [Problem("rest-protected", node, "the REST API refuses changes") for node in NAMES]
     lines = listed([Problem("paused", None, "the cluster is paused"), *refusals, Problem("nostream", "pg-1", "so")])
     assert lines == ["the cluster is paused", "pg-1, pg-2 and pg-3: the REST API refuses changes", "pg-1: so"]
@@ -243,7 +243,7 @@ def replicas(*names: str, **changed: Any) -> dict[str, Member]:
     return {name: replace(REPLICA, name=name, **changed) for name in names}
 
 
-def test_nofailover_on_all_is_named_with_its_members() -> None:
+def test_nofailover_on_all_is_reported_with_its_members() -> None:
     problems = nobody(replicas("pg-2", "pg-3", tags={"nofailover": True}), states={"pg-1": "stopped"})
     tag = problems["no-leader-nofailover"]
     assert "nofailover" in tag.text and "pg-2 and pg-3" in tag.text and tag.is_permanent
@@ -251,20 +251,20 @@ def test_nofailover_on_all_is_named_with_its_members() -> None:
     assert "no-leader-nofailover" in nobody(replicas(*NAMES, tags={"failover_priority": 0}))
 
 
-def test_a_member_that_may_lead_is_accused_of_nothing() -> None:
+def test_eligible_candidate_is_not_reported() -> None:
     assert nobody(replicas(*NAMES)) == {}
     mixed_problems = nobody({**replicas("pg-1", tags={"nofailover": True}), **replicas("pg-2", "pg-3")})
     assert not mixed_problems["no-leader-nofailover"].is_permanent, "an election may be going on"
 
 
-def test_all_too_far_behind_is_said_with_the_bound() -> None:
+def test_excessive_lag_on_all_replicas_is_reported_with_the_limit() -> None:
     late = nobody(replicas(*NAMES, lag_bytes=200), config={"maximum_lag_on_failover": 100})
     assert "maximum_lag_on_failover" in late["no-leader-lag"].text and "100" in late["no-leader-lag"].text
     assert nobody(replicas(*NAMES, lag_bytes=100), config={"maximum_lag_on_failover": 100}) == {}
     assert nobody(replicas(*NAMES, lag_bytes=200), config={"maximum_lag_on_failover": "x"}) == {}
 
 
-def test_synchronous_mode_with_nobody_in_sync_is_said() -> None:
+def test_synchronous_mode_with_nobody_in_sync_is_reported() -> None:
     sync = {"leader": "pg-1", "sync_standby": None}
     strict = {"synchronous_mode": True}
     problems = nobody(replicas("pg-2", "pg-3"), config=strict, sync=sync, states={"pg-1": "stopped"})
@@ -277,18 +277,18 @@ def test_synchronous_mode_with_nobody_in_sync_is_said() -> None:
         assert "no-leader-sync" not in nobody(replicas("pg-2"), config=strict, sync=odd)
 
 
-def test_pause_explains_all_and_says_how_to_end_it() -> None:
+def test_pause_is_the_only_reported_cause_and_has_a_remedy() -> None:
     problems = nobody(replicas(*NAMES, tags={"nofailover": True}), paused=True)
     assert list(problems) == ["paused"] and "patronictl resume 17-main" in problems["paused"].remedy
 
 
-def test_postgresql_that_does_not_start_anywhere_is_named_with_its_line() -> None:
+def test_postgresql_that_does_not_start_anywhere_is_reported_with_its_line() -> None:
     words = "2026-12-01 11:59:57.628 UTC [1956] PANIC:  could not locate a valid checkpoint record at 0/5000028"
     problems = nobody(replicas(*NAMES, state="start failed"), reports={"pg-1": told(report(words))})
     assert "PostgreSQL" in problems["no-leader-postgres"].text and "checkpoint" in str(problems["no-leader-postgres"])
 
 
-def test_patronis_own_reason_is_a_proof() -> None:
+def test_missing_leader_is_explained_by_patronis_log() -> None:
     log = told(report("2026-12-01 11:59:57 INFO: My timeline 2 is behind last known cluster timeline 3"))
     assert "behind" in nobody(replicas(*NAMES), reports={"pg-1": log})["no-leader-timeline"].line
     stopped_reports = {"pg-3": replace(log, active="inactive")}

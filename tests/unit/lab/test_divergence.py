@@ -185,12 +185,12 @@ def test_failed_connection_names_the_settings_to_compare(reason: str, remedy: st
     assert_problem(diagnose(report_with(line)), "cannot-connect", line, False, "it can't connect * pg-2", remedy)
 
 
-def test_silent_node_has_not_diverged_whatever_else_suggests_it() -> None:
+def test_unresponsive_node_has_not_diverged_whatever_else_suggests_it() -> None:
     problem = diagnose(None, status=replayed(2, 0x6000000), has_foreign_wal=True)
     assert_problem(problem, "node-silent", "", False, "running, and the node does not answer", "")
 
 
-def test_nostream_tag_is_named_with_its_file() -> None:
+def test_nostream_tag_is_reported_with_its_file() -> None:
     problem = diagnose(report_with(), replace(REPLICA, tags={"nostream": True}))
     remedy = f"on pg-1, remove this tag from {CONFIG_FILE}*systemctl reload patroni@17-main"
     assert_problem(problem, "nostream", "", True, "it does not stream *nostream*", remedy)

@@ -86,11 +86,11 @@ def why(etcd: Etcd, states: Mapping[str, str] | None = None, **printed: str) -> 
     return {problem.kind: problem for problem in problems}
 
 
-def test_three_that_agree_and_take_writes_have_no_problem() -> None:
+def test_healthy_etcd_cluster_has_no_problem() -> None:
     assert why(RecordedEtcd()) == {}
 
 
-def test_removed_member_is_told_with_etcds_own_words() -> None:
+def test_removed_member_is_reported_with_etcds_own_words() -> None:
     problem = why(RecordedEtcd(members=("e1", "e2"), silent=("e3",)), e3=REMOVED)["etcd-removed"]
     assert problem.node == "e3" and "permanently removed" in problem.line and "heal" in problem.remedy
     assert problem.endangers_failover and problem.is_permanent
@@ -106,11 +106,11 @@ def test_etcd_that_is_still_starting_is_not_up() -> None:
     assert "etcd-down" in why(RecordedEtcd(silent=("e3",)), e3="enabled enabled\nactive activating\n")
 
 
-def test_frozen_etcd_member_is_no_problem_of_etcds() -> None:
+def test_frozen_node_is_not_reported_as_an_etcd_problem() -> None:
     assert why(RecordedEtcd(silent=("e3",)), {"e3": "frozen"}) == {}
 
 
-def test_lost_majority_is_told_with_what_it_means() -> None:
+def test_lost_quorum_is_reported_with_its_consequence() -> None:
     problems = why(
         RecordedEtcd(silent=("e2", "e3"), leader=None), {"e2": "frozen"}, e3="enabled enabled\nactive failed\n"
     )
@@ -118,18 +118,18 @@ def test_lost_majority_is_told_with_what_it_means() -> None:
     assert list(why(RecordedEtcd(leader=None))) == ["etcd-no-leader"]
 
 
-def test_cluster_of_its_own_is_told() -> None:
+def test_etcd_member_in_a_separate_cluster_is_reported() -> None:
     assert why(RecordedEtcd(apart=("e3",)))["etcd-removed"].node == "e3"
 
 
-def test_alarm_and_authentication_are_told_though_all_three_answer() -> None:
+def test_alarm_and_authentication_are_reported_though_all_three_answer() -> None:
     full = why(RecordedEtcd(errors=[NO_SPACE]))["etcd-full"]
     assert "NOSPACE" in full.text and full.endangers_failover
     problem = why(RecordedEtcd(refuses={"kv/range": NO_USER}))["etcd-auth"]
     assert "auth disable" in problem.remedy and problem.endangers_failover
 
 
-def test_election_that_begins_between_two_questions_is_no_problem() -> None:
+def test_election_between_two_requests_is_not_a_problem() -> None:
     assert why(RecordedEtcd(refuses={"kv/range": '{"code":14, "message":"etcdserver: leader changed"}'})) == {}
 
 
@@ -138,7 +138,7 @@ def test_report_that_is_cut_off_can_be_read(odd: str) -> None:
     assert not read(odd).is_outside
 
 
-def test_room_is_made_without_a_loss_and_proved_by_a_write() -> None:
+def test_make_room_keeps_all_keys_and_verifies_a_write() -> None:
     etcd = RecordedEtcd(errors=[NO_SPACE])
     etcd.make_room()
     calls = [call for _, call, _ in etcd.calls]
@@ -148,7 +148,7 @@ def test_room_is_made_without_a_loss_and_proved_by_a_write() -> None:
     assert deleted_keys == [encode("/workshop-tries-to-write")]
 
 
-def test_keys_that_fill_it_alone_are_told_to_be_so() -> None:
+def test_make_room_suggests_a_larger_quota_if_etcd_stays_full() -> None:
     with pytest.raises(LabError, match="ETCD_QUOTA_BACKEND_BYTES"):
         RecordedEtcd(refuses={"kv/put": TOO_FULL}).make_room()
 
@@ -174,7 +174,7 @@ def test_one_member_joins_a_working_cluster_again() -> None:
     assert f"member remove {IDS['e3']:x} &&" in listed, "its entry is still there"
 
 
-def test_cluster_of_one_with_patronis_keys_is_joined_and_never_wiped() -> None:
+def test_advice_never_wipes_a_lone_member_holding_patronis_keys() -> None:
     alone = RecordedEtcd(apart=("e1",), silent=("e2", "e3"))
     assert "member add e3" in advice(alone, "e3", holds_keys=("e1",))
     assert "mv -T" not in advice(alone, "e1", holds_keys=("e1",))
@@ -184,12 +184,12 @@ def test_without_a_majority_the_keys_on_the_disks_are_left_alone() -> None:
     assert "mv -T" not in advice(RecordedEtcd(silent=TOPOLOGY.etcd), holds_keys=("e2",))
 
 
-def test_where_nothing_works_yet_the_three_are_founded_again() -> None:
+def test_advice_bootstraps_etcd_again_if_it_never_worked() -> None:
     commands = advice(RecordedEtcd(silent=TOPOLOGY.etcd))
     assert commands.startswith("%%on etcd\n") and "mv -T" in commands
 
 
-def test_findings_of_etcd_as_a_whole_have_what_to_type() -> None:
+def test_cluster_wide_etcd_findings_include_a_command() -> None:
     problems = why_etcd_fails(RecordedEtcd(errors=[NO_SPACE]), Nodes({}), RUNNING, TOPOLOGY)
     [finding] = etcd_wide_findings(scripted_lab.lab(), problems)
     assert finding.key == "etcd-full" and "alarm disarm" in finding.command

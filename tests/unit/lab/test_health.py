@@ -30,7 +30,7 @@ STANDBY_LEADER = Member("pg-1", "standby_leader", "streaming", 3)
         ),
     ],
 )
-def test_node_is_ailing_unless_it_leads_or_streams_on_the_leaders_timeline(
+def test_node_is_unhealthy_unless_it_leads_or_streams_on_the_leaders_timeline(
     members: tuple[Member, ...], ailing_nodes: tuple[str, ...]
 ) -> None:
     result = health(Cluster("17-main", members), ["pg-1", "pg-2"])

@@ -34,7 +34,7 @@ def why(*lines: str, active: str = "failed", age: float = 3, started: float = 60
         ),
     ],
 )
-def test_reason_for_which_patroni_ended_is_quoted_with_the_way_out(kind: str, line: str) -> None:
+def test_reason_for_which_patroni_ended_is_quoted_with_a_remedy(kind: str, line: str) -> None:
     problem = why(line, "yaml.parser.ParserError: while parsing a flow node")
     assert problem is not None and problem.kind == kind and problem.is_permanent
     assert problem.line and problem.line in line and "17-main" in problem.remedy + problem.log
@@ -65,18 +65,18 @@ def test_reason_for_which_patroni_ended_is_quoted_with_the_way_out(kind: str, li
         ("disk-full", 'FATAL:  could not write lock file "postmaster.pid": No space left on device'),
     ],
 )  # fmt: skip
-def test_reason_that_a_running_service_repeats_counts_while_it_is_repeated(kind: str, line: str) -> None:
+def test_log_error_of_a_running_service_counts_only_while_repeated(kind: str, line: str) -> None:
     problem = why(line, active="active")
     assert problem is not None and problem.kind == kind
     assert why(line, active="active", age=60) is None
 
 
-def test_each_known_line_is_tried_here() -> None:
+def test_each_known_log_message_has_a_test_case() -> None:
     tested_kinds = {
         mark.args[1][place][0]
         for test in (
-            test_reason_for_which_patroni_ended_is_quoted_with_the_way_out,
-            test_reason_that_a_running_service_repeats_counts_while_it_is_repeated,
+            test_reason_for_which_patroni_ended_is_quoted_with_a_remedy,
+            test_log_error_of_a_running_service_counts_only_while_repeated,
         )
         for mark in test.pytestmark  # type: ignore[attr-defined]
         for place in range(len(mark.args[1]))
@@ -84,7 +84,7 @@ def test_each_known_line_is_tried_here() -> None:
     assert tested_kinds == {pattern.kind for pattern in LOG_PATTERNS}
 
 
-def test_client_that_may_not_log_in_is_no_reason() -> None:
+def test_failed_client_login_is_not_a_cause() -> None:
     line = 'app@app FATAL:  no pg_hba.conf entry for host "10.0.3.1", user "app", database "app", no encryption'
     problem = why(line, active="active", log=LOG)
     assert problem is None or not problem.remedy
@@ -106,7 +106,7 @@ def test_last_fatal_line_is_quoted_whatever_it_is_called(line: str) -> None:
     assert problem is not None and problem.line == line and problem.kind == "patroni-stopped"
 
 
-def test_last_start_and_last_moments_are_what_counts() -> None:
+def test_only_recent_lines_since_the_last_start_are_used() -> None:
     """An earlier start failed for another reason; a service that ran for a day logged its errors long ago."""
     line = "OSError: [Errno 98] Address already in use"
     old = why(line, age=20, started=10)
@@ -114,13 +114,13 @@ def test_last_start_and_last_moments_are_what_counts() -> None:
     assert [case and (case.kind, case.line) for case in (old, long_ago)] == [("patroni-stopped", "")] * 2
 
 
-def test_patroni_that_somebody_stopped_has_no_error_and_one_that_was_never_set_up_no_problem() -> None:
+def test_stopped_patroni_has_no_error_and_unconfigured_patroni_no_problem() -> None:
     stopped_problem = why("OSError: [Errno 98] Address already in use", active="inactive")
     assert stopped_problem is not None and stopped_problem.kind == "patroni-stopped" and not stopped_problem.line
     assert why_it_fails(NodeReport("pg-1", "inactive", "disabled"), TOPOLOGY) is None
 
 
-def test_several_nodes_that_say_the_same_are_told_once() -> None:
+def test_same_log_message_on_several_nodes_is_reported_once() -> None:
     problems = []
     for number, name in enumerate(("pg-1", "pg-2")):
         line = f"2026-12-23 21:18:1{number}.808 UTC [1078{number}] FATAL:  could not write lock file: "

@@ -63,14 +63,14 @@ def start(node: Path) -> int:
     return subprocess.run(["bash", str(HOOK)], env=environment, check=False, timeout=60).returncode
 
 
-def test_the_longest_chain_fits_into_what_a_mount_takes_wherever_the_state_lies(node: Path) -> None:
+def test_longest_layer_chain_fits_the_mount_options_limit(node: Path) -> None:
     assert start(node) == 0
     options = (node / "said").read_text().splitlines()
     assert max(len(option.split("=")[1]) for option in options) <= LONGEST_OPTION
     assert (node / "said.layers").read_text().splitlines() == list(map(str, chain(node)))
 
 
-def test_another_chain_is_what_the_next_start_has(node: Path) -> None:
+def test_changed_layer_chain_is_mounted_at_the_next_start(node: Path) -> None:
     assert start(node) == 0
     layer, image = chain(node)[3:5]
     in_use(node.parents[1], layer.parent, image)
@@ -78,7 +78,7 @@ def test_another_chain_is_what_the_next_start_has(node: Path) -> None:
     assert (node / "said.layers").read_text().splitlines() == [str(layer), str(image)]
 
 
-def test_what_was_refused_is_told_until_the_node_starts(node: Path) -> None:
+def test_mount_failure_is_recorded_until_the_node_starts(node: Path) -> None:
     layer = chain(node)[2]
     layer.rename(f"{layer}.away")
     assert start(node) != 0
@@ -88,7 +88,7 @@ def test_what_was_refused_is_told_until_the_node_starts(node: Path) -> None:
     assert not (node / "refusal").exists()
 
 
-def test_mounts_own_error_is_the_refusal(node: Path) -> None:
+def test_mount_failure_records_the_error_of_mount(node: Path) -> None:
     (node.parents[2] / "tools" / "mount").write_text("#!/bin/sh\necho 'mount: wrong fs type' >&2\nexit 32\n")
     assert start(node) == 32
     assert (node / "refusal").read_text() == "mount: wrong fs type\n"

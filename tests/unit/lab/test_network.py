@@ -24,7 +24,7 @@ LINK = TOPOLOGY.node("e1").interface
         (None, "0x1003", LINK, ["host-route"]),
     ],
 )
-def test_reason_on_this_machine_is_named_and_nothing_is_sent_into_a_vpn(
+def test_host_network_problem_is_reported_without_sending_into_a_vpn(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, source: str | None, flags: str, port: str, kinds: list[str]
 ) -> None:
     for directory in (LINK, f"{TOPOLOGY.bridge}/bridge", f"{TOPOLOGY.bridge}/brif/{port}"):

@@ -105,14 +105,14 @@ def test_leader_that_has_moved_to_another_cluster_is_not_asked_for_this_ones_con
         partitioned_cluster.config("pg-3")
 
 
-def test_leader_that_is_not_to_be_asked_is_not_waited_for() -> None:
+def test_cluster_query_skips_a_leader_that_the_caller_excluded() -> None:
     """A caller who knows that the leader is frozen names the other nodes, to avoid a timeout per request."""
     partitioned_cluster = PartitionedCluster({"pg-2": "pg-1", "pg-3": "pg-2"}, {"pg-1": "replica", "pg-2": "primary"})
     leader = partitioned_cluster.cluster("pg-2", "pg-3").leader
     assert leader is not None and leader.node == "pg-1"
 
 
-def test_refusal_is_told_rather_than_silence() -> None:
+def test_refusal_is_reported_in_preference_to_a_timeout() -> None:
     with pytest.raises(PatroniRefusedError):
         PartitionedCluster({"pg-1": "refused"}, {}).cluster()
 

@@ -37,7 +37,7 @@ STATUS: dict[str, Any] = {
 HOSTILE: tuple[Any, ...] = (None, "7", 7, 7.5, True, [], [[]], {}, {"a": []}, "é\ud800")
 
 
-def test_what_patroni_answers_is_read_whole() -> None:
+def test_patroni_response_is_parsed_completely() -> None:
     cluster = read_cluster({"members": [MEMBER, {**MEMBER, "name": "pg-2", "role": "leader"}], "scope": "s"}, "other")
     assert cluster.scope == "s" and cluster.leader is not None and cluster.leader.name == "pg-2" and not cluster.paused
     [replica] = cluster.replicas
@@ -51,7 +51,7 @@ def test_what_patroni_answers_is_read_whole() -> None:
 
 
 @pytest.mark.parametrize("document", [value for value in HOSTILE if not isinstance(value, dict)])
-def test_a_document_of_another_kind_is_a_bad_answer(document: Any) -> None:
+def test_response_of_the_wrong_type_is_rejected(document: Any) -> None:
     with pytest.raises(BadAnswerError):
         read_cluster(document, "s")
     with pytest.raises(BadAnswerError):
@@ -63,7 +63,7 @@ def test_a_document_of_another_kind_is_a_bad_answer(document: Any) -> None:
 
 
 @pytest.mark.parametrize(("name", "value"), list(itertools.product(MEMBER, HOSTILE)))
-def test_a_member_with_a_wrong_field_keeps_the_others_and_can_be_told(name: str, value: Any) -> None:
+def test_member_with_an_invalid_field_keeps_its_other_fields(name: str, value: Any) -> None:
     cluster = read_cluster({"members": [{**MEMBER, name: value}, {**MEMBER, "name": "pg-2"}]}, "s")
     assert "pg-2" in [member.name for member in cluster.members]
     for member in cluster.members:

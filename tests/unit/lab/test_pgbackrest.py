@@ -46,7 +46,7 @@ def test_stanza_without_backup_has_none() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "not json", '[{"name": "main"}]'])
-def test_answer_that_is_none_is_a_sentence(text: str) -> None:
+def test_invalid_pgbackrest_output_gives_a_clear_error(text: str) -> None:
     with pytest.raises(BackupInfoUnreadableError, match="backup"):
         parse_info(text)
 

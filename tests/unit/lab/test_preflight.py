@@ -38,7 +38,7 @@ def image_in(state: Path) -> None:
     (state / "images" / "0123456789ab" / "root").mkdir(parents=True)
 
 
-def test_room_for_the_image_is_asked_for_once(tmp_path: Path) -> None:
+def test_disk_space_for_the_image_is_required_only_once(tmp_path: Path) -> None:
     whole = preflight.megabytes_needed(tmp_path / "absent", "main")
     (tmp_path / "images" / ".new-a" / "root").mkdir(parents=True)
     assert preflight.megabytes_needed(tmp_path, "main") == whole == 5000
@@ -46,7 +46,7 @@ def test_room_for_the_image_is_asked_for_once(tmp_path: Path) -> None:
     assert preflight.megabytes_needed(tmp_path, "main") == whole - preflight.IMAGE_MEGABYTES
 
 
-def test_a_further_lab_asks_for_far_less_and_one_that_is_there_for_nothing(tmp_path: Path) -> None:
+def test_second_lab_needs_less_disk_and_an_existing_lab_none(tmp_path: Path) -> None:
     image_in(tmp_path)
     lab_in(tmp_path, "main")
     assert preflight.megabytes_needed(tmp_path, "scratch") == preflight.FURTHER_LAB_MEGABYTES
@@ -63,7 +63,7 @@ def test_doctor_asks_no_memory_of_a_lab_that_is_up() -> None:
     assert str(MEMORY_MB_NEEDED) in str(remedies(lab_is_up=False, memory_mb=300)[1])
 
 
-def test_doctor_says_the_disk_that_is_lacking() -> None:
+def test_doctor_reports_insufficient_disk_space() -> None:
     disk, _ = room(disk_mb=1500, disk_mb_needed=1900, memory_mb=9000, lab_is_up=False)
     assert disk.remedy is not None and "1900" in disk.remedy
 
@@ -74,13 +74,13 @@ def test_doctor_says_what_a_kernel_without_a_feature_costs() -> None:
     assert "no lab runs" in overlay.found and overlay.remedy == "sudo modprobe overlay"
 
 
-def test_features_are_those_that_are_tried_and_name_incidents_that_exist() -> None:
+def test_kernel_features_match_the_probe_and_name_existing_incidents() -> None:
     probe_names = re.findall(r"\btry ([\w-]+) ", kernel_features.TRY.read_text())
     assert set(probe_names) == set(kernel_features.FEATURES)
     assert {name for feature in kernel_features.FEATURES.values() for name in feature.incidents} < set(CATALOGUE)
 
 
-def test_two_names_that_come_to_one_network_are_told_apart(tmp_path: Path) -> None:
+def test_labs_whose_names_map_to_one_subnet_are_distinguished(tmp_path: Path) -> None:
     lab_in(tmp_path, "test-one", "10.70.1")
     settings = {"STATE": str(tmp_path), "BRIDGE": "w4601-br", "NETWORK": "10.70.1"}
     assert preflight.other_lab({**settings, "LAB": "test-two"}) == "test-one"
@@ -88,7 +88,7 @@ def test_two_names_that_come_to_one_network_are_told_apart(tmp_path: Path) -> No
     assert preflight.other_lab({**settings, "LAB": "test-two", "NETWORK": "10.70.2"}) is None
 
 
-def test_a_bridge_says_whose_it_is_before_its_lab_is_described(tmp_path: Path) -> None:
+def test_bridge_alias_identifies_the_owning_lab(tmp_path: Path) -> None:
     (tmp_path / "w4601-br").mkdir()
     settings = {"STATE": str(tmp_path), "BRIDGE": "w4601-br", "NETWORK": "10.70.1", "LAB": "test-two"}
     alias = tmp_path / "w4601-br" / "ifalias"
@@ -100,7 +100,7 @@ def test_a_bridge_says_whose_it_is_before_its_lab_is_described(tmp_path: Path) -
     assert preflight.other_lab(settings, tmp_path) is None
 
 
-def test_a_bridge_alone_is_no_network(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_network_is_not_up_with_only_the_bridge(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """lxc-net makes the default lab's bridge at each boot, without the lab's rules."""
     main, routes = load_topology("main"), state / "route"
     (state / main.bridge / "bridge").mkdir(parents=True)
@@ -123,7 +123,7 @@ def test_a_bridge_alone_is_no_network(state: Path, monkeypatch: pytest.MonkeyPat
         "Sorry, user trainee is not allowed to execute '/usr/bin/true' as root on pc.\n",
     ],
 )
-def test_what_sudo_says_when_it_refuses_is_known(said: str) -> None:
+def test_sudo_refusal_messages_are_recognized(said: str) -> None:
     assert SUDO_REFUSED.search(said)
 
 
@@ -132,14 +132,14 @@ def test_a_command_that_fails_behind_sudo_is_not_sudos_refusal() -> None:
 
 
 @pytest.mark.skipif(not shutil.which("visudo"), reason="sudo is not installed, and the fast tier installs nothing")
-def test_the_remedy_for_sudo_is_a_line_that_sudo_takes() -> None:
+def test_suggested_sudoers_line_is_valid() -> None:
     line = RootNeedsPasswordError().remedy.split("'")[1]
     process = subprocess.run(["visudo", "-cf", "-"], input=f"{line}\n", capture_output=True, text=True, check=False)
     assert process.returncode == 0, process.stdout + process.stderr
 
 
 @pytest.mark.parametrize(("kind", "left"), [("automatic", []), ("named", ["snapshots"])])
-def test_of_a_lab_that_goes_only_what_a_person_named_stays(tmp_path: Path, kind: str, left: list[str]) -> None:
+def test_removing_a_lab_keeps_only_named_snapshots(tmp_path: Path, kind: str, left: list[str]) -> None:
     lab = tmp_path / "labs" / "test-gone"
     (lab / "snapshots" / "layers" / "11111111").mkdir(parents=True)
     (lab / "lab.json").touch()
@@ -163,13 +163,13 @@ def test_a_log_has_a_step_as_it_begins_and_its_time_at_its_end(capsys: pytest.Ca
     assert re.fullmatch(r"0\.\d s\nStarting the nodes … 0\.\d s\n", capsys.readouterr().err)
 
 
-def test_states_are_said_in_french_too(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_states_are_reported_in_french_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
     assert by_state({"e1": "running", "pg-1": "frozen"}) == "en marche e1, gelé pg-1"
     assert state_text("stopped") == "arrêté"
 
 
-def test_what_is_in_the_way_is_looked_for_before_the_image_is_built() -> None:
+def test_conflicts_are_checked_before_the_image_is_built() -> None:
     tasks = (PLAYBOOK / "setup.yml").read_text().split("- name: ")
     assert [task.splitlines()[0] for task in tasks if "tags: look" in task] == ["Look whether anything is in the way"]
 
@@ -197,7 +197,7 @@ def somebody_with_sudo(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
         ({"stderr": "", "stdout": "", "msg": "non-zero return code"}, "non-zero return code"),
     ],
 )
-def test_a_failed_task_is_told_by_what_it_said_itself(failed: dict[str, str], reason: str) -> None:
+def test_failed_ansible_task_is_reported_with_its_own_message(failed: dict[str, str], reason: str) -> None:
     assert _failure(f"TASK [x]\nfatal: [localhost]: FAILED! => {json.dumps(failed)}\nPLAY RECAP") == reason
     assert _failure("TASK [x]\nok: [localhost]\nPLAY RECAP") is None
 
@@ -208,9 +208,7 @@ def test_time_of_a_root_command_is_bounded_behind_sudo_too(somebody_with_sudo: N
         as_root(["sleep", "60"], timeout=0.2)
 
 
-def test_ctrl_c_behind_sudo_is_no_question_of_permission(
-    somebody_with_sudo: None, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_ctrl_c_under_sudo_is_not_a_permission_error(somebody_with_sudo: None, monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupted(self: subprocess.Popen[str], *args: object, **kwargs: object) -> None:
         raise KeyboardInterrupt
 
@@ -219,7 +217,7 @@ def test_ctrl_c_behind_sudo_is_no_question_of_permission(
         as_root(["true"])
 
 
-def test_those_who_draw_a_secret_at_one_moment_read_the_same(state: Path) -> None:
+def test_concurrent_secret_creation_gives_one_value(state: Path) -> None:
     lab = Lab(load_topology("test-none"))
     lab.paths.keys.mkdir(parents=True)
     for number in range(50):
@@ -229,7 +227,7 @@ def test_those_who_draw_a_secret_at_one_moment_read_the_same(state: Path) -> Non
     assert len(list(lab.paths.keys.iterdir())) == 50
 
 
-def test_full_disk_is_a_sentence_and_a_bug_is_not(capsys: pytest.CaptureFixture[str]) -> None:
+def test_full_disk_gives_a_clear_error_and_a_bug_a_traceback(capsys: pytest.CaptureFixture[str]) -> None:
     def fail(*words: object) -> None:
         raise OSError(*words)
 
@@ -248,7 +246,7 @@ def test_full_disk_is_a_sentence_and_a_bug_is_not(capsys: pytest.CaptureFixture[
         ({}, f"ada@{socket.gethostname()}"),
     ],
 )
-def test_the_tunnels_line_is_this_machines_own(environ: dict[str, str], way: str) -> None:
+def test_tunnel_command_uses_this_machines_ssh_destination(environ: dict[str, str], way: str) -> None:
     assert ssh_destination({"SUDO_USER": "ada", **environ}) == way
 
 
@@ -264,7 +262,7 @@ def rules(*comments: str, policy: str = "drop", hook: str = "forward") -> str:
     )
 
 
-def test_firewall_that_cuts_the_nodes_off_is_named_with_the_rules_to_add(tmp_path: Path) -> None:
+def test_firewall_that_cuts_the_nodes_off_is_reported_with_the_rules_to_add(tmp_path: Path) -> None:
     assert "inet filter forward" in firewall("main", rules(), tmp_path).found
     assert firewall("main", rules(), tmp_path).remedy is None, "building the lab adds the rule"
     (tmp_path / "w1-br").mkdir()
@@ -274,6 +272,6 @@ def test_firewall_that_cuts_the_nodes_off_is_named_with_the_rules_to_add(tmp_pat
 
 
 @pytest.mark.parametrize("listing", ["", rules("patroni-workshop:main"), rules(policy="accept"), rules(hook="input")])
-def test_firewall_that_lets_the_nodes_through_is_well(listing: str, tmp_path: Path) -> None:
+def test_firewall_that_allows_node_traffic_passes(listing: str, tmp_path: Path) -> None:
     assert firewall("main", listing, tmp_path).remedy is None
     assert "filter" not in firewall("main", listing, tmp_path).found

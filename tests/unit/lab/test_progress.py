@@ -72,7 +72,7 @@ OTHER = CheckEntry("05.timeline", True, chapter="05")
         ([PASSED, FAILED], 1, 0),
     ],
 )
-def test_a_check_that_goes_on_failing_is_where_somebody_is_stuck(lines: list[Line], failures: int, hints: int) -> None:
+def test_repeatedly_failing_check_marks_the_trainee_as_stuck(lines: list[Line], failures: int, hints: int) -> None:
     stuck_check = tally(lines).stuck
     assert stuck_check is not None and (stuck_check.check, stuck_check.failures, stuck_check.hints) == (
         "05.leader",
@@ -82,16 +82,16 @@ def test_a_check_that_goes_on_failing_is_where_somebody_is_stuck(lines: list[Lin
 
 
 @pytest.mark.parametrize("forward", [PASSED, OTHER, *LINES[3:]])
-def test_a_step_forward_ends_it(forward: Line) -> None:
+def test_progress_clears_the_stuck_state(forward: Line) -> None:
     assert tally([FAILED, forward]).stuck is None
 
 
-def test_who_goes_on_to_another_chapter_is_no_longer_stuck_in_the_last_one() -> None:
+def test_opening_another_chapter_clears_the_stuck_state() -> None:
     stuck_check = tally([FAILED, CheckEntry("07.leader", False, chapter="07")]).stuck
     assert stuck_check is not None and (stuck_check.check, stuck_check.failures) == ("07.leader", 1)
 
 
-def test_each_kind_of_line_comes_back_as_it_was_written(paths: LabPaths) -> None:
+def test_each_progress_entry_type_round_trips(paths: LabPaths) -> None:
     progress.begin()
     for line in LINES:
         progress.write(paths, line)
@@ -107,13 +107,13 @@ def test_a_line_has_the_chapter_that_is_open(paths: LabPaths) -> None:
     assert [line.chapter for line in progress.read(paths)] == ["05", "03"]
 
 
-def test_nothing_is_written_where_no_person_is_at_work(paths: LabPaths) -> None:
+def test_progress_is_not_logged_in_unattended_runs(paths: LabPaths) -> None:
     progress.end()
     progress.write(paths, LINES[0])
     assert not paths.progress_log.exists() and progress.read(paths) == []
 
 
-def test_a_lab_that_is_gone_does_not_come_back_as_a_progress_log(paths: LabPaths) -> None:
+def test_progress_log_does_not_recreate_a_removed_lab(paths: LabPaths) -> None:
     paths.description.unlink()
     paths.root.rmdir()
     progress.write(paths, LINES[0])
@@ -140,7 +140,7 @@ def test_several_processes_write_at_once(paths: LabPaths, capfd: pytest.CaptureF
 @pytest.mark.parametrize(
     "damage", [b"\x00\x01{{{\n", b'{"kind":"check"}\n', b"null\n", b'{"kind":"dance","name":"x"}\n', b'{"kind":"che']
 )
-def test_a_damaged_line_is_passed_over(paths: LabPaths, damage: bytes, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_damaged_line_is_skipped(paths: LabPaths, damage: bytes, capfd: pytest.CaptureFixture[str]) -> None:
     progress.write(paths, LINES[0])
     with paths.progress_log.open("ab") as file:
         file.write(damage)
@@ -149,7 +149,7 @@ def test_a_damaged_line_is_passed_over(paths: LabPaths, damage: bytes, capfd: py
     assert capfd.readouterr().err == f"{paths.progress_log}: 1 unreadable line is skipped.\n"
 
 
-def test_it_does_not_grow_for_ever(paths: LabPaths) -> None:
+def test_progress_log_size_is_bounded(paths: LabPaths) -> None:
     wrong = ("x" * (progress.LARGEST_BYTES // 100),)
     for number in range(450):
         progress.write(paths, CheckEntry(str(number), False, wrong))
@@ -160,7 +160,7 @@ def test_it_does_not_grow_for_ever(paths: LabPaths) -> None:
 
 
 @pytest.mark.parametrize("kind", ["link", "pipe", "second name", "directory"])
-def test_what_is_no_progress_log_is_not_written_into_and_said_once(
+def test_invalid_progress_log_is_left_alone_and_reported_once(
     paths: LabPaths, kind: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     other = tmp_path / "other"
@@ -201,13 +201,13 @@ def test_checks_hints_and_answers_in_a_notebook_are_written_down(paths: LabPaths
     )
 
 
-def test_a_long_text_is_cut_and_any_bytes_of_a_node_are_text(paths: LabPaths) -> None:
+def test_long_text_is_truncated_and_invalid_bytes_are_tolerated(paths: LabPaths) -> None:
     progress.write(paths, AnswerEntry("k", "a" * 5_000, "\udce9" * 5_000, True))
     assert len(paths.progress_log.read_bytes()) < 1_000
     assert [line.name for line in progress.read(paths)] == ["k"]
 
 
-def test_jupyterlab_is_a_person_and_nbclient_is_none() -> None:
+def test_jupyterlab_counts_as_interactive_and_nbclient_does_not() -> None:
     def shell(**metadata: Any) -> Any:
         return SimpleNamespace(get_parent=lambda: {"metadata": metadata} if metadata else {})
 
@@ -232,12 +232,12 @@ def predicted(body: str, chosen: int | None) -> Any:
 
 
 @pytest.mark.parametrize(("chosen", "right", "off"), [(0, False, 27.0), (1, False, 12.0), (2, True, 0.0)])
-def test_a_predicted_duration_tells_how_far_off_it_was(chosen: int, right: bool, off: float) -> None:
+def test_a_predicted_duration_reports_how_far_off_it_was(chosen: int, right: bool, off: float) -> None:
     line = to_progress_entry(predicted(DURATION, chosen), 32.0, "s")
     assert line is not None and (line.right, line.off, line.measured) == (right, off, "32.0 s")
 
 
-def test_a_prediction_that_nobody_made_or_that_nothing_fits_is_none() -> None:
+def test_unanswered_or_ungradable_prediction_is_not_logged() -> None:
     assert to_progress_entry(predicted(DURATION, None), 32.0, "s") is None
     assert to_progress_entry(predicted(DURATION, 0), None, "s") is None
     words = "question: Who?\nanswers: [no, it sleeps, pg-2]\n"
@@ -249,7 +249,7 @@ def answer(name: str, right: bool, off: float | None = None) -> AnswerEntry:
     return AnswerEntry(name, "", "", right, off, "" if off is None else "s", chapter="07")
 
 
-def test_the_first_answer_counts_and_a_check_that_passed_once() -> None:
+def test_tally_counts_first_answers_and_checks_that_ever_passed() -> None:
     summary = tally(
         [
             answer("who", False),
@@ -269,7 +269,7 @@ def test_the_first_answer_counts_and_a_check_that_passed_once() -> None:
     assert calibration([answer("a", True, 0.0), answer("b", False, 4.0), answer("c", False, 8.0)]).off_seconds == 6.0
 
 
-def test_progress_shows_it_in_words_and_to_programs(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
+def test_progress_command_prints_text_and_json(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
     def said(*options: str) -> str:
         with pytest.raises(SystemExit) as exit_info:
             main(["progress", "--lab", LAB, *options])
@@ -287,7 +287,7 @@ def test_progress_shows_it_in_words_and_to_programs(paths: LabPaths, capsys: pyt
     assert next(row for row in document["chapters"] if row["chapter"] == "05")["hints"] == 1
 
 
-def test_progress_of_a_damaged_progress_log_ends_well(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
+def test_progress_command_handles_a_damaged_log(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
     paths.progress_log.mkdir()
     with pytest.raises(SystemExit) as exit_info:
         main(["progress", "--lab", LAB])

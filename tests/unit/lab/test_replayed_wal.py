@@ -54,17 +54,17 @@ def has_foreign_wal(leader: Leader, replayed: int = 0x545ED18) -> bool:
     return with_foreign_wal(leader, "pg-1", 3, {"pg-3": NodeReport("pg-3", control=control)}, own, TOPOLOGY) == {"pg-3"}
 
 
-def test_checkpoint_that_the_leader_never_made_is_a_proof() -> None:
+def test_checkpoint_unknown_to_the_leader_proves_divergence() -> None:
     assert has_foreign_wal(Leader(NEXT_OID, INSERT.format(lsn="0/0545ED18")))
 
 
 @pytest.mark.parametrize(("switch", "is_proof"), [("0/0543DB58", True), ("0/0545ED18", False), ("0/05500000", False)])
-def test_replay_beyond_the_leaders_wal_switch_is_a_proof(switch: str, is_proof: bool) -> None:
+def test_replay_beyond_the_leaders_wal_switch_proves_divergence(switch: str, is_proof: bool) -> None:
     record = f"switch rmgr: XLOG  len (rec/tot): 24/24, tx: 0, lsn: {switch}, prev 0/0543DB20, desc: SWITCH \n"
     assert has_foreign_wal(Leader(SHUTDOWN, record)) == is_proof
 
 
-def test_replay_that_ended_within_one_of_the_leaders_records_is_a_proof() -> None:
+def test_replay_ending_inside_a_leader_record_proves_divergence() -> None:
     assert has_foreign_wal(Leader(SHUTDOWN, INSERT.format(lsn="0/0545F660")))
 
 
@@ -121,7 +121,7 @@ def status(timeline: int, **xlog: int) -> dict[str, Any]:
         "stepped down",
     ],
 )
-def test_positions_that_agree_raise_no_doubt(
+def test_matching_positions_do_not_suggest_divergence(
     replica: dict[str, Any], before: dict[str, Any], after: dict[str, Any], doubt: bool
 ) -> None:
     assert is_in_doubt(replica, before, after) is doubt

@@ -65,14 +65,14 @@ def run(command: RemoteCommand, home: Path, shell: str = "bash") -> tuple[str, s
 
 
 @pytest.mark.parametrize("shell", SHELLS)
-def test_whatever_a_login_shell_says_and_sets_the_command_is_as_it_was_written(shell: str, home: Path) -> None:
+def test_command_is_unaffected_by_login_scripts(shell: str, home: Path) -> None:
     (home / "file").write_text("scope: demo\n")
     script = f'cat {home}/file; echo "it\'s" \'a\\b!\' é >&2\npwd; umask; echo "$-${{PAGER-}}"\nfalse; true'
     assert run(remote(script), home, shell) == ("scope: demo\n/\n0022\nhpBc\n", "it's a\\b! é\n")
 
 
 @pytest.mark.parametrize("shell", SHELLS)
-def test_a_persons_command_has_what_the_login_set(shell: str, home: Path) -> None:
+def test_a_users_command_has_what_the_login_set(shell: str, home: Path) -> None:
     starts_here = shell in ("bash", "fish", "tcsh", "zsh")  # dash reads no file
     output, errors = run(remote('pwd; echo "${PAGER-}"', login=True), home, shell)
     assert (output, errors) == (("/tmp\nmore\n" if starts_here else f"{home}\n\n"), "")
@@ -92,11 +92,11 @@ def test_the_environment_is_the_same_whatever_was_set(home: Path) -> None:
     }
 
 
-def test_an_error_names_the_line_as_a_person_counts_it(tmp_path: Path) -> None:
+def test_error_line_number_matches_the_users_script(tmp_path: Path) -> None:
     assert run(remote("true\nno-such; true", A="b"), tmp_path)[1] == "bash: line 2: no-such: command not found\n"
 
 
-def test_a_shell_that_prints_the_line_itself_does_not_print_the_mark() -> None:
+def test_output_marker_does_not_appear_in_the_command_line() -> None:
     command = remote("true")
     assert command.mark not in command.line
 

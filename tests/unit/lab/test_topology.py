@@ -76,7 +76,7 @@ def test_unknown_node_is_refused_with_the_list() -> None:
         ("all:\n  vars: {network: 10.0.3, client_host: 250}\n", "children"),
     ],
 )
-def test_spoilt_inventory_is_named_with_what_is_wrong(tmp_path: Path, spoilt: str, where: str) -> None:
+def test_damaged_inventory_is_reported_with_what_is_wrong(tmp_path: Path, spoilt: str, where: str) -> None:
     inventory = tmp_path / "inventory.yml"
     inventory.write_text(spoilt)
     with pytest.raises(UsageError, match=where) as error_info:
@@ -84,7 +84,7 @@ def test_spoilt_inventory_is_named_with_what_is_wrong(tmp_path: Path, spoilt: st
     assert str(inventory) in str(error_info.value)
 
 
-def test_spoilt_address_is_named_with_its_line(tmp_path: Path) -> None:
+def test_damaged_address_is_reported_with_its_line(tmp_path: Path) -> None:
     inventory = tmp_path / "inventory.yml"
     inventory.write_text(INVENTORY.read_text().replace("{{ network }}.202", "10.0.3.2O2"))
     line = next(n for n, text in enumerate(inventory.read_text().splitlines(), 1) if "2O2" in text)
@@ -109,7 +109,7 @@ def test_spoilt_address_is_named_with_its_line(tmp_path: Path) -> None:
         ("pg-2: {address", "postgresql-2: {address", "'postgresql-2' is not a node's name"),
     ],
 )
-def test_inventory_that_no_lab_could_be_built_from_is_named_with_its_line(
+def test_inventory_that_no_lab_could_be_built_from_is_reported_with_its_line(
     tmp_path: Path, written: str, spoilt: str, why: str
 ) -> None:
     right = INVENTORY.read_text()
@@ -121,14 +121,14 @@ def test_inventory_that_no_lab_could_be_built_from_is_named_with_its_line(
         load_topology("main", inventory)
 
 
-def test_inventory_in_another_encoding_is_named_with_its_line(tmp_path: Path) -> None:
+def test_inventory_in_another_encoding_is_reported_with_its_line(tmp_path: Path) -> None:
     inventory = tmp_path / "inventory.yml"
     inventory.write_bytes(b"all:\n  vars:\n    lab: caf\xe9\n")
     with pytest.raises(UsageError, match=r"inventory\.yml:3: not UTF-8"):
         load_topology("main", inventory)
 
 
-def test_what_has_no_labs_name_is_not_listed(state: Path) -> None:
+def test_directory_with_an_invalid_lab_name_is_not_listed(state: Path) -> None:
     for name in ("main", "lost+found", "My lab"):
         (state / "labs" / name / "snapshots").mkdir(parents=True)
     assert lab_names() == ["main"]

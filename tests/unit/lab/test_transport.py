@@ -95,7 +95,7 @@ class Configuration:
         return self.endpoint
 
 
-def test_service_that_answers_is_not_looked_up(serve: Serve) -> None:
+def test_configuration_is_not_read_while_the_service_responds(serve: Serve) -> None:
     configuration = Configuration(None)
     service = Service(Endpoint(f"http://{serve()}"), configuration)
     assert service.ask("GET", "patroni", timeout=5).json() == {"role": "primary"}
@@ -110,13 +110,13 @@ def test_service_with_tls_is_asked_as_its_configuration_says(serve: Serve) -> No
     assert asyncio.run(request_json(service, "GET", "patroni", timeout=5)) == {"role": "primary"}
 
 
-def test_sampler_finds_the_way_too(serve: Serve) -> None:
+def test_sampler_discovers_a_changed_endpoint(serve: Serve) -> None:
     address = serve(self_signed())
     service = Service(Endpoint(f"http://{address}"), Configuration(Endpoint(f"https://{address}")))
     assert asyncio.run(request_json(service, "GET", "patroni", timeout=5)) == {"role": "primary"}
 
 
-def test_refusal_without_another_way_is_passed_on_and_read_once(serve: Serve) -> None:
+def test_transport_error_is_raised_and_configuration_read_only_once(serve: Serve) -> None:
     configuration = Configuration(None)
     service = Service(Endpoint(f"http://{serve(self_signed())}"), configuration)
     for _ in range(3):
@@ -125,7 +125,7 @@ def test_refusal_without_another_way_is_passed_on_and_read_once(serve: Serve) ->
     assert configuration.times == 1
 
 
-def test_service_that_gives_tls_up_again_is_followed_at_once(serve: Serve) -> None:
+def test_client_follows_a_service_that_disables_tls(serve: Serve) -> None:
     """As at the end of chapter 22, where its configuration was read a few seconds before."""
     with_tls, without = serve(self_signed()), serve()
     configuration = Configuration(Endpoint(f"https://{without}"))
@@ -136,7 +136,7 @@ def test_service_that_gives_tls_up_again_is_followed_at_once(serve: Serve) -> No
     assert service.ask("GET", "patroni", timeout=5).json() == {"role": "primary"}
 
 
-def test_silent_service_is_not_looked_up() -> None:
+def test_configuration_is_not_read_after_a_timeout() -> None:
     with socket.create_server(("127.0.0.1", 0)) as deaf:
         configuration = Configuration(None)
         service = Service(Endpoint(f"http://127.0.0.1:{deaf.getsockname()[1]}"), configuration)
@@ -158,7 +158,7 @@ def test_sender_needs_the_password_of_the_node_that_it_asks(serve: Serve, passwo
 
 
 @pytest.mark.parametrize(("days", "is_trusted"), [(1, True), (-1, False)])
-def test_expired_certificate_is_seen_as_patronictl_sees_it_and_does_not_blind_us(
+def test_expired_certificate_is_reported_and_the_service_still_queried(
     serve: Serve, days: int, is_trusted: bool
 ) -> None:
     own = self_signed(days=days)
@@ -207,7 +207,7 @@ def files(*paths: str) -> list[str]:
         (["restapi: 3\nctl: [a]"], "17-main", "http://10.0.3.9:8008", "", ""),
     ],
 )
-def test_patronis_files_say_where_and_how(
+def test_endpoint_is_read_from_patronis_configuration(
     written: list[str], scope: str, url: str, ours: str, patronictls: str
 ) -> None:
     """The address is always the node's own, whatever they name."""
@@ -218,7 +218,7 @@ def test_patronis_files_say_where_and_how(
 
 @pytest.mark.parametrize("text", ["", "a: [", "- 1", "[" * 5000, "a: 2026-99-99", "\0"])
 @pytest.mark.slow
-def test_file_that_is_no_configuration_says_nothing(text: str) -> None:
+def test_invalid_configuration_gives_no_endpoint(text: str) -> None:
     assert rest_api([text], "17-main", "10.0.3.9", files) is None
 
 
@@ -237,7 +237,7 @@ CERTIFICATE = "ETCD_CERT_FILE=/c\0ETCD_KEY_FILE=/k\0"
         ),
     ],
 )
-def test_environment_of_etcd_says_where_and_how(environment: str, url: str, certificate: str) -> None:
+def test_endpoint_is_read_from_etcds_environment(environment: str, url: str, certificate: str) -> None:
     endpoint = etcd_gateway(environment, "10.0.3.9", files)
     assert endpoint is not None and (endpoint.url, endpoint.identity.certificate) == (url, certificate)
     assert etcd_gateway("", "10.0.3.9", files) is None, "etcd does not run"
@@ -250,7 +250,7 @@ def test_nothing_secret_is_shown() -> None:
     assert "Basic" in endpoint.identity.authorization and "Basic" not in repr(endpoint) and SECRET not in repr(endpoint)
 
 
-def test_damaged_certificate_is_as_good_as_none() -> None:
+def test_damaged_certificate_is_treated_as_missing() -> None:
     damaged_identity = Identity(certificate="-----BEGIN", authorities="no certificate")
     assert damaged_identity.tls.verify_mode is ssl.CERT_REQUIRED
     assert transport.ANYBODY.tls.verify_mode is ssl.CERT_NONE

@@ -17,13 +17,13 @@ def server() -> Iterator[socket.socket]:
         yield listening
 
 
-def test_a_suspended_postmaster_takes_connections_and_says_nothing(server: socket.socket) -> None:
+def test_suspended_postmaster_is_detected_as_unresponsive(server: socket.socket) -> None:
     """The kernel accepts the connections on its behalf."""
     assert is_ignored(server.getsockname(), 0.05)
 
 
 @pytest.mark.parametrize("answer", [b"N", b"G", b""], ids=["no", "yes", "closes at once"])
-def test_whatever_it_answers_it_is_there(server: socket.socket, answer: bytes) -> None:
+def test_server_with_any_reply_is_not_unresponsive(server: socket.socket, answer: bytes) -> None:
     def serve() -> None:
         connection, _ = server.accept()
         with connection:
@@ -36,7 +36,7 @@ def test_whatever_it_answers_it_is_there(server: socket.socket, answer: bytes) -
     thread.join()
 
 
-def test_a_server_that_is_not_there_ignores_nobody(server: socket.socket) -> None:
+def test_closed_port_is_not_reported_as_unresponsive(server: socket.socket) -> None:
     address = server.getsockname()
     server.close()
     assert not is_ignored(address, 10)

@@ -43,7 +43,7 @@ def call(function: str, given: str = "", **environment: str) -> str:
         ("ada:100000:4294867295\n", ""),
     ],
 )
-def test_the_nodes_get_the_first_ids_that_nobody_has(given_away: str, free: int | str) -> None:
+def test_nodes_get_the_first_free_subordinate_id_range(given_away: str, free: int | str) -> None:
     assert call("free_ids", given_away) == str(free)
 
 

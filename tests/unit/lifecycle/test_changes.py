@@ -28,14 +28,12 @@ ETCD_ONLY, CLUSTER = Expected(True, None), Expected(True, 2, "pg-1")
         (["etcd", "postgresql"], CLUSTER, False),
     ],
 )
-def test_data_of_a_service_that_tells_nothing_count_as_changed(
-    data: list[str], expected: Expected, silent: bool
-) -> None:
+def test_data_of_an_unreachable_service_counts_as_changed(data: list[str], expected: Expected, silent: bool) -> None:
     files: dict[str, dict[str, Any]] = {"e1": {"data": []}, "pg-1": {"data": data}}
     assert has_unreadable_data(files, expected) is silent
 
 
-def test_data_are_seen_on_the_whole_disk_also_where_a_layer_has_them(tmp_path: Path) -> None:
+def test_scan_finds_data_directories_in_lower_layers(tmp_path: Path) -> None:
     node = tmp_path / "nodes" / "pg-1"
     in_use(tmp_path, "/image/root")
     disk(tmp_path, "pg-1").mkdir(parents=True)
@@ -51,13 +49,13 @@ def test_data_are_seen_on_the_whole_disk_also_where_a_layer_has_them(tmp_path: P
 KEYS = {"/postgresql-common/17-main/config": "{}", "mine": "1"}
 
 
-def test_a_cluster_is_known_by_its_keys_whichever_nodes_answer() -> None:
+def test_etcd_digest_is_the_same_whichever_members_respond() -> None:
     heartbeat = {**KEYS, "/postgresql-common/17-main/leader": "pg-1", "/postgresql-common/17-main/members/pg-1": "{}"}
     assert digest_of({"e1": KEYS, "e2": heartbeat, "e3": KEYS}) == digest_of({"e3": KEYS})
 
 
 @pytest.mark.parametrize("node", ["e1", "e2", "e3"])
-def test_a_key_on_any_of_three_that_are_on_their_own_is_seen(node: str) -> None:
+def test_etcd_digest_covers_keys_of_each_standalone_member(node: str) -> None:
     alone: dict[str, dict[str, str]] = {"e1": {}, "e2": {}, "e3": {}}
     assert digest_of({**alone, node: {"mine": "1"}}) != digest_of(alone)
     assert digest_of({**alone, node: {"mine": "1"}}) != digest_of({**alone, "e9": {"mine": "1"}})

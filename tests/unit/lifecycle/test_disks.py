@@ -51,7 +51,7 @@ def test_the_last_snapshot_of_a_lab_that_is_gone_takes_its_directory_along(tmp_p
     assert not lab.exists()
 
 
-def test_what_a_node_writes_by_itself_is_no_change(tmp_path: Path) -> None:
+def test_background_writes_of_a_node_are_not_a_change(tmp_path: Path) -> None:
     upper = disk(tmp_path, NODE)
     for directory in ("etc", "var/log", "var/lib/postgresql/17/main/base", "var/lib/etcd/default"):
         (upper / directory).mkdir(parents=True)
@@ -72,7 +72,7 @@ def test_what_a_node_writes_by_itself_is_no_change(tmp_path: Path) -> None:
     "name",
     ["etc/passwd", "root/notes", "var/lib/postgresql/17/main/postgresql.auto.conf", "tmp/mine", "home/x"],
 )
-def test_what_a_person_writes_is_a_change(tmp_path: Path, name: str) -> None:
+def test_user_writes_are_a_change(tmp_path: Path, name: str) -> None:
     path = disk(tmp_path, NODE) / name
     path.parent.mkdir(parents=True)
     before = inspect_disk(tmp_path)["digest"]
@@ -95,7 +95,7 @@ def test_a_directory_that_was_emptied_or_renamed_is_a_change(tmp_path: Path) -> 
     assert before not in (emptied_digest, inspect_disk(tmp_path)["digest"])
 
 
-def test_linked_files_weigh_once(tmp_path: Path) -> None:
+def test_hard_linked_files_are_counted_once(tmp_path: Path) -> None:
     layer = tmp_path / "snapshots" / "layers" / "one"
     layer.mkdir(parents=True)
     (layer / "a").write_bytes(b"x" * 8192)

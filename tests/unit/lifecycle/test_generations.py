@@ -21,7 +21,7 @@ def lab(state: Path) -> Path:
     return make_lab(state / "labs")
 
 
-def test_a_snapshot_counts_from_the_switch_on_and_keeps_its_disks(lab: Path) -> None:
+def test_snapshot_is_listed_only_after_the_generation_switch(lab: Path) -> None:
     snapshot = replace(SNAPSHOT, id=OLD, layers=("aaaaaaaa",))
     write(lab / "snapshots" / f"{OLD}.json", snapshot)
     assert read_snapshots(LabPaths("lab")) == []
@@ -40,7 +40,7 @@ def test_disks_that_nobody_saved_are_collected(lab: Path) -> None:
     assert (disk(lab, "n0", NEW) / "etc/hostname").read_text() == "n0\n"
 
 
-def test_a_build_without_a_switch_changes_nothing_in_use(lab: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_new_generation_changes_nothing_until_the_switch(lab: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As the helper of a killed command does, at any later time."""
     monkeypatch.setattr(generations, "switch", lambda *_: None)
     assert go(lab, secrets={"app": "theirs"})[0] == 0

@@ -48,7 +48,7 @@ def test_record_is_read_as_it_was_written(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "{}", "[]", '{"name": "x"}', "\0"])
-def test_what_is_no_record_is_passed_over(tmp_path: Path, text: str) -> None:
+def test_invalid_snapshot_record_is_skipped(tmp_path: Path, text: str) -> None:
     path = tmp_path / "x.json"
     path.write_text(text)
     assert try_read(path, Snapshot) is None
@@ -64,7 +64,7 @@ def test_record_of_a_later_version_is_read_so_that_it_can_be_refused(tmp_path: P
 
 
 @pytest.mark.parametrize("name", ["mine", "a", "before-my-idea", "v1.2_x", "x" * 40])
-def test_good_name_is_taken(name: str) -> None:
+def test_valid_snapshot_name_is_accepted(name: str) -> None:
     assert checked_name(name, []) == name
 
 
@@ -87,14 +87,14 @@ def test_bad_name_is_refused(name: str) -> None:
         ("é" * 60, "e" * 40),
     ],
 )
-def test_a_refused_name_comes_with_one_that_would_do(name: str, proposed: str) -> None:
+def test_invalid_snapshot_name_gets_a_suggestion(name: str, proposed: str) -> None:
     with pytest.raises(UsageError, match=f" {proposed}$") as error_info:
         checked_name(name, [])
     assert checked_name(proposed, []) == proposed
     assert f"workshop snapshot {proposed}" in str(error_info.value)
 
 
-def test_a_reserved_prefix_is_named() -> None:
+def test_a_reserved_prefix_is_reported() -> None:
     with pytest.raises(UsageError, match="begin with 'after-'"):
         checked_name("after-lunch", [])
 
@@ -105,13 +105,13 @@ def test_taken_name_is_refused_unless_it_is_to_be_replaced() -> None:
     assert checked_name("mine", [SNAPSHOT], replace=True) == "mine"
 
 
-def test_only_the_oldest_automatic_snapshots_go() -> None:
+def test_only_the_oldest_automatic_snapshots_are_pruned() -> None:
     automatic = [replace(SNAPSHOT, id=str(n), name=f"auto-{n}", kind="automatic") for n in range(7)]
     state = replace(SNAPSHOT, kind="state", name="after-03")
     assert [snapshot.name for snapshot in outdated([SNAPSHOT, *automatic, state])] == ["auto-0", "auto-1"]
 
 
-def test_the_snapshot_at_which_the_lab_stands_does_not_go() -> None:
+def test_current_snapshot_is_not_pruned() -> None:
     automatic = [replace(SNAPSHOT, id=str(n), name=f"auto-{n}", kind="automatic") for n in range(7)]
     assert [snapshot.name for snapshot in outdated(automatic, stands_at="0")] == ["auto-1"]
 
@@ -139,11 +139,11 @@ def test_unknown_snapshot_lists_snapshots_and_proposes_the_nearest() -> None:
     assert UnknownSnapshotError("x", []).exit_code == 2
 
 
-def test_full_disk_says_how_much() -> None:
+def test_full_disk_error_gives_the_sizes() -> None:
     lab: Any = SimpleNamespace(name="test-unit", paths=SimpleNamespace(root="/x"))
     with pytest.raises(LabError, match="100 M"):
         require_room(lab, lambda _: 100 << 20)
 
 
-def test_nothing_expected_of_bare_nodes() -> None:
+def test_fresh_nodes_expect_no_replicas() -> None:
     assert NOTHING_EXPECTED.replicas is None

@@ -26,7 +26,7 @@ def paths(state: Path) -> LabPaths:
 
 
 @pytest.mark.parametrize("error", [KeyboardInterrupt, ValueError])
-def test_the_name_of_what_was_kept_is_told_whatever_ends_it(
+def test_automatic_snapshot_name_is_printed_after_any_failure(
     paths: LabPaths, capsys: pytest.CaptureFixture[str], error: type[BaseException]
 ) -> None:
     record_path(paths, KEPT).touch()
@@ -35,7 +35,7 @@ def test_the_name_of_what_was_kept_is_told_whatever_ends_it(
     assert "workshop goto auto-1" in capsys.readouterr().err
 
 
-def test_nothing_is_told_where_nothing_was_kept_yet(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
+def test_no_snapshot_name_is_printed_before_one_is_taken(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
     for snapshot in (KEPT, None):
         with pytest.raises(KeyboardInterrupt), naming_kept_snapshot(paths, snapshot):
             raise KeyboardInterrupt
@@ -46,7 +46,7 @@ def test_a_chapter_that_starts_anywhere_says_that_the_lab_stays() -> None:
     assert "stays as it is" in RestoreResult(None, None, 0.0, {}).describe()
 
 
-def test_snapshots_of_a_lab_that_is_absent_name_the_way_to_it() -> None:
+def test_snapshot_list_of_an_absent_lab_suggests_how_to_build_it() -> None:
     result = CliRunner().invoke(snapshots_command, ["--lab", "test-absent"])
     assert isinstance(result.exception, LabNotFoundError)
     assert result.exception.exit_code != 0

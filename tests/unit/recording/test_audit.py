@@ -61,9 +61,7 @@ outcomes = st.sampled_from(["acknowledged", "refused", "unknown"])
 
 @settings(deadline=None)
 @given(st.lists(st.tuples(st.integers(1, 20), outcomes)), st.sets(st.integers(1, 25)))
-def test_what_was_acknowledged_is_there_or_lost_and_the_rest_is_unknown_or_refused(
-    history: list[tuple[int, AttemptOutcome]], present: set[int]
-) -> None:
+def test_audit_classifies_every_attempt(history: list[tuple[int, AttemptOutcome]], present: set[int]) -> None:
     attempts = [attempt(sequence, outcome, "pg-1") for sequence, outcome in history]
     account = account_for("app", attempts, {"pg-2": {"app": present}}, "pg-2")
     acknowledged, unanswered = (

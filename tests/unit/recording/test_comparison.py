@@ -62,7 +62,7 @@ def english(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")
 
 
-def test_one_row_a_recording_and_no_column_that_says_nothing() -> None:
+def test_comparison_has_one_row_per_recording_and_no_empty_column() -> None:
     scene = scenes.frozen_primary()
     table = compare(cast(Session, Scripted(scene)), cast(Session, Scripted(scene)))
     assert list(table.columns) == [
@@ -81,7 +81,7 @@ def test_one_row_a_recording_and_no_column_that_says_nothing() -> None:
     assert "></th>" not in table._repr_html_()
 
 
-def test_writes_that_went_on_are_told_from_a_wait_for_the_key() -> None:
+def test_comparison_separates_continued_writes_from_the_leader_key_wait() -> None:
     rec = session(Mark(Z + 10, "all", "dcs-lost", scenes.ETCD), *commits("pg-1", 0, 30), *commits("pg-1", 50, 51))
     row = compare(rec).iloc[0]
     assert (row["incident"], row["writes stopped after"], row["no commit for"]) == (
@@ -92,7 +92,7 @@ def test_writes_that_went_on_are_told_from_a_wait_for_the_key() -> None:
     assert "waiting for the leader key" not in row
 
 
-def test_two_nodes_that_wrote_at_once_are_told() -> None:
+def test_two_nodes_that_wrote_at_once_are_reported() -> None:
     others = commits("pg-2", 40, 50)
     row = compare(cast(Session, Scripted([*scenes.two_leaders(), *others]))).iloc[0]
     assert row["two nodes wrote for"] == "9.8 s"
@@ -117,7 +117,7 @@ def test_recording_of_an_earlier_notebook_keeps_its_settings_and_lost_commits(tm
     assert (row["synchronous_mode"], row["commits lost"], row["leader"]) == ("quorum", "2", "pg-1 → pg-2")
 
 
-def test_table_speaks_french(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_table_is_translated(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
     assert column("attente de la clé de leader", cast(Session, Scripted(scenes.frozen_primary()))) == ["28,5 s"]
 
@@ -160,7 +160,7 @@ def test_table_is_narrow_enough_for_a_page() -> None:
     assert ">failsafe_\u200bmode</th>" in html
 
 
-def test_heads_take_no_more_room_in_french(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_french_column_headers_are_no_wider_than_english(monkeypatch: pytest.MonkeyPatch) -> None:
     """The cells are short, so a column is as wide as the longest word of its head."""
     scene = cast(Session, Scripted(scenes.frozen_primary()))
     went_on = session(Mark(Z + 10, "all", "dcs-lost", scenes.ETCD), *commits("pg-1", 0, 30), *commits("pg-1", 50, 51))
@@ -179,7 +179,7 @@ def test_fault_older_than_the_recording_has_no_row_of_its_own() -> None:
     ]
 
 
-def test_repair_of_an_older_fault_is_none_of_the_latest() -> None:
+def test_repair_of_an_older_fault_does_not_end_the_latest() -> None:
     before = Mark(Z - 60, "before", "replica-frozen", ("pg-3",), until=Z + 11)
     recorded_session = session(before, PARTITION, *commits("pg-1", 0, 12), *commits("pg-2", 35, 50))
     assert writers(recorded_session) == ("pg-2",)
@@ -191,13 +191,13 @@ def test_fault_that_is_over_is_not_in_the_next_row() -> None:
     assert column("incident", session(first, second, *commits("pg-1", 0, 30))) == ["Freeze a replica", "Patroni frozen"]
 
 
-def test_wait_that_has_no_end_is_told_as_one() -> None:
+def test_unfinished_outage_is_shown_as_unfinished() -> None:
     assert column(
         "no commit for", session(PARTITION, *commits("pg-1", 0, 11), NodeChange(Z + 41, "e1", "running"))
     ) == ["> 30.2 s"]
 
 
-def test_writers_are_told_while_the_fault_lasts() -> None:
+def test_writers_are_reported_while_the_fault_lasts() -> None:
     assert writers(session(PARTITION, *commits("pg-1", 0, 20), *commits("pg-2", 35, 40))) == ("pg-2",)
     assert writers(session(PARTITION, *commits("pg-1", 0, 39), *commits("pg-2", 39, 40))) == ("pg-2",)
     assert writers(session(PARTITION, *commits("pg-1", 0, 40), *commits("pg-2", 35, 40))) == ("pg-1", "pg-2")

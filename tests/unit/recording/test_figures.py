@@ -64,7 +64,7 @@ def texts_of(figure: Any) -> str:
     return " ".join(note.text for note in figure.layout.annotations).replace("\u00a0", " ")
 
 
-def test_headline_is_the_finding(recording: Recording, outage: Outage) -> None:
+def test_headline_summarizes_the_outage(recording: Recording, outage: Outage) -> None:
     rows = {"pg-2": {"app-1": {a.sequence for a in recording.attempts if a.outcome == "acknowledged"}}}
     account = account_for("app-1", recording.attempts, rows, "pg-2")
     figure = incident_figure(recording, outage, [account])
@@ -115,7 +115,7 @@ def test_prediction_names_its_event_until_another_incident_begins(measure: str, 
         assert "Simulated" not in str(live_headline(chart_data_of([scenes.header(), *marks])))
 
 
-def test_role_is_told_by_fill_and_by_word(recording: Recording, outage: Outage) -> None:
+def test_role_is_shown_by_fill_and_label(recording: Recording, outage: Outage) -> None:
     bars = lanes(incident_figure(recording, outage))
     by_word: dict[str, set[tuple[str, str]]] = {}
     for text, fill, pattern in zip(
@@ -133,7 +133,7 @@ def test_timeline_is_written_on_the_lane(recording: Recording, outage: Outage) -
     assert "leader · TL 4" in texts
 
 
-def test_two_leaders_are_visible_and_said() -> None:
+def test_two_leaders_are_visible_and_reported() -> None:
     recording = Recording(scenes.two_leaders())
     figure = incident_figure(recording)
     texts = lanes(figure)["text"]
@@ -197,7 +197,7 @@ def test_patroni_frozen_alone_is_neither_a_frozen_node_nor_a_thaw() -> None:
     assert [marker.text for marker in markers] == ["pg-1: Patroni frozen", "pg-1: healed"]
 
 
-def test_time_axis_starts_just_before_the_incident_and_tells_its_time_of_day(recording: Recording) -> None:
+def test_time_axis_starts_just_before_the_incident_and_reports_its_time_of_day(recording: Recording) -> None:
     axis = incident_figure(recording).layout.xaxis
     assert axis.range[0] == pytest.approx(-10, abs=0.1)
     assert axis.title.text == f"seconds since the incident, {scenes.header().time_of_day(Z + 20)}"
@@ -245,7 +245,7 @@ def test_each_client_has_a_strip_with_its_outages_and_its_lost_commits() -> None
     assert "lost commits on pg-1" in texts_of(figure)
 
 
-def test_recording_without_anything_makes_a_figure() -> None:
+def test_empty_recording_gives_a_figure() -> None:
     assert incident_figure(Recording([scenes.header()])).layout.meta == "Nothing was recorded."
 
 
@@ -255,7 +255,7 @@ def test_figure_adapts_to_its_pane(recording: Recording, outage: Outage) -> None
     assert layout.width is None
 
 
-def test_french_figure_speaks_french(recording: Recording, outage: Outage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_french_figure_is_translated(recording: Recording, outage: Outage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
     figure = incident_figure(recording, outage)
     assert "Écritures interrompues pendant 32,2 s" in figure.layout.meta
@@ -451,7 +451,7 @@ def test_chart_that_cannot_be_drawn_says_so_until_it_can(tmp_path: Path) -> None
     assert "&lt;many&gt;" in live.drawing.figure["layout"]["annotations"][0]["text"]
 
 
-def test_live_figure_stops_at_once_where_nobody_draws(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_live_figure_stops_immediately_without_a_browser(monkeypatch: pytest.MonkeyPatch) -> None:
     """Also where the stop falls between the thread's last look and its wait."""
     live = LiveFigure(None, draw_timeout=60)
     clear, is_looking = live._awake.clear, threading.Event()

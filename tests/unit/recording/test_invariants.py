@@ -24,7 +24,7 @@ def test_two_nodes_that_acknowledge_at_once_are_counted_in_seconds() -> None:
     assert dual_acknowledgement([*old, *new]) == pytest.approx(0.4)
 
 
-def test_one_after_the_other_is_not_at_once() -> None:
+def test_consecutive_writers_are_not_a_split_brain() -> None:
     moments = [tick / 4 for tick in range(20)]
     assert dual_acknowledgement([*acknowledged("pg-1", *moments), *acknowledged("pg-2", 5, 5.5, 6)]) == 0
 
@@ -44,7 +44,7 @@ def test_commits_that_were_not_counted_are_not_judged() -> None:
     assert "counted" not in str(report([], [], None))
 
 
-def test_failover_without_loss_keeps_both_and_tells_the_wait() -> None:
+def test_lossless_failover_keeps_both_invariants_and_reports_the_outage() -> None:
     recording = Recording(scenes.frozen_primary())
     rows = {"pg-2": {"app-1": {a.sequence for a in recording.attempts if a.outcome == "acknowledged"}}}
     accounts = [account_for("app-1", recording.attempts, rows, "pg-2")]

@@ -33,7 +33,7 @@ def told(lane: MemberLane) -> list[str]:
     return [stretch.what for stretch in lane.stretches]
 
 
-def test_samples_that_say_the_same_make_one_stretch() -> None:
+def test_equal_samples_merge_into_one_stretch() -> None:
     lane = MemberLane("pg-1")
     for tick in range(1000):
         lane.sampled(leader(tick / 4), None)
@@ -57,7 +57,7 @@ def test_answer_that_was_on_its_way_when_the_node_froze_is_left_out() -> None:
     assert told(lane) == ["frozen"]
 
 
-def test_one_look_in_vain_is_not_unreachable_and_two_are_from_the_first_on() -> None:
+def test_member_is_unreachable_only_after_two_failed_samples() -> None:
     lane = MemberLane("pg-1")
     lane.sampled(leader(1.0), None)
     lane.sampled(silent(1.25), None)
@@ -66,7 +66,7 @@ def test_one_look_in_vain_is_not_unreachable_and_two_are_from_the_first_on() -> 
     assert [(s.what, s.begin) for s in lane.stretches] == [("leader", 1.0), ("unreachable", 1.25)]
 
 
-def test_change_that_nobody_saw_come_leaves_a_hole() -> None:
+def test_gap_between_samples_leaves_a_gap_in_the_lane() -> None:
     lane = MemberLane("pg-1")
     lane.sampled(leader(1.0), None)
     lane.sampled(leader(9.0, timeline=4), None)
@@ -81,7 +81,7 @@ def test_new_timeline_begins_a_new_stretch() -> None:
     assert [s.timeline for s in lane.stretches] == [3, 4]
 
 
-def test_a_demoted_leader_whose_key_cannot_go_is_no_candidate() -> None:
+def test_demoted_leader_with_a_stale_key_is_not_shown_as_promoting() -> None:
     """Without a majority, etcd goes on naming the leader that has just stepped down."""
     lane = MemberLane("pg-1")
     replica = MemberSample(1.25, "pg-1", "running", True, "patroni", "replica")
@@ -141,7 +141,7 @@ def test_key_lane_shows_who_held_it_and_when_nobody_did() -> None:
     assert digest.key.changes == [(Z + 50.7, "pg-2")]
 
 
-def test_clients_pause_is_a_gap_and_its_end_is_not_an_outage() -> None:
+def test_client_pause_is_an_outage_but_client_exit_is_not() -> None:
     digest = ChartData()
     digest.feed([scenes.header(), ClientInfo(Z, "app", None, 20.0)])
     for at in (0.0, 0.05, 9.0, 9.05):
@@ -161,7 +161,7 @@ def test_freeze_by_hand_becomes_a_mark_that_ends_with_the_thaw() -> None:
     assert [mark.until for mark in digest.shown_marks()] == [Z + 9]
 
 
-def test_freeze_told_by_an_incident_is_not_told_twice_and_ends_with_the_thaw() -> None:
+def test_freeze_by_an_incident_is_marked_once_and_ends_with_the_thaw() -> None:
     digest = ChartData()
     digest.feed([scenes.header(), NodeChange(Z, "pg-1", "running"), NodeChange(Z + 5, "pg-1", "frozen")])
     digest.add(Mark(Z + 4.6, "m1", "primary-frozen", ("pg-1",)))

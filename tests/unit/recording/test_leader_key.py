@@ -29,19 +29,19 @@ def delete(revision: int) -> str:
     return json.dumps({"result": {"header": {"revision": str(revision)}, "events": [event]}})
 
 
-def test_put_is_read_as_its_holder() -> None:
+def test_put_event_gives_the_key_holder() -> None:
     message = parse_message(put("pg-2", 12))
     assert message is not None
     assert message.changes == ((12, "pg-2"),)
 
 
-def test_expiry_is_read_as_nobody() -> None:
+def test_expiry_event_gives_no_holder() -> None:
     message = parse_message(delete(13))
     assert message is not None
     assert message.changes == ((13, None),)
 
 
-def test_line_that_is_no_message_is_nothing() -> None:
+def test_invalid_watch_line_is_ignored() -> None:
     assert parse_message("") is None
     assert parse_message('{"error": {"message": "no leader"}}') is None
 
@@ -115,7 +115,7 @@ async def until(condition: Callable[[], object]) -> None:
             await asyncio.sleep(0.01)
 
 
-def test_change_heard_from_three_nodes_is_told_once() -> None:
+def test_change_received_from_three_nodes_is_emitted_once() -> None:
     async def scene() -> None:
         nodes = [ScriptedEtcd("pg-1", 10) for _ in range(3)]
         async with watching(*nodes) as (events, watch):
@@ -135,7 +135,7 @@ def test_change_heard_from_three_nodes_is_told_once() -> None:
     asyncio.run(scene())
 
 
-def test_watch_goes_on_while_a_node_is_deaf() -> None:
+def test_watch_continues_while_a_node_is_unreachable() -> None:
     async def scene() -> None:
         deaf, well = ScriptedEtcd(None, 10, deaf=True), ScriptedEtcd("pg-1", 10)
         async with watching(deaf, well) as (events, watch):

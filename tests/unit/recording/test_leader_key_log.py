@@ -17,7 +17,7 @@ def told(directory: Path) -> list[str]:
     return [line.partition(" ")[2] for line in tail(directory, 20)]
 
 
-def test_key_that_goes_and_is_taken_is_told(tmp_path: Path) -> None:
+def test_leader_key_expiry_and_acquisition_are_logged(tmp_path: Path) -> None:
     log = KeyLog(tmp_path)
     for event in (
         KeyEvent(1.0, "held", "pg-1", exact=False),

@@ -10,9 +10,7 @@ import pytest
 from labhelpers.recording.lock import LabChange, LabChangeWatch, end_recording, take_lock
 
 
-def test_whoever_moves_the_lab_waits_until_the_recording_has_ended(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_lab_change_waits_for_the_recording_to_end(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     watch, lock = LabChangeWatch(tmp_path), take_lock(tmp_path, "scripted")
     assert watch.change() is None
     mover = threading.Thread(target=end_recording, args=(tmp_path, "goto"))
@@ -26,9 +24,7 @@ def test_whoever_moves_the_lab_waits_until_the_recording_has_ended(
     assert capsys.readouterr().err.count("under way") == 1
 
 
-def test_a_recording_that_ended_before_knows_that_the_lab_is_another_since(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_finished_recording_detects_a_later_lab_change(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     before = LabChangeWatch(tmp_path)
     end_recording(tmp_path, "goto")
     assert before.change() == LabChange("goto", done=True)
@@ -36,7 +32,7 @@ def test_a_recording_that_ended_before_knows_that_the_lab_is_another_since(
     assert capsys.readouterr().err == ""
 
 
-def test_a_lab_that_is_gone_was_taken_down(tmp_path: Path) -> None:
+def test_missing_lab_is_reported_as_taken_down(tmp_path: Path) -> None:
     directory = tmp_path / "recordings"
     directory.mkdir()
     watch = LabChangeWatch(directory)

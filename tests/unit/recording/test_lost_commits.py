@@ -164,7 +164,7 @@ def test_each_node_is_queried_once_with_the_clients_as_sql_literals() -> None:
 # The report
 
 
-def test_report_without_a_loss_holds() -> None:
+def test_invariants_hold_without_lost_commits() -> None:
     result = report(attempts_on("pg-1", 1), [NO_LOSS], None)
     assert result.holds
     assert str(result).splitlines() == [

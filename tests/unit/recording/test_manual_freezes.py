@@ -65,7 +65,7 @@ def frozen(*nodes: str, at: float = 10.0) -> list[Record]:
         (("e1", "e2", "e3"), "dcs-lost"),
     ],
 )
-def test_what_a_hand_froze_has_the_catalogues_name(nodes: tuple[str, ...], kind: str) -> None:
+def test_manual_freeze_is_named_after_the_matching_incident(nodes: tuple[str, ...], kind: str) -> None:
     mark = session(*frozen(*nodes)).marks.by_hand()
     assert mark is not None
     assert (mark.what, mark.nodes, mark.at, mark.until) == (kind, nodes, Z + 10, None)
@@ -106,7 +106,7 @@ def test_same_node_frozen_again_is_an_incident_of_its_own() -> None:
     assert [(record.at, record.until) for record in scripted_session.recording.marks] == [(Z + 60, Z + 70)]
 
 
-def test_freeze_by_the_panel_is_not_a_hands() -> None:
+def test_panel_freeze_is_not_counted_as_manual() -> None:
     engine = Mark(Z + 9.5, "primary-frozen-1a2b3c", "primary-frozen", ("pg-1",))
     scripted_session = session(engine, *frozen("pg-1"))
     assert scripted_session.marks.by_hand() is None
@@ -123,7 +123,7 @@ def test_the_panels_button_may_replace_lxc_freeze(kind: str, nodes: tuple[str, .
     assert experiment.mark_by_hand(session(clicked, *frozen(*nodes)), timeout=0) == clicked
 
 
-def test_nothing_frozen_is_said() -> None:
+def test_missing_freeze_is_reported() -> None:
     with pytest.raises(LabError, match="Freeze one"):
         experiment.mark_by_hand(session(NodeChange(Z, "pg-1", "running")), timeout=0)
 

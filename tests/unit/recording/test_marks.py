@@ -48,7 +48,7 @@ def test_incident_begins_and_ends_once(tmp_path: Path) -> None:
     assert (scene.began, scene.ended) == (["i1"], ["i1"])
 
 
-def test_incident_whose_injection_finished_is_told_once_more(tmp_path: Path) -> None:
+def test_incident_is_emitted_again_when_its_injection_finishes(tmp_path: Path) -> None:
     scene = Scene(tmp_path)
     (tmp_path / "i1").touch()
     scene.follower.poll()
@@ -80,7 +80,7 @@ def test_journal_that_has_not_changed_for_a_while_is_not_read(tmp_path: Path) ->
     assert scene.reads == reads
 
 
-def test_what_a_hand_did_is_predicted_from_a_healthy_cluster() -> None:
+def test_manual_incident_is_predicted_from_a_healthy_cluster() -> None:
     before = in_health(load_topology("test-unit"), {})
     prediction = predict(question_by_hand(before, Mark(0, "m", "primary-frozen", ("pg-2",)), "pg-2"))
     assert (prediction.interval, prediction.leaders) == ("23–33 s", ("pg-1", "pg-3"))
@@ -94,7 +94,7 @@ def test_label_is_the_catalogues_title_in_both_languages() -> None:
     assert labels_of("primary-frozen", "pg-1") == ("", "")
 
 
-def test_words_come_from_the_declaration_not_from_the_id() -> None:
+def test_labels_come_from_the_incident_declaration_not_its_id() -> None:
     """Patroni alone is frozen, not its node; and an id may be any word."""
     assert labels_of("patroni-frozen", "pg-1")[0] == "pg-1: Patroni frozen"
     for name, kind in CATALOGUE.items():

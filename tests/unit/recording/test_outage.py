@@ -133,7 +133,7 @@ def test_failover_after_the_repair_does_not_refute_that_nobody_takes_over(
     assert outage is not None and outage.outcome_predicted is as_predicted
 
 
-def test_stamp_that_nobody_saw_joins_two_phases() -> None:
+def test_missing_promotion_time_merges_two_phases() -> None:
     records = [r for r in scenes.frozen_primary() if not isinstance(r, NodeEvent)]
     outage = measure_outage(Recording(records))
     assert outage is not None
@@ -148,7 +148,7 @@ def test_patroni_api_stands_in_where_there_is_no_history_file() -> None:
     assert outage.promoted_source == "patroni api"
 
 
-def test_incident_that_lxc_saw_before_it_was_written_as_done_is_not_its_own_end() -> None:
+def test_freeze_seen_before_its_journal_entry_does_not_end_the_outage() -> None:
     recording = scene(
         NodeChange(Z + 5.0, "pg-1", "frozen"),
         Mark(Z + 5.02, "m", "primary-frozen", ("pg-1",), ordered_at=Z + 4.9),
@@ -170,7 +170,7 @@ def test_fault_made_by_hand_is_seen_by_lxc() -> None:
     assert outage.fault_at == Z + 20
 
 
-def test_incident_written_down_before_it_is_done_counts_from_the_deed() -> None:
+def test_outage_counts_from_the_injection_not_the_journal_entry() -> None:
     records = [r for r in scenes.frozen_primary() if not isinstance(r, Mark)]
     outage = measure_outage(Recording([*records, Mark(Z + 18.5, "m", "primary-frozen", ("pg-1",))]))
     assert outage is not None
@@ -228,7 +228,7 @@ def test_power_failure_counts_from_the_link_not_from_the_containers_end() -> Non
     assert outage.seconds == outage.client_seconds == pytest.approx(27.05, abs=0.1)
 
 
-def test_pause_long_after_the_incidents_end_is_not_its_doing() -> None:
+def test_pause_long_after_an_incident_is_not_attributed_to_it() -> None:
     recording = scene(
         Mark(Z + 5, "m", "postgres-crash", ("pg-1",), until=Z + 8),
         *steady(0, 5, "pg-1", 3),
@@ -253,7 +253,7 @@ def test_switchover_is_counted_from_the_last_commit_not_from_the_order() -> None
     assert outage.client_seconds == pytest.approx(2.05, abs=0.02)
 
 
-def test_nothing_happened_is_no_outage() -> None:
+def test_uneventful_recording_has_no_outage() -> None:
     assert measure_outage(scene(*steady(0, 10, "pg-1", 3))) is None
 
 
@@ -311,7 +311,7 @@ def test_ordinary_client_is_measured_before_a_pinned_one() -> None:
     assert outage.client_seconds == pytest.approx(3.0, abs=0.06)
 
 
-def test_pause_of_the_clients_own_pace_is_no_outage() -> None:
+def test_interval_between_commits_is_not_an_outage() -> None:
     records: list[Record] = [
         scenes.header(),
         ClientInfo(Z, "slow", None, 1.0),

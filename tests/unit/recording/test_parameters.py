@@ -19,18 +19,18 @@ def test_every_lease_obeys_patronis_rule(ttl: int) -> None:
     assert lease.ttl == ttl and lease.loop_wait + 2 * lease.retry_timeout <= ttl
 
 
-def test_the_default_is_patronis_own() -> None:
+def test_default_lease_matches_patronis_defaults() -> None:
     assert Timing.from_config(Lease.of(30).to_config()) == Timing()
 
 
 @pytest.mark.parametrize("ttl", [19, 0, -30, 30.5, "thirty", None, True])
-def test_a_lease_that_patroni_would_refuse_is_a_sentence(ttl: Any) -> None:
+def test_invalid_lease_gives_a_clear_error(ttl: Any) -> None:
     with pytest.raises(UsageError, match="20 or more"):
         Lease.of(ttl)
 
 
 @pytest.mark.parametrize("pace", [0, -1, 0.1, 4.9, 1001, "fast", None, float("nan"), True])
-def test_a_pace_that_no_client_has_is_a_sentence(pace: Any) -> None:
+def test_invalid_pace_gives_a_clear_error(pace: Any) -> None:
     with pytest.raises(UsageError, match="commits a second"):
         ordinary_client(pace)
 
@@ -40,11 +40,11 @@ def test_the_client_has_the_pace_that_was_asked_for() -> None:
     assert ordinary_client().pinned_to is None
 
 
-def test_no_pace_that_is_taken_hides_an_outage_of_a_second() -> None:
+def test_outage_of_one_second_is_detected_at_every_allowed_pace() -> None:
     assert PACES_IN_A_GAP / LEAST_RATE < 1.0
 
 
-def test_the_way_of_the_ordinary_client_can_be_cut() -> None:
+def test_default_client_has_its_own_network_namespace() -> None:
     assert ordinary_client().own_network
 
 
@@ -70,12 +70,12 @@ class ScriptedLab:
         return answer
 
 
-def test_what_is_set_already_is_left_alone() -> None:
+def test_set_lease_does_nothing_if_the_ttl_is_unchanged() -> None:
     lab: Any = ScriptedLab(Lease.of(30).to_config())
     assert set_lease(lab, 30) is False and lab.patched == []
 
 
-def test_a_new_length_is_waited_for() -> None:
+def test_set_lease_waits_for_the_new_lease() -> None:
     lab: Any = ScriptedLab(Lease.of(30).to_config())
     assert set_lease(lab, 60) is True
     assert lab.patched == [{"ttl": 60, "loop_wait": 10, "retry_timeout": 10}]

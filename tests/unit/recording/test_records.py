@@ -37,7 +37,7 @@ EXAMPLES: list[Record] = [
 
 
 @pytest.mark.parametrize("record", EXAMPLES, ids=lambda record: record.kind)
-def test_record_comes_back_from_its_line(record: Record) -> None:
+def test_record_round_trips(record: Record) -> None:
     assert from_json(to_json(record)) == record
 
 
@@ -51,13 +51,13 @@ def test_known_zero_is_written() -> None:
     assert to_dict(MemberSample(1.0, "pg-2", "running", True, lag_bytes=0))["lag_bytes"] == 0
 
 
-def test_line_cut_off_by_a_crash_is_nothing() -> None:
+def test_truncated_line_is_ignored() -> None:
     line = to_json(EXAMPLES[1])
     assert from_json(line[: len(line) // 2]) is None
 
 
 @pytest.mark.parametrize("line", ["", "[]", "null", '{"record":"of the future","at":1}', '{"record":"attempt"}'])
-def test_line_of_an_unknown_kind_is_nothing(line: str) -> None:
+def test_line_of_an_unknown_kind_is_ignored(line: str) -> None:
     assert from_json(line) is None
 
 

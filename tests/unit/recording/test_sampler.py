@@ -28,7 +28,7 @@ def sample(body: dict[str, object]) -> MemberSample:
     return read_answer(body, at=1.0, member="pg-1", node_state="running", took_seconds=0.01)
 
 
-def test_stop_before_the_thread_has_begun_is_heard() -> None:
+def test_sampler_can_be_stopped_before_its_thread_starts() -> None:
     sampler = Sampler(load_topology("test"), "17-main", lambda _: None, states=dict, may_send=lambda: False)
     sampler.stop()
     sampler.start()
@@ -36,7 +36,7 @@ def test_stop_before_the_thread_has_begun_is_heard() -> None:
     assert sampler.error is None
 
 
-def test_node_runs_while_some_of_its_groups_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_node_cgroup_is_found_while_any_subgroup_has_a_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cgroups, "CGROUPS", tmp_path)
     node = tmp_path / "workshop-test" / "lxc.payload.pg-1"
     for name in ("ended-1", "ended-2", "ended-3", "ended-4", "postgres"):
@@ -52,7 +52,7 @@ def test_leader_is_not_in_recovery_and_has_a_position() -> None:
     assert (member.role, member.in_recovery, member.location, member.lag_bytes) == ("leader", False, 5000, None)
 
 
-def test_replica_tells_pause_and_pending_restart() -> None:
+def test_replica_reports_pause_and_pending_restart() -> None:
     member = sample(REPLICA)
     assert (member.role, member.in_recovery, member.replay_paused) == ("replica", True, True)
     assert (member.cluster_paused, member.pending_restart) == (True, True)
@@ -64,7 +64,7 @@ def test_stopped_postgresql_has_no_role_whatever_patroni_remembers() -> None:
     assert (member.role, member.timeline, member.in_recovery) == (None, None, None)
 
 
-def test_older_word_for_the_leader_is_understood() -> None:
+def test_legacy_role_name_master_is_understood() -> None:
     assert sample({**LEADER, "role": "master"}).role == "leader"
 
 
@@ -93,7 +93,7 @@ def test_etcd_node_without_a_leader_says_so() -> None:
     assert (status.answered, status.has_leader, status.is_leader) == (True, False, False)
 
 
-def test_etcd_leader_knows_itself() -> None:
+def test_etcd_leader_is_recognized() -> None:
     status = read_etcd_status({"header": {"member_id": "7"}, "leader": "7"}, "e1", 1.0)
     assert (status.has_leader, status.is_leader, status.revision) == (True, True, None)
 
@@ -116,7 +116,7 @@ def test_thawed_node_counts_again_when_it_answers() -> None:
     assert judge.has_majority
 
 
-def test_one_look_in_vain_is_not_silence() -> None:
+def test_one_failed_sample_does_not_mark_a_node_unreachable() -> None:
     judge = QuorumJudge(("e1", "e2", "e3"))
     for node in ("e1", "e2"):
         judge.note(node, gone=False, answers=False)

@@ -75,7 +75,7 @@ def measured(recording: Recording) -> Outage:
     return outage
 
 
-def test_of_a_suspended_recording_only_the_bounds_of_the_wait_are_known() -> None:
+def test_suspended_recording_gives_only_bounds_for_the_outage() -> None:
     """Kernel and client were suspended while another node took over; the client then needed 3.5 s to reach it."""
     recording = recorded(
         *commits("pg-1", 0, 9),
@@ -205,7 +205,7 @@ def test_client_that_never_woke_again_is_not_waiting() -> None:
     assert not outage.interrupted and not outage.undisturbed
 
 
-def test_challenge_does_not_cost_the_time_in_which_the_laptop_slept() -> None:
+def test_challenge_outage_excludes_host_suspend_time() -> None:
     attempts = [record for record in [*commits("pg-1", 0, 10), *commits("pg-1", 70, 80)] if isinstance(record, Attempt)]
     assert sum(pauses(attempts, Z + 80).values()) == pytest.approx(60, abs=0.2)
     assert sum(pauses(attempts, Z + 80, [Stall(Z + 10, Z + 70)]).values()) == 0
@@ -238,7 +238,7 @@ def drawn() -> ChartData:
     return chart_data_of(recording.records)
 
 
-def test_chart_is_empty_where_nobody_watched() -> None:
+def test_chart_is_empty_during_a_stall() -> None:
     digest = drawn()
     axis = TimeAxis(Z, Z + 110, Z)
     for bar in [*lane_bars(digest, axis), *client_bars(digest, axis)]:
@@ -246,7 +246,7 @@ def test_chart_is_empty_where_nobody_watched() -> None:
     assert None in [value for _, value in digest.lag["pg-1"].points()]
 
 
-def test_chart_makes_no_outage_of_the_stall_and_no_time_of_what_was_seen_late() -> None:
+def test_chart_shows_no_outage_for_a_stall_and_no_time_for_late_events() -> None:
     digest = drawn()
     bars = client_bars(digest, TimeAxis(Z, Z + 110, Z))
     assert [bar.labels[0] for bar in bars if bar.stretch.what != "writing"] == ["no commit for 3.5 s"]
@@ -286,7 +286,7 @@ def stalls_of(told: Sequence[Awake], until: float) -> list[Stall]:
 
 
 @pytest.mark.parametrize(("passes", "slept"), [(20.0, 0.0), (0.05, 20.0)])
-def test_stall_is_found_whether_the_clock_went_on_or_slept_too(passes: float, slept: float) -> None:
+def test_stall_is_detected_whether_or_not_the_clock_was_suspended(passes: float, slept: float) -> None:
     clocks, awake_records = Clocks(), list[Awake]()
     heart = clocks.heart(awake_records)
     clocks.beat(heart, 5)
@@ -298,7 +298,7 @@ def test_stall_is_found_whether_the_clock_went_on_or_slept_too(passes: float, sl
     assert len(awake_records) < 15
 
 
-def test_process_that_does_not_come_back_stands_still_from_its_last_word() -> None:
+def test_unfinished_stall_lasts_from_the_last_heartbeat() -> None:
     clocks, awake_records = Clocks(), list[Awake]()
     clocks.beat(clocks.heart(awake_records), 5)
     assert stalls_of(awake_records, clocks.now + 1) == []
@@ -312,6 +312,6 @@ def test_events_after_a_sleep_are_where_the_monotonic_clock_has_them() -> None:
     assert [stalls.without_sleep(Z + at) for at in (5, 103, 50)] == pytest.approx([Z + 5, Z + 13, Z + 10.1])
 
 
-def test_parts_outside_a_stall() -> None:
+def test_parts_outside_subtracts_stalls_from_an_interval() -> None:
     assert list(parts_outside([Stall(3, 5), Stall(8, 12)], 2, 10)) == [(2, 3), (5, 8)]
     assert list(parts_outside([], 2, 10)) == [(2, 10)]

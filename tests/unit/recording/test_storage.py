@@ -56,7 +56,7 @@ def test_a_recording_that_lost_commits_is_preferred(tmp_path: Path, lost: tuple[
     assert session is not None and session.name == expected
 
 
-def test_damaged_lines_are_passed_over(tmp_path: Path) -> None:
+def test_damaged_lines_are_skipped(tmp_path: Path) -> None:
     path = tmp_path / "a.jsonl"
     write(path, scenes.header())
     with path.open("ab") as file:
@@ -68,7 +68,7 @@ def test_damaged_lines_are_passed_over(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("content", [b"", b"null\n", b"[]\n", b"\xff\n", b"\0" * 99, b'{"record":"header","at":"x"}\n'])
-def test_a_recording_of_no_header_is_a_sentence(tmp_path: Path, content: bytes) -> None:
+def test_recording_without_a_header_gives_a_clear_error(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "a.jsonl").write_bytes(content)
     with pytest.raises(LabError, match="Recordings are files named"):
         Recording.load(tmp_path / "a.jsonl")

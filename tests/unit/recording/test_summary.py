@@ -28,7 +28,7 @@ def session(records: list[Record], *, prediction: Prediction | None = None, acco
     return SimpleNamespace(name="07-freeze", recording=recording, accounts=accounts, outage=lambda: outage)
 
 
-def test_an_outage_is_told_in_figures_that_survive_a_notebooks_file() -> None:
+def test_outage_summary_survives_notebook_serialization() -> None:
     finding = outage_finding(session(scenes.frozen_primary(), prediction=predict("failover")))
     assert finding is not None
     outage = measure_outage(Recording(scenes.frozen_primary()))
@@ -86,7 +86,7 @@ def test_an_outage_that_was_not_measured_is_not_written_down(state: Path) -> Non
     assert progress.read(paths) == []
 
 
-def test_no_fault_is_no_finding() -> None:
+def test_recording_without_a_fault_has_no_outage_summary() -> None:
     assert outage_finding(session([scenes.header()])) is None
 
 

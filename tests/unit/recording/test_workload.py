@@ -39,16 +39,16 @@ NOBODY = "host=127.0.0.1 port=1 dbname=app user=app connect_timeout=2"
 
 
 @pytest.mark.parametrize("sqlstate", ["25006", "57P03", "53300", "42501"])
-def test_servers_clear_no_is_refused(sqlstate: str) -> None:
+def test_server_error_counts_as_a_refused_commit(sqlstate: str) -> None:
     assert isinstance(classify(sqlstate, "no"), RefusedError)
 
 
 @pytest.mark.parametrize("sqlstate", ["57P01", "08006", None])
-def test_broken_connection_leaves_a_doubt(sqlstate: str | None) -> None:
+def test_broken_connection_counts_as_an_unknown_commit(sqlstate: str | None) -> None:
     assert isinstance(classify(sqlstate, "terminating connection"), InDoubtError)
 
 
-def test_orders_come_back_from_their_line() -> None:
+def test_client_settings_round_trip() -> None:
     settings = ClientSettings("app-1", NOBODY, {"10.0.3.201": "pg-1"}, "pg-1", 50.0, None)
     assert ClientSettings.from_line(settings.to_line()) == settings
 
@@ -110,7 +110,7 @@ def attempts(log: Path) -> list[Attempt]:
     return [record for record in Follower(log).records() if isinstance(record, Attempt)]
 
 
-def test_refused_number_is_tried_again_under_the_same_number(client: tuple[subprocess.Popen[bytes], Path]) -> None:
+def test_refused_commit_is_retried_with_the_same_number(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     _, log = client
     logged_attempts = wait_until(
         lambda: attempts(log) if len(attempts(log)) >= 3 else None, goal="three attempts", timeout=20
@@ -128,7 +128,7 @@ def test_client_ends_when_its_standard_input_closes(client: tuple[subprocess.Pop
     assert process.wait(10) == 0
 
 
-def test_client_that_was_suspended_tells_when_it_did_not_run(client: tuple[subprocess.Popen[bytes], Path]) -> None:
+def test_client_that_was_suspended_reports_when_it_did_not_run(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     process, log = client
     wait_until(lambda: "awake" in log.read_text(), goal="a first word", timeout=20)
     with log.open("a", encoding="utf-8") as file:

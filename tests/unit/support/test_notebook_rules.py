@@ -39,12 +39,12 @@ new = nbformat.v4.new_output
         (new("display_data", data={"application/vnd.plotly.v1+json": {}, "text/html": "<div>x</div>"}), 0),
     ],
 )
-def test_lines_that_stand_open_are_counted(output: nbformat.NotebookNode, lines: int) -> None:
+def test_only_unfolded_output_lines_are_counted(output: nbformat.NotebookNode, lines: int) -> None:
     assert open_lines(nbformat.v4.new_code_cell("x", outputs=[output])) == lines
 
 
 @pytest.mark.slow  # it needs OpenSSH, which the fast tier does not install
-def test_secrets_are_found_and_public_keys_are_none(tmp_path: Path) -> None:
+def test_secret_scan_finds_secrets_and_ignores_public_keys(tmp_path: Path) -> None:
     keys, place = tmp_path / "keys", tmp_path / "runs"
     (keys / "host").mkdir(parents=True)
     place.mkdir()
@@ -63,7 +63,7 @@ def test_secrets_are_found_and_public_keys_are_none(tmp_path: Path) -> None:
     assert {leak.split(": ")[1].split(",")[0] for leak in leaks(secrets, [place])} == {"host/pg-1"}
 
 
-def test_git_is_searched_for_what_is_tracked() -> None:
+def test_secret_scan_searches_tracked_files() -> None:
     repository = Path(__file__).parents[3]
     assert "LICENSE" in leaks_in_git(
         {"x": repository.joinpath("LICENSE").read_text(encoding="utf-8").splitlines()[0]}, repository

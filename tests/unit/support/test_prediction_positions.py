@@ -11,7 +11,7 @@ from tests.support.prediction_positions import is_usually_last, right_positions
 @pytest.mark.parametrize(
     ("right_answers", "is_noticed"), [("ccccacccbc", True), ("cabcabcabc", False), ("cc", False), ("", False)]
 )
-def test_only_a_clear_preference_is_noticed(right_answers: str, is_noticed: bool) -> None:
+def test_only_a_clear_bias_in_answer_positions_is_detected(right_answers: str, is_noticed: bool) -> None:
     new = nbformat.v4
     cells = []
     for label in right_answers:

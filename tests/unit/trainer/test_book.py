@@ -71,7 +71,7 @@ def translation(book: Book, number: str, language: str = "en") -> Translation:
 
 
 @pytest.mark.slow
-def test_newest_whole_run_stands_for_the_chapter(course: Path, runs: Path, tmp_path: Path) -> None:
+def test_book_uses_the_newest_complete_run_of_a_chapter(course: Path, runs: Path, tmp_path: Path) -> None:
     executed_course.execute(course, runs / "two", "05_switchover", "en", at="2026-11-25T03:00:00")
     executed_course.execute(course, runs / "three", "05_switchover", "en", at="2026-11-26T03:00:00", stop=True)
     book = build_book([runs], tmp_path / "book", notebooks=course)
@@ -111,7 +111,7 @@ def test_executed_chapter_and_glossary_have_no_notice(book: Book) -> None:
     assert not [page for page in ("05_switchover", "99_glossary") if soup(book, f"en/{page}.html").select(".notice")]
 
 
-def test_nothing_executed_names_the_command(course: Path, tmp_path: Path) -> None:
+def test_book_without_executed_notebooks_suggests_the_run_command(course: Path, tmp_path: Path) -> None:
     shutil.copytree(course, tmp_path / "runs")
     with pytest.raises(UsageError, match=r"No executed notebook .*workshop run.* --from DIR"):
         build_book([tmp_path / "runs"], tmp_path / "book", notebooks=course)
@@ -130,7 +130,7 @@ def test_command_exits_with_2_where_nothing_was_executed(tmp_path: Path, capsys:
 
 @pytest.mark.parametrize("text", ["", "{", "[]", '{"cells": 3, "nbformat": 4, "nbformat_minor": 5, "metadata": {}}'])
 @pytest.mark.slow
-def test_what_is_no_notebook_is_passed_over_and_told(course: Path, runs: Path, tmp_path: Path, text: str) -> None:
+def test_invalid_notebook_is_skipped_with_a_warning(course: Path, runs: Path, tmp_path: Path, text: str) -> None:
     (runs / "broken.ipynb").write_text(text, encoding="utf-8")
     book = build_book([runs], tmp_path / "book", notebooks=course)
     assert book.unreadable == (runs / "broken.ipynb",)
@@ -139,7 +139,7 @@ def test_what_is_no_notebook_is_passed_over_and_told(course: Path, runs: Path, t
 # --- Output directory
 
 
-def test_another_directory_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> None:
+def test_book_does_not_overwrite_an_unrelated_directory(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine" / "book.json").write_text('{"kind": "diary"}', encoding="utf-8")
     with pytest.raises(UsageError, match="exists and is not a book of this course") as error:
@@ -148,7 +148,7 @@ def test_another_directory_is_refused_and_stays(course: Path, runs: Path, tmp_pa
     assert [path.name for path in (tmp_path / "mine").iterdir()] == ["book.json"]
 
 
-def test_file_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> None:
+def test_book_does_not_overwrite_a_file(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "mine").write_text("a diary", encoding="utf-8")
     with pytest.raises(UsageError, match="exists and is not a book of this course"):
         build_book([runs], tmp_path / "mine", notebooks=course)
@@ -157,14 +157,14 @@ def test_file_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> 
     assert (tmp_path / "mine").read_text(encoding="utf-8") == "a diary"
 
 
-def test_link_to_a_book_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> None:
+def test_book_does_not_overwrite_a_symlink(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(build_book([runs], tmp_path / "book", notebooks=course).directory)
     with pytest.raises(UsageError, match="exists and is not a book of this course"):
         build_book([runs], tmp_path / "link", notebooks=course)
     assert (tmp_path / "link").is_symlink()
 
 
-def test_impossible_name_is_told_in_one_sentence(course: Path, runs: Path, tmp_path: Path) -> None:
+def test_invalid_output_name_gives_a_clear_error(course: Path, runs: Path, tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"--output DIR|Autre"):
         build_book([runs], tmp_path / ("x" * 300), notebooks=course)
 
@@ -212,11 +212,11 @@ def test_same_input_gives_the_same_bytes(course: Path, runs: Path, book: Book, t
 # --- Content
 
 
-def test_book_is_whole_and_fetches_nothing_from_elsewhere(book: Book) -> None:
+def test_book_is_complete_and_self_contained(book: Book) -> None:
     assert broken(book.directory) == []
 
 
-def test_search_for_what_is_missing_finds_it(book: Book, tmp_path: Path) -> None:
+def test_link_check_finds_external_and_broken_links(book: Book, tmp_path: Path) -> None:
     copy = tmp_path / "book"
     shutil.copytree(book.directory, copy)
     page = copy / "en" / "06_loss.html"
@@ -237,21 +237,21 @@ def test_outputs_run_nothing_in_the_page(book: Book) -> None:
     assert "a map" in page.get_text()
 
 
-def test_plotly_is_there_once(book: Book) -> None:
+def test_book_includes_plotly_once(book: Book) -> None:
     assert [path.relative_to(book.directory).as_posix() for path in book.directory.rglob("plotly*")] == [
         "assets/plotly.min.js"
     ]
     assert "Plotly.newPlot" not in (book.directory / "en" / "05_switchover.html").read_text(encoding="utf-8")
 
 
-def test_chart_has_its_data_its_still_picture_and_its_words(book: Book) -> None:
+def test_chart_has_data_a_static_image_and_a_description(book: Book) -> None:
     chart = first(soup(book, "en/05_switchover.html"), "figure.chart")
     assert len(json.loads(first(chart, "script").get_text())["data"]) > 1
     assert chart.select_one(".still svg")
     assert first(chart, "figcaption").get_text().startswith("pg-2 took over")
 
 
-def test_places_are_the_same_in_both_languages(book: Book) -> None:
+def test_anchors_are_the_same_in_both_languages(book: Book) -> None:
     for name in ("05_switchover", "06_loss", "99_glossary"):
         places = [[tag["id"] for tag in soup(book, f"{lang}/{name}.html").select("main [id]")] for lang in LANGUAGES]
         assert places[0] == places[1]
@@ -260,7 +260,7 @@ def test_places_are_the_same_in_both_languages(book: Book) -> None:
     assert link["href"] == "../fr/05_switchover.html#healthy"
 
 
-def test_what_notebooks_alone_need_is_left_out(book: Book) -> None:
+def test_book_omits_notebook_only_content(book: Book) -> None:
     text = first(soup(book, "en/05_switchover.html"), "article").get_text()
     assert "Français" not in text
     assert "Next:" not in text
@@ -273,7 +273,7 @@ def test_new_words_lead_to_the_glossary_in_each_language(book: Book) -> None:
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_every_word_of_the_glossary_is_known_as_it_is_read(language: Language) -> None:
+def test_glossary_terms_and_synonyms_map_to_their_anchors(language: Language) -> None:
     notebook = nbformat.read(notebooks_directory() / language / "99_glossary.ipynb", as_version=4)
     ids = re.findall(r'<a id="([^"]+)"></a>\*\*', "\n".join(cell.source for cell in notebook.cells))
     terms = terms_of(notebook)
@@ -299,7 +299,7 @@ def test_commands_are_open_and_python_is_folded(book: Book) -> None:
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_what_operates_the_notebook_is_left_out(book: Book, language: Language) -> None:
+def test_book_omits_notebook_control_cells(book: Book, language: Language) -> None:
     text = first(soup(book, f"{language}/05_switchover.html"), "article").get_text()
     plumbing = r"%%?[a-z]+|import |ttl = |adjust|task\.recovery|for the trainee|value [<>]"
     assert re.findall(plumbing, text) == []
@@ -312,7 +312,7 @@ def test_what_operates_the_notebook_is_left_out(book: Book, language: Language) 
         ("fr", "Tâche 1 À vous. pg-1 est-il un secondaire ? Solution Interrogez PostgreSQL. SQL sur pg-1 SELECT"),
     ],
 )
-def test_task_is_its_goal_and_its_worked_solution(book: Book, language: Language, text: str) -> None:
+def test_book_shows_a_tasks_goal_and_solution(book: Book, language: Language, text: str) -> None:
     task = first(soup(book, f"{language}/05_switchover.html"), ".task")
     assert " ".join(task.get_text(" ").split()).startswith(text)
     assert first(task, ".outputs").get_text() == "f"

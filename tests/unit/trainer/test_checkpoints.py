@@ -40,19 +40,19 @@ def checkpoints_of(states: ScriptedStates) -> LabCheckpoints:
     return LabCheckpoints("test-none", opened=lambda name: open_lab, prepare=states.prepare)
 
 
-def test_only_what_was_there_before_the_first_chapter_is_kept() -> None:
+def test_batch_snapshots_only_the_state_before_its_first_chapter() -> None:
     states = ScriptedStates()
     prepared(checkpoints_of(states), "03", "05", "03", "05")
     assert states.kept == [("03", True), ("05", False), ("03", False), ("05", False)]
 
 
-def test_a_chapter_that_starts_anywhere_leaves_a_persons_state() -> None:
+def test_user_state_is_still_snapshotted_after_a_stateless_chapter() -> None:
     states = ScriptedStates()
     prepared(checkpoints_of(states), "99", "05", "06")
     assert states.kept == [("99", True), ("05", True), ("06", False)]
 
 
-def test_after_a_first_placing_that_failed_it_is_still_a_persons_state() -> None:
+def test_user_state_is_still_snapshotted_after_a_failed_goto() -> None:
     states = ScriptedStates("05")
     checkpoints = checkpoints_of(states)
     with pytest.raises(LabError):

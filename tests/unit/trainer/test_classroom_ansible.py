@@ -95,7 +95,7 @@ def test_an_unusable_inventory_is_refused_in_one_sentence(tmp_path: Path, text: 
     assert "\n" not in str(error.value)
 
 
-def test_a_missing_inventory_is_named(tmp_path: Path) -> None:
+def test_a_missing_inventory_is_reported(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="no such file"):
         read_class(tmp_path / "class.yml")
 
@@ -121,7 +121,7 @@ def test_only_the_word_all_means_the_whole_class(given: str, said: str) -> None:
 
 
 @pytest.mark.slow
-def test_a_machine_that_answers_and_one_that_does_not(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_reachable_and_unreachable_machines_each_get_a_result(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """``there`` is this machine itself; at the other address nobody listens. The trainer is far from Greenwich."""
     monkeypatch.setenv("TZ", "Asia/Kolkata")
     file = inventory(
@@ -137,7 +137,7 @@ def test_a_machine_that_answers_and_one_that_does_not(tmp_path: Path, monkeypatc
 
 
 @pytest.mark.slow
-def test_the_course_is_the_users_even_if_the_inventory_says_become(tmp_path: Path) -> None:
+def test_playbook_runs_as_the_login_user_despite_ansible_become(tmp_path: Path) -> None:
     (tmp_path / "who.yml").write_text("- {hosts: all, gather_facts: false, tasks: [{raw: id -un}]}", encoding="utf-8")
     local_host = "{ansible_connection: local, ansible_become: true, ansible_become_user: nobody}"
     answers = play(
@@ -179,12 +179,12 @@ def test_what_ssh_says_at_the_end_of_a_step_does_not_hide_why_it_failed() -> Non
     assert answer_of(ADA, failure_event).problem == "E: Unable to fetch git"
 
 
-def test_a_machine_without_the_course_is_sent_to_the_set_up() -> None:
+def test_machine_without_the_course_gets_a_setup_hint() -> None:
     output = "Unable to change directory before execution: [Errno 2] No such file or directory"
     assert "class setup ada" in answer_of(ADA, event("failed", msg=output)).problem
 
 
-def test_a_full_disk_is_named_as_such() -> None:
+def test_a_full_disk_is_reported_as_such() -> None:
     output = "tar: x: Cannot write: No space left on device\ntar: Exiting with failure status due to previous errors"
     assert "disk is full" in answer_of(ADA, event("failed", stderr=output)).problem
 
@@ -202,12 +202,12 @@ def test_an_unreachable_machine_says_what_to_do(said: str, remedy: str) -> None:
     assert not answer.reachable and remedy in answer.problem
 
 
-def test_a_document_is_read_and_a_text_is_kept() -> None:
+def test_host_output_is_parsed_only_if_it_is_valid_json() -> None:
     assert answer_of(ADA, event("ok", stdout='{"lab": "main"}')).document == {"lab": "main"}
     assert answer_of(ADA, event("ok", stdout="{not JSON")).document is None
 
 
-def test_the_set_up_has_a_bar_as_long_as_its_steps() -> None:
+def test_setup_progress_bar_matches_the_number_of_steps() -> None:
     assert task_count("setup.yml") == 9
 
 
@@ -228,7 +228,7 @@ def test_a_good_machine_has_no_problem() -> None:
     assert list(preflight.problems(GOOD)) == []
 
 
-def test_a_machine_that_says_something_else_is_a_problem_of_its_own() -> None:
+def test_unexpected_preflight_output_fails_only_that_machine() -> None:
     good = json.dumps(msgspec.to_builtins(GOOD))
     outputs = {"ada": f"Welcome to ada\n{good}", "bob": "Please change your password", "eve": '{"system": 1}'}
     answers = {name: HostResult(ok=True, reachable=True, text=text) for name, text in outputs.items()}
@@ -236,7 +236,7 @@ def test_a_machine_that_says_something_else_is_a_problem_of_its_own() -> None:
     assert set(preflight.unfit(answers)) == {"bob", "eve"}
 
 
-def test_each_thing_that_a_machine_lacks_is_named() -> None:
+def test_each_thing_that_a_machine_lacks_is_reported() -> None:
     bad = preflight.MachineFacts(
         system="ubuntu",
         release="24.04",

@@ -85,7 +85,7 @@ def test_the_report_has_each_machine_and_all_together(classroom: Classroom) -> N
     assert "Outages by machine" in page and 'href="bob/run-1/report.html"' in page
 
 
-def test_the_last_batch_is_the_one_that_resume_means(classroom: Classroom) -> None:
+def test_resume_selects_the_latest_batch(classroom: Classroom) -> None:
     with pytest.raises(UsageError, match="class run"):
         last_batch(classroom)
     batch = new_batch(classroom, ["bob"], ["06"], 3, "fr")
@@ -154,7 +154,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.parametrize("runs", [1, 2])
 @pytest.mark.slow
-def test_a_batch_goes_on_until_every_run_has_its_result(machine: Path, runs: int) -> None:
+def test_a_batch_continues_until_every_run_has_its_result(machine: Path, runs: int) -> None:
     """Its last process ended with 1: a chapter had failed, or the disk was full in the middle."""
     for number in range(1, runs + 1):
         (machine / f"run-{number}" / "report.json").write_text(json.dumps(report(31.0, "Waited 45 s")), "utf-8")
@@ -242,7 +242,7 @@ def test_a_report_that_cannot_be_read_spoils_no_summary(classroom: Classroom, tm
     assert class_summary(classroom, batch).runs == ()
 
 
-def test_an_archive_that_is_none_is_named(classroom: Classroom, tmp_path: Path) -> None:
+def test_invalid_archive_is_reported(classroom: Classroom, tmp_path: Path) -> None:
     (tmp_path / "ada.tar.gz").write_text("no archive", encoding="utf-8")
     batch = new_batch(classroom, [], ["07"], 1, "en")
     assert "ada.tar.gz can't be read" in take_in(batch, tmp_path / "ada.tar.gz", tmp_path / "ada")

@@ -65,7 +65,7 @@ def test_what_a_trainee_has_changed_or_committed_is_kept_when_the_course_is_brou
     assert git(checkout, "show", "stash@{0}^3:notes") == "my notes"
 
 
-def test_set_up_that_was_killed_in_the_middle_goes_on(course: Path, tmp_path: Path) -> None:
+def test_set_up_that_was_killed_in_the_middle_continues(course: Path, tmp_path: Path) -> None:
     checkout, partial_checkout = tmp_path / "patroni-workshop", tmp_path / ".patroni-workshop.new"
     for directory, text in ((partial_checkout, "third"), (checkout, "fourth")):
         (course / "chapter").write_text(text, encoding="utf-8")
@@ -97,7 +97,7 @@ def test_a_clone_without_its_history_is_refused_here_and_not_by_each_machine(
         ("root:1048576:65536\n", 1048576),
     ],
 )
-def test_the_nodes_get_user_ids_that_nobody_has(tmp_path: Path, given_away: str, free: int) -> None:
+def test_nodes_get_unused_subordinate_ids(tmp_path: Path, given_away: str, free: int) -> None:
     """Only a machine on which the trainer's ids are free takes the trainer's image; any other one builds its own."""
     for name in ("subuid", "subgid"):
         (tmp_path / name).write_text(given_away, encoding="ascii")

@@ -201,7 +201,7 @@ def test_no_machine_is_touched_without_a_gateway_that_works(machines: Machines) 
 
 
 @pytest.mark.parametrize("domain", [None, "https://example.org", "*.example.org", "a..org", "a.org {", "192.0.2.10"])
-def test_what_is_no_domain_is_refused(machines: Machines, domain: str | None) -> None:
+def test_invalid_domain_is_refused(machines: Machines, domain: str | None) -> None:
     with pytest.raises(UsageError, match="--domain"):
         choose_links(machines.classroom, domain, 2, None, now=1)
 

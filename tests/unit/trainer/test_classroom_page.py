@@ -66,7 +66,7 @@ def test_a_host_reports_its_chapter_and_its_lab() -> None:
 
 
 @pytest.mark.parametrize(("minutes", "is_stuck"), [(4, False), (5, True), (600, True)])
-def test_who_has_not_got_past_a_check_for_five_minutes_is_stuck(minutes: int, is_stuck: bool) -> None:
+def test_trainee_failing_a_check_for_five_minutes_is_stuck(minutes: int, is_stuck: bool) -> None:
     status = progress_of(at_work(0, CheckEntry("05.leader", False, chapter="05", at=ago(minutes)))).stuck(NOW)
     assert (status is not None) == is_stuck
 
@@ -75,7 +75,7 @@ def test_who_has_not_got_past_a_check_for_five_minutes_is_stuck(minutes: int, is
     "documents",
     [{"progress": {"lab": "main"}}, {"status": {"nodes": "seven"}}, {"progress": {"chapters": [{"no": 1}]}}],
 )
-def test_a_host_with_another_version_of_the_course_is_a_problem_of_its_own(documents: dict[str, Any]) -> None:
+def test_course_version_mismatch_affects_only_that_host(documents: dict[str, Any]) -> None:
     status = progress_of(replace(at_work(0), **documents))
     assert "another version" in status.problem and status.tally is None
     assert "another version" in class_page([replace(at_work(0), **documents), at_work(1)], NOW)
@@ -90,7 +90,7 @@ def test_a_host_with_another_version_of_the_course_is_a_problem_of_its_own(docum
         {"chapter": "42"},  # which no line of the progress log's sums has
     ],
 )
-def test_what_a_trainee_wrote_by_hand_does_not_keep_the_page_from_the_trainer(outage: dict[str, Any]) -> None:
+def test_hand_edited_progress_does_not_break_the_class_page(outage: dict[str, Any]) -> None:
     odd = at_work(0, frozen(30.0), CheckEntry("07.leader", False, chapter="07", at=ago(9)))
     assert odd.progress is not None
     odd.progress["outages"][0] |= outage
@@ -173,7 +173,7 @@ def test_page_needs_no_other_file_and_nobody_else_may_read_it(size: int, tmp_pat
     assert (tmp_path / "class.html").stat().st_mode & 0o777 == 0o600
 
 
-def test_what_comes_from_a_trainees_machine_is_text() -> None:
+def test_text_from_a_trainees_machine_is_escaped() -> None:
     bad = "<script>alert(1)</script>"
     lines: list[Line] = [
         OutageEntry(bad, bad, 3.0, chapter=bad),
@@ -202,7 +202,7 @@ def test_each_card_is_in_the_trainees_language() -> None:
     assert "ssh -p 2202 -L 8888:localhost:8888 trainee@vm.example.org" in french.text and "Le lendemain" in french.text
 
 
-def test_ssh_line_leaves_out_what_goes_without_saying() -> None:
+def test_ssh_command_omits_default_options() -> None:
     assert ssh_line(replace(example_host(0), port=22, user=None)) == "ssh vm.example.org"
 
 

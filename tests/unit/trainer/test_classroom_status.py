@@ -22,7 +22,7 @@ def answer(stdout: str = "", stderr: str = "", exited: int = 0) -> Result:
     return Result(stdout=stdout, stderr=stderr, exited=exited)
 
 
-def test_both_documents_are_taken() -> None:
+def test_host_status_parses_status_and_progress() -> None:
     status = host_status(ADA, answer('{"status": {"lab": "main"}, "progress": null}'))
     assert (status.reachable, status.problem, status.status, status.progress) == (True, "", {"lab": "main"}, None)
 
@@ -49,7 +49,7 @@ def test_a_machine_without_an_answer_says_why(given: object, reachable: bool, sa
     assert status.reachable is reachable and said in status.problem and status.status is None
 
 
-def test_a_trainees_greeting_is_no_part_of_the_answer(tmp_path: Path) -> None:
+def test_login_banner_is_not_parsed_as_status(tmp_path: Path) -> None:
     (tmp_path / ".bashrc").write_text("echo Hello Ada; echo 'You have mail' >&2\n")
 
     class Here:
@@ -63,7 +63,7 @@ def test_a_trainees_greeting_is_no_part_of_the_answer(tmp_path: Path) -> None:
     assert (response.stdout, response.stderr, response.exited) == ("{}", "", 3)
 
 
-def test_an_answer_without_end_is_cut_off() -> None:
+def test_endless_status_output_is_truncated() -> None:
     with pytest.raises(Failure) as error:
         Context().run("yes", hide=True, in_stream=False, watchers=[Limit()], timeout=60)
     status = host_status(ADA, error.value)
@@ -89,7 +89,7 @@ def test_a_line_of_known_hosts_that_cannot_be_read_hides_no_other(
     assert list(_known_hosts()) == ["ada", "10.9.0.1"]
 
 
-def test_the_persons_ssh_configuration_decides_on_the_port_and_the_known_key(
+def test_the_users_ssh_configuration_decides_on_the_port_and_the_known_key(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As for ``ssh`` and Ansible. Otherwise the key of a machine with a short name would be compared with none."""

@@ -43,7 +43,7 @@ def begun(directory: Path, *outcomes: Outcome, request: RunRequest = REQUEST) ->
     return directory
 
 
-def test_an_order_and_a_record_are_read_as_they_were_written(tmp_path: Path) -> None:
+def test_run_request_and_record_round_trip(tmp_path: Path) -> None:
     begun(tmp_path, "passed", "failed")
     assert read_request(tmp_path) == REQUEST
     assert read_record(tmp_path) == record("passed", "failed")
@@ -66,7 +66,7 @@ def test_a_run_is_interrupted_while_a_chapter_has_no_result_of_its_own(
     assert is_interrupted(REQUEST, read_record(begun(tmp_path, *outcomes))) is cut_off
 
 
-def test_the_last_run_that_was_cut_off_is_found(tmp_path: Path) -> None:
+def test_the_last_run_that_was_interrupted_is_found(tmp_path: Path) -> None:
     older = begun(tmp_path / "1", "passed")
     newer = begun(tmp_path / "2", "passed")
     finished_run = begun(tmp_path / "3", "passed", "failed")
@@ -79,13 +79,13 @@ def test_the_last_run_that_was_cut_off_is_found(tmp_path: Path) -> None:
         last_unfinished(tmp_path)
 
 
-def test_a_failure_can_be_resumed_by_name_and_a_success_not(tmp_path: Path) -> None:
+def test_only_a_failed_run_can_be_resumed_by_name(tmp_path: Path) -> None:
     require_something_to_do(REQUEST, begun(tmp_path / "failed", "passed", "failed"))
     with pytest.raises(NothingToResumeError, match="every chapter passed"):
         require_something_to_do(REQUEST, begun(tmp_path / "passed", "passed", "passed"))
 
 
-def test_each_run_of_several_has_its_directory_and_the_order_is_interrupted_until_the_last(tmp_path: Path) -> None:
+def test_repeated_run_is_resumable_until_its_last_repetition_ends(tmp_path: Path) -> None:
     request = dataclasses.replace(REQUEST, repeat=12)
     begin(request, tmp_path)
     first, *_, last = request.directories(tmp_path)
@@ -98,7 +98,7 @@ def test_each_run_of_several_has_its_directory_and_the_order_is_interrupted_unti
         require_something_to_do(request, tmp_path)
 
 
-def test_a_new_order_in_the_same_directory_forgets_what_passed_before(tmp_path: Path) -> None:
+def test_new_run_in_the_same_directory_discards_earlier_results(tmp_path: Path) -> None:
     begun(tmp_path, "passed", "passed")
     begin(REQUEST, tmp_path)
     assert read_record(tmp_path) is None
@@ -112,33 +112,33 @@ def test_two_processes_never_share_a_run(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "[]", '{"lab": 1}', '{"chapters": []'])
-def test_a_spoilt_order_is_a_sentence(tmp_path: Path, text: str) -> None:
+def test_damaged_run_request_gives_a_clear_error(tmp_path: Path, text: str) -> None:
     (tmp_path / "order.json").write_text(text, encoding="utf-8")
     with pytest.raises(UsageError, match=r"order\.json can't be read"):
         read_request(tmp_path)
 
 
 @pytest.mark.parametrize("text", ["", "[]", '{"lab": 1}', '{"chapters": [{}]}'])
-def test_a_spoilt_report_is_a_sentence(tmp_path: Path, text: str) -> None:
+def test_damaged_report_gives_a_clear_error(tmp_path: Path, text: str) -> None:
     begun(tmp_path)
     (tmp_path / "report.json").write_text(text, encoding="utf-8")
     with pytest.raises(UsageError, match=r"report\.json can't be read"):
         read_record(tmp_path)
 
 
-def test_resuming_what_is_no_run_is_wrong_usage(tmp_path: Path) -> None:
+def test_resuming_a_directory_without_a_run_is_a_usage_error(tmp_path: Path) -> None:
     result = CliRunner().invoke(run_command, ["--resume", str(tmp_path)])
     assert isinstance(result.exception, NothingToResumeError) and result.exception.exit_code == 2
 
 
 @pytest.mark.parametrize("given", [["--repeat", "2"], ["--language", "fr"], ["-p", "ttl", "20"], ["--lab", "test-x"]])
-def test_a_resumed_run_takes_no_other_orders(tmp_path: Path, given: list[str]) -> None:
+def test_resume_refuses_other_run_options(tmp_path: Path, given: list[str]) -> None:
     result = CliRunner().invoke(run_command, ["--resume", str(begun(tmp_path)), *given])
     assert result.exit_code == 2
     assert "leave out" in result.output and given[0] in result.output
 
 
-def test_an_unknown_parameter_is_told_before_anything_runs(tmp_path: Path) -> None:
+def test_an_unknown_parameter_is_reported_before_anything_runs(tmp_path: Path) -> None:
     result = CliRunner().invoke(run_command, ["06", "-p", "tll", "20", "--output", str(tmp_path / "out")])
     assert isinstance(result.exception, UsageError)
     assert not (tmp_path / "out").exists()

@@ -120,7 +120,7 @@ def text_of(part: Tag | None) -> str:
     return " ".join(part.get_text(" ").replace("¶", "").split())
 
 
-def test_speaker_reads_the_prose_up_to_the_next_slide(decks: Decks) -> None:
+def test_speaker_notes_are_the_prose_up_to_the_next_slide(decks: Decks) -> None:
     notes = [slide.select_one(".notes") for slide in slides(decks, "en")]
     assert [text_of(note) for note in notes] == ["It fails at night. See chapter 05.", "", "The lease ran out."]
 
@@ -153,7 +153,9 @@ def test_chapters_without_slides_are_left_out(decks: Decks, course: Path, tmp_pa
         make_decks(["5"], [], tmp_path, notebooks=course)
 
 
-def test_command_says_what_is_left_out_and_what_lacks(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_slides_command_reports_skipped_chapters_and_missing_charts(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     with pytest.raises(SystemExit) as exit_info:
         main(["slides", "06", "99", "--from", str(tmp_path), "--output", str(tmp_path / "out")])
     assert exit_info.value.code == 0

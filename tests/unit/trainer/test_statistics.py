@@ -61,13 +61,13 @@ def test_outages_of_the_same_name_are_counted_over_the_runs() -> None:
     assert (outage.chapter, outage.name, outage.title) == ("07", "07-freeze", "Freeze")
 
 
-def test_an_outage_that_did_not_end_is_no_measure() -> None:
+def test_unfinished_outage_is_excluded_from_statistics() -> None:
     finding = {"kind": "outage", "name": "x", "seconds": None}
     record = ChapterRecord("07", "07_x", "x", "en", "passed", 1.0, None, findings=(finding,))
     assert summarise([run(record)], planned=1).outages == ()
 
 
-def test_the_same_cause_with_other_figures_is_one_and_the_most_frequent_comes_first() -> None:
+def test_failure_causes_are_grouped_ignoring_numbers_and_sorted_by_count() -> None:
     late = [run(chapter("failed", reason=f"WaitTimeoutError: no leader within {s} s")) for s in (40, 41.5)]
     other = run(chapter("failed", reason="CommandFailedError: pg-1", step="%%on pg-1"))
     first, second = summarise([other, *late, run(chapter())], planned=4).causes
@@ -75,7 +75,7 @@ def test_the_same_cause_with_other_figures_is_one_and_the_most_frequent_comes_fi
     assert (second.count, second.runs, second.step) == (1, (1,), "%%on pg-1")
 
 
-def test_what_was_skipped_is_no_cause() -> None:
+def test_skipped_chapter_is_not_a_failure_cause() -> None:
     assert summarise([run(chapter("skipped", reason="it builds on 04"))], planned=1).causes == ()
 
 
@@ -84,7 +84,7 @@ def test_runs_that_were_not_made_are_not_passed() -> None:
     assert summarise([run(chapter()), run(chapter())], planned=2).passed
 
 
-def test_summary_is_written_as_page_and_document(tmp_path: Path) -> None:
+def test_summary_is_written_as_html_and_json(tmp_path: Path) -> None:
     runs = [run(chapter(seconds=30.0)), run(chapter("failed", reason="<b> 7 s"))]
     request = RunRequest("test-none", "fr", ("07_x",), {"ttl": 20}, repeat=2)
     write_summary(summarise(runs, 2), request, tmp_path)
