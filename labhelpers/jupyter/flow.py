@@ -1,4 +1,4 @@
-"""The kernel's side of automatic cells, which the course's JupyterLab hides and runs (``static/flow.js``).
+"""The kernel's side of automatic cells, which the course's JupyterLab hides and runs (``src/flow.js``).
 
 The extension describes each step in the metadata of its execute request. A magic reads that with ``current_step``, and
 its widget can later ask the notebook to go on::
