@@ -135,7 +135,7 @@ def _document(result: CheckResult, level: int) -> schemas.CheckedStepJson:
             "node": finding.node,
             "found": finding.observed,
             "expected": finding.expected,
-            "hints": [hint for hint in (finding.hint, finding.second)[:level] if hint],
+            "hints": [hint for hint in (finding.hint, finding.remedy)[:level] if hint],
             "command": finding.command if level == SOLUTION else None,
         }
         for finding in result.findings

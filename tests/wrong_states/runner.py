@@ -49,7 +49,7 @@ def caught_by(case: Case, result: CheckResult) -> bool:
         finding.key == case.key
         and (case.node is None or case.node in finding.node.split())
         and all(
-            text.strip() for text in (finding.observed, finding.expected, finding.hint, finding.second, finding.command)
+            text.strip() for text in (finding.observed, finding.expected, finding.hint, finding.remedy, finding.command)
         )
         for finding in merged(result.findings)[:SHOWN_FINDINGS]
     )

@@ -174,7 +174,7 @@ def _present_settings(lab: Lab, chapter: str = "") -> Baseline:
         lab, (*lab.topology.postgres, *lab.topology.backup), {path: lab.topology.fill(f"cat {path}") for path in FILES}
     )
     for failure in failures:
-        raise LabError(f"{failure.node}: {failure.observed}. {failure.second}")
+        raise LabError(f"{failure.node}: {failure.observed}. {failure.remedy}")
     files = {node: {path: fact[path] for path in FILES if fact.ok(path)} for node, fact in facts.items()}
     role_settings = [row for _, row in query_rows(lab, [leader_or_first(lab)], _ROLE_SETTINGS)]
     return Baseline(chapter, time.time(), config, role_settings, files)

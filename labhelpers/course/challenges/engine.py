@@ -264,7 +264,7 @@ def next_hint(finding: Finding, hint_count: int) -> str:
     Returns:
         The hint, after the name of the node.
     """
-    steps = (finding.hint, finding.second, f"{finding.observed}\n{finding.command}")
+    steps = (finding.hint, finding.remedy, f"{finding.observed}\n{finding.command}")
     return f"{finding.node}: {steps[min(hint_count, len(steps) - 1)]}"
 
 

@@ -72,7 +72,7 @@ class Feedback:
             return tr("All checks pass now. Name the cause to close the page.")
         if findings[0].key in self._fault_keys:
             return next((hint for hint in self._hints if hint not in call.hint_texts), self._hints[-1])
-        return f"{describe(findings[0])} {findings[0].second}"  # a consequence, or a mistake of the trainee's
+        return f"{describe(findings[0])} {findings[0].remedy}"  # a consequence, or a mistake of the trainee's
 
     def _notice(self, findings: Sequence[Finding]) -> str:
         if not findings:

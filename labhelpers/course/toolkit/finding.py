@@ -16,7 +16,7 @@ class Finding:
         observed: The observed state.
         expected: The correct state.
         hint: The first hint: where to look.
-        second: The second hint: what to do.
+        remedy: The second hint: what to do.
         command: The third hint: what to type.
     """
 
@@ -25,7 +25,7 @@ class Finding:
     observed: str
     expected: str
     hint: str
-    second: str = ""
+    remedy: str = ""
     command: str = ""
 
     @property

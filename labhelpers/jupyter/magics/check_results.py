@@ -144,8 +144,8 @@ def finding_html(finding: Finding, hints: int) -> str:
     )
     if finding.hint and hints >= 1:
         rows += f'<div style="margin-top:2px">→ {escape(finding.hint)}</div>'
-    if finding.second and hints >= 2:
-        rows += f"<div>→ {escape(finding.second)}</div>"
+    if finding.remedy and hints >= 2:
+        rows += f"<div>→ {escape(finding.remedy)}</div>"
     if finding.command and hints >= 3:
         rows += (
             f'<pre style="margin:3px 0 0 0;padding:4px 8px;{MONO};background-color:rgba(128,128,128,0.12)">'
@@ -172,7 +172,7 @@ def result_text(result: CheckResult, hints: int, *, brief: bool = False) -> str:
     for finding in merged(result.findings)[:SHOWN_FINDINGS]:
         lines.append(f"    {finding.summary}")
         lines.append(f"        {tr('expected:')} {finding.expected}")
-        hint_texts = [finding.hint, finding.second][: min(hints, 2)]
+        hint_texts = [finding.hint, finding.remedy][: min(hints, 2)]
         lines += [f"        → {hint}" for hint in hint_texts if hint]
         if finding.command and hints >= 3:
             lines += [f"          {line}" for line in finding.command.rstrip().splitlines()]

@@ -86,7 +86,7 @@ class TaskView:
         if self.result.passed:
             return []
         finding = merged(self.result.findings)[0]
-        hints = [escape(hint) for hint in (finding.hint, finding.second) if hint]
+        hints = [escape(hint) for hint in (finding.hint, finding.remedy) if hint]
         style = f"margin:3px 0;padding:4px 8px;{MONO};background-color:{FAINT}"
         return [*hints, f'<pre style="{style}">{escape(finding.command.rstrip())}</pre>'] if finding.command else hints
 
