@@ -15,6 +15,7 @@ import yaml
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from labhelpers.cli.notebooks import notebooks
 from labhelpers.course.authoring.catalogue import clone_root
 from labhelpers.simulation.patroni_versions import supported_versions
 
@@ -95,10 +96,5 @@ def test_wheel_carries_the_packages_data(tmp_path: Path) -> None:
     assert any(name.endswith("entry_points.txt") for name in names)
 
 
-def test_generated_notebooks_agree_with_their_sources() -> None:
-    from labhelpers.course.authoring.catalogue import notebooks_directory, read_course
-    from labhelpers.course.authoring.generator import differences
-
-    directory = notebooks_directory()
-    differing = [str(Path(path).relative_to(ROOT)) for path in differences(read_course(directory), directory)]
-    assert differing == []
+def test_generated_files_agree_with_their_sources() -> None:
+    notebooks.main(["--check"], standalone_mode=False)

@@ -12,8 +12,9 @@ import pytest
 from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course.authoring.catalogue import chapter_files, clone_root, read_course
 from labhelpers.course.authoring.generator import notebook_json
-from labhelpers.course.authoring.template import render, topology_of
-from labhelpers.course.authoring.terminal import derived_block, written_block
+from labhelpers.course.authoring.source import parse_chapter
+from labhelpers.course.authoring.template import CELL_BODY, render, topology_of
+from labhelpers.course.authoring.terminal import cell_body, derived_block, written_block
 from labhelpers.lab.edition import DEFAULT_EDITION, NEXT_EDITION
 
 SOURCES = [file.source for file in chapter_files()]
@@ -30,6 +31,8 @@ SPELLED_OUT = re.compile(
 """A version in a name or a path, or a path that has a variable of its own."""
 UPGRADE_VERSIONS = re.compile(r"(?<![\w.])(?<!before )(?<!antérieure à la )(?<!chapter )(?<!chapitre )1[57]\b")
 """In chapter 19, each bare 15 or 17, unless it says since when PostgreSQL has a feature."""
+SHORT_COMMAND_LENGTH = 40
+"""A block is easier to read with a shorter command spelled out, and the lock file notices when the cell changes."""
 FORWARD_NOTE = re.compile(r"<summary>(With|Avec) (Patroni 4\.\d|PostgreSQL \d)")
 CELL = re.compile(r"^(?:\+\+\+ (?P<options>[^\n]*)|```\{(?:code-cell|terminal)\})", re.M)
 FENCE = re.compile(r"^ *```(?P<lexer>\w*)\n(?P<body>.*?)^ *```$", re.M | re.S)
@@ -74,6 +77,17 @@ def needless_blocks(source: str) -> list[str]:
     ]
 
 
+def repeated_cells(path: Path, source: str) -> list[int]:
+    """Return the lines of the cells that a written block spells out, instead of having ``${{ cell_body }}``."""
+    chapter = parse_chapter(path, source.replace(CELL_BODY, "…"))
+    return [
+        cell.line
+        for cell in chapter.cells
+        if len(body := cell_body(re.sub(r"\A%%solution.*\n", "", cell.text))) > SHORT_COMMAND_LENGTH
+        and any(body in block.script for block in cell.written_blocks)
+    ]
+
+
 def test_no_source_spells_out_a_version() -> None:
     [upgrades] = [path for path in SOURCES if path.name.startswith("19_")]
     assert [found for path in SOURCES for found in matches(SPELLED_OUT, path)] == []
@@ -97,6 +111,7 @@ def test_no_command_is_written_twice(path: Path) -> None:
     source = path.read_text(encoding="utf-8")
     assert repeated_fences(source) == []
     assert needless_blocks(render(path, source, DEFAULT_EDITION).text) == []
+    assert repeated_cells(path, source) == []
 
 
 def test_repeated_commands_are_found() -> None:

@@ -4,6 +4,7 @@
   each of them. From a ``%%solution`` cell on, the blocks go into the task's "Solution" section instead. If the text
   already ends in such a section, they are added to it.
 * ``{terminal}`` blocks above a code cell replace the block derived from it. The tag ``no-terminal`` omits it.
+  In such a block, ``${{ cell_body }}`` repeats the cell.
 * ``{terminal}`` blocks between two texts, as in a runbook, are shown where they stand. The text after them continues
   the same notebook cell, unless it begins a section (``#``, ``##``) or has options of its own. In a runbook, so does
   a text that follows no block.
@@ -20,8 +21,8 @@ from typing import Any, Literal
 
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.course.authoring.errors import InvalidSourcesError, SourceError
-from labhelpers.course.authoring.template import SAME_BLOCK
-from labhelpers.course.authoring.terminal import Block, derived_block, written_block
+from labhelpers.course.authoring.template import CELL_BODY, SAME_BLOCK
+from labhelpers.course.authoring.terminal import Block, cell_body, derived_block, written_block
 from labhelpers.lab.nodes.topology import Topology
 
 NO_TERMINAL = "no-terminal"
@@ -44,12 +45,14 @@ class SourceCell:
         text: The cell's text.
         metadata: The cell's options, with its language as ``lang``.
         line: The line at which the cell begins, from 1.
+        written_blocks: The hand-written terminal blocks that stand for this code cell.
     """
 
     kind: CellKind
     text: str
     metadata: dict[str, Any]
     line: int
+    written_blocks: tuple[Block, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,6 +140,7 @@ class _Cells:
         self.cells: list[SourceCell] = []
         self.last_text: dict[Language, int] = {}
         self.folded: list[Block] = []
+        self.last_written: tuple[Block, ...] = ()
         self.needs_fold = False
         self.continued: set[Language] = set()
         self.continued_at = 0
@@ -162,12 +166,16 @@ class _Cells:
         is_solution = code.startswith("%%solution")
         if is_solution:
             code = code.partition("\n")[2]
-        blocks = [entry.block for entry in written]
+        blocks = [self._with_cell_body(entry, code) for entry in written]
         if not blocks and NO_TERMINAL not in tags and "exercise" not in tags:
             try:
                 blocks = [block] if (block := derived_block(code, topology)) else []
             except ValueError as error:
                 raise _error(self.path, cell.line, f"{error}; write one above this cell") from None
+        if blocks:
+            self.last_written = tuple(blocks) if written else ()
+        if written or NO_TERMINAL in tags:
+            cell = replace(cell, written_blocks=self.last_written)
         if blocks and is_solution and code.startswith("%%file") and not any(block.listing for block in blocks):
             # The cell with the file's text is hidden.
             blocks[0] = replace(blocks[0], listing="```\n" + code.partition("\n")[2] + "\n```")
@@ -187,6 +195,12 @@ class _Cells:
         self._end_run(written)
         return self.cells
 
+    def _with_cell_body(self, written: Written, code: str) -> Block:
+        block, body = written.block, cell_body(code)
+        if CELL_BODY in block.script and not body:
+            raise _error(self.path, written.line, f"{CELL_BODY} needs a %%on, %%host or %%sql cell below its block")
+        return replace(block, script=block.script.replace(CELL_BODY, body))
+
     def _check_continuation(self) -> None:
         if self.continued:
             raise _error(self.path, self.continued_at, "this English text has no French neighbour")
@@ -199,7 +213,7 @@ class _Cells:
             if self.needs_fold:
                 self._fold(language)
             for entry in written:
-                self._append(language, entry.block.markdown(language))
+                self._append(language, self._with_cell_body(entry, code="").markdown(language))
         self.folded, self.needs_fold = [], False
 
     def _fold(self, language: Language) -> None:

@@ -202,27 +202,16 @@ def generate(course: Sequence[Chapter], directory: Path) -> list[Path]:
     Returns:
         The paths that were written or removed.
     """
-    texts = _expected_texts(course, directory)
-    paths = _outdated_paths(texts, directory)
-    for path in paths:
-        if path in texts:
-            write_text(path, texts[path])
-        else:
-            path.unlink()
-    return paths
+    return write_outdated(notebook_texts(course, directory), directory)
 
 
-def differences(course: Sequence[Chapter], directory: Path) -> list[Path]:
-    """Return the paths of the notebooks that ``generate`` would write or remove.
+def notebook_texts(course: Sequence[Chapter], directory: Path) -> dict[Path, str]:
+    """Return the text of each notebook, by path.
 
     Args:
         course: All chapters, in order.
-        directory: The ``notebooks/`` directory, which has a subdirectory for each language.
+        directory: The ``notebooks/`` directory.
     """
-    return _outdated_paths(_expected_texts(course, directory), directory)
-
-
-def _expected_texts(course: Sequence[Chapter], directory: Path) -> dict[Path, str]:
     return {
         directory / language / f"{chapter.name}.ipynb": notebook_json(chapter, language, course)
         for chapter in course
@@ -230,7 +219,24 @@ def _expected_texts(course: Sequence[Chapter], directory: Path) -> dict[Path, st
     }
 
 
-def _outdated_paths(texts: dict[Path, str], directory: Path) -> list[Path]:
-    existing_paths = {path for language in LANGUAGES for path in (directory / language).glob("*.ipynb")}
-    current_paths = {path for path in existing_paths & texts.keys() if path.read_text(encoding="utf-8") == texts[path]}
-    return sorted((existing_paths | texts.keys()) - current_paths)
+def outdated_paths(texts: dict[Path, str], directory: Path) -> list[Path]:
+    """Return the generated files that are missing or differ, and the notebooks whose source is gone.
+
+    Args:
+        texts: What each generated file should hold.
+        directory: The ``notebooks/`` directory.
+    """
+    notebooks = {path for language in LANGUAGES for path in (directory / language).glob("*.ipynb")}
+    current = {path for path, text in texts.items() if path.exists() and path.read_text(encoding="utf-8") == text}
+    return sorted((notebooks | texts.keys()) - current)
+
+
+def write_outdated(texts: dict[Path, str], directory: Path) -> list[Path]:
+    """Write or remove the files that ``outdated_paths`` returns for the same arguments, and return their paths."""
+    paths = outdated_paths(texts, directory)
+    for path in paths:
+        if path in texts:
+            write_text(path, texts[path])
+        else:
+            path.unlink()
+    return paths

@@ -152,6 +152,19 @@ def derived_block(code: str, topology: Topology) -> Block | None:
     return _file_block(_places(words[1:], topology), options, words[0])
 
 
+def cell_body(code: str) -> str:
+    """Return the commands or the SQL of a cell as a terminal block has them, or an empty string if it has none.
+
+    Args:
+        code: The cell's text, without a line ``%%solution``.
+    """
+    first_line, _, body = code.partition("\n")
+    magic = first_line.partition(" ")[0]
+    if magic in ("%%on", "%%host"):
+        return _for_pasting(body)
+    return body if magic == "%%sql" else ""
+
+
 def _split_arguments(arguments: str) -> tuple[list[str], dict[str, list[str]]]:
     """Return the words before the first option, and the words after each option."""
     words = shlex.split(arguments)

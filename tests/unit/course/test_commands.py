@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from labhelpers.common.i18n import Language
+from labhelpers.course.authoring.block_lock import lock_text, stale_blocks
 from labhelpers.course.authoring.build_cells import all_chapter_code
 from labhelpers.course.authoring.errors import InvalidSourcesError
 from labhelpers.course.authoring.source import Chapter, parse_chapter
@@ -203,3 +204,44 @@ def test_error_names_the_line_of_the_source_even_after_omitted_text(source: str,
 def test_the_solution_of_a_file_shows_its_text() -> None:
     solution = code("%%solution 04.dcs\n%%file /etc/patroni/dcs.yml pg-1\netcd3: {}", "solution")
     assert "```\netcd3: {}\n```" in texts(parse(prose(), solution))[1]
+
+
+def test_cell_body_repeats_the_cell_in_a_written_block() -> None:
+    parts = terminal("e1", "psql -c '${{ cell_body }}'\nls"), code("%%solution a\n%%sql leader\nselect 1", "solution")
+    assert blocks(*parts) == [("On `e1`, as `root`:", "psql -c 'select 1'\nls")]
+
+
+@pytest.mark.parametrize("below", [code("a = 1"), prose()], ids=["python", "prose"])
+def test_cell_body_is_rejected_without_commands_below(below: str) -> None:
+    with pytest.raises(InvalidSourcesError, match="needs a %%on, %%host or %%sql cell"):
+        blocks(terminal("e1", "${{ cell_body }}"), below)
+
+
+LOCKED = (
+    prose()
+    + terminal("e1", "seq 5 | less")
+    + code("%%on e1 --timeout 9\nseq 5 | cat")
+    + code("%%on e1\nuptime", "no-terminal")
+    + code("%%on e1\nhostname")
+)
+
+
+@pytest.mark.parametrize(
+    ("source", "stale_cells"),
+    [
+        pytest.param(LOCKED.replace("5 | cat", "8 | cat"), ["seq 8 | cat"], id="cell changed"),
+        pytest.param(LOCKED.replace("uptime", "date"), ["date"], id="covered cell changed"),
+        pytest.param(LOCKED.replace("%%on e1 --", "%%on e2 --"), ["seq 5 | cat"], id="node changed"),
+        pytest.param(LOCKED.replace("seq 5", "seq 8"), [], id="both changed"),
+        pytest.param(LOCKED.replace("less", "more"), [], id="block changed"),
+        pytest.param(LOCKED.replace("--timeout 9", "--timeout 90"), [], id="timeout changed"),
+        pytest.param(LOCKED.replace("hostname", "id"), [], id="derived block"),
+        pytest.param(prose() + LOCKED + terminal("e1", "seq 5 | less") + code("a = 1"), [], id="same block, new cell"),
+    ],
+)
+def test_block_is_stale_when_only_its_cell_changes(source: str, stale_cells: list[str], tmp_path: Path) -> None:
+    lock_file = tmp_path / "lock"
+    lock_file.write_text(lock_text([parse(LOCKED)]))
+    chapter = parse(source)
+    lines = [error.line for error in stale_blocks([chapter], lock_file)]
+    assert [cell.text.splitlines()[-1] for cell in chapter.cells if cell.line in lines] == stale_cells

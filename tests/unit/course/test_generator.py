@@ -11,7 +11,7 @@ from nbformat import NotebookNode
 
 from labhelpers.course.authoring.catalogue import chapter_files, choose, foundations, read_course
 from labhelpers.course.authoring.errors import InvalidSourcesError, UnknownChapterError
-from labhelpers.course.authoring.generator import PREDICT_CAPTION, differences, generate
+from labhelpers.course.authoring.generator import PREDICT_CAPTION, generate, notebook_texts, outdated_paths
 
 CHAPTER = """\
 ---
@@ -71,7 +71,7 @@ def test_generation_is_deterministic_and_the_check_agrees(course: Path) -> None:
     generate(read_course(course), course)
     before = {path: path.read_bytes() for path in course.rglob("*.ipynb")}
     assert generate(read_course(course), course) == []
-    assert differences(read_course(course), course) == []
+    assert outdated_paths(notebook_texts(read_course(course), course), course) == []
     assert before == {path: path.read_bytes() for path in course.rglob("*.ipynb")}
 
 
@@ -85,9 +85,9 @@ def test_check_reports_outdated_missing_and_orphan_notebooks(course: Path) -> No
     edited.write_text(edited.read_text(encoding="utf-8") + " ", encoding="utf-8")
     orphan.write_bytes(missing.read_bytes())
     missing.unlink()
-    assert differences(read_course(course), course) == sorted([edited, missing, orphan])
+    assert outdated_paths(notebook_texts(read_course(course), course), course) == sorted([edited, missing, orphan])
     generate(read_course(course), course)
-    assert differences(read_course(course), course) == []
+    assert outdated_paths(notebook_texts(read_course(course), course), course) == []
     assert not orphan.exists()
 
 
