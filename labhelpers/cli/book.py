@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 @workshop_command(
-    tr("Make the reading edition: HTML pages in both languages."),
+    tr("Build the reading edition: HTML pages in both languages."),
     tr(
         "A browser opens it without a network. For each chapter in each language, it takes the newest "
         "notebook that was executed completely. If there is none, it takes one that was executed in part or "
@@ -41,7 +41,7 @@ def book(sources: tuple[Path, ...], output: Path | None, edition: Edition | None
     from labhelpers.trainer.book import build_book
 
     with steps() as report:
-        report(tr("Making the pages"), {})
+        report(tr("Building the pages"), {})
         folder, edition = own_folder(), edition or lab_edition(default_lab())
         built_book = build_book(
             sources or (folder / "runs",), output or folder / "book", edition=edition, with_simulator=True
@@ -70,7 +70,11 @@ def _warn_of_missing_outputs(built_book: Book, language: Language) -> None:
     )
     if stopped:
         warn(
-            tr("In {language}, the run of {stopped} did not finish; its page says so.", language=name, stopped=stopped)
+            tr(
+                "In {language}, the run of {stopped} did not finish, so some outputs are missing.",
+                language=name,
+                stopped=stopped,
+            )
         )
     if unexecuted:
         chapters = f"{unexecuted} " if any(translation.executed_at for translation in translations) else ""

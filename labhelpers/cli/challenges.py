@@ -32,14 +32,16 @@ def complete_challenges(ctx: click.Context, param: click.Parameter, incomplete: 
         "challenge": tr("list them"),
         "challenge 06": tr("the symptoms of a chapter's challenges"),
         "challenge noon-reboot": tr("begin one"),
-        "challenge --hint": tr("a hint for the present one"),
-        "challenge --give-up": tr("put the lab back"),
+        "challenge --hint": tr("a hint for the current challenge"),
+        "challenge --give-up": tr("give up and restore the lab"),
     },
 )
 @lab_option
 @seed_option
 @click.option(
-    "--no-wait", is_flag=True, help=tr("Begin it and return; `{program} challenge` goes on with it.", program=program())
+    "--no-wait",
+    is_flag=True,
+    help=tr("Start the challenge and exit; `{program} challenge` resumes it.", program=program()),
 )
 @click.option("--hint", is_flag=True, help=tr("Give the next hint."))
 @click.option("--status", is_flag=True, help=tr("Repeat the symptom, and say how long it has lasted."))

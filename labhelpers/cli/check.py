@@ -32,8 +32,8 @@ def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: st
 @workshop_command(
     tr("Check the steps of a chapter."),
     tr(
-        "Without a number, it goes through the chapters up to the first step that is not done. The exit "
-        "status is 1 if something is not as it should be."
+        "Without a number, it checks the chapters in order, up to the first step that is not done. The exit status is "
+        "1 if a check fails."
     ),
     examples={
         "check 03": "",
@@ -125,7 +125,7 @@ def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed:
             click.echo(f"  {cannot_tell(chapter)}")
     elif level < SOLUTION:
         next_hint = command_hint(f"check {'--solution' if level == HINT else '--hint'} {chapter}", lab)
-        click.echo(tr("More: {more}", more=next_hint))
+        click.echo(tr("More help: {more}", more=next_hint))
 
 
 def _document(result: CheckResult, level: int) -> schemas.CheckedStepJson:

@@ -10,7 +10,7 @@ from labhelpers.common.suggested_commands import command_hint
 
 @workshop_command(
     tr("Check this machine, and say how to fix what is missing."),
-    tr("Nothing is installed or changed. Unless the lab is up, one node is started on trial and removed."),
+    tr("Nothing is installed or changed. Unless the lab is up, one node is started as a test and then removed."),
     examples={"doctor": ""},
 )
 @any_lab_option

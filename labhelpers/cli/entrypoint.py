@@ -76,11 +76,11 @@ def require_container() -> None:
     """
     probe = subprocess.run(["unshare", "--mount", "--net", "true"], capture_output=True, check=False, **as_child())
     if probe.returncode:
-        raise HostError(tr("this container may not make networks and disks for the nodes. Start it with  --privileged"))
-    if Path("/proc/self/uid_map").read_text(encoding="ascii").split() != ["0", "0", str(2**32 - 1)]:
         raise HostError(
-            tr("root of this container is an ordinary user outside, who can't run the nodes. Start it as root: sudo …")
+            tr("this container is not allowed to create networks and disks for the nodes. Start it with  --privileged")
         )
+    if Path("/proc/self/uid_map").read_text(encoding="ascii").split() != ["0", "0", str(2**32 - 1)]:
+        raise HostError(tr("this container is rootless, so it can't run the nodes. Start it as root: sudo …"))
     if not STATE.is_mount():
         raise HostError(tr("the lab needs a volume. Add  -v patroni-workshop:{directory}", directory=STATE))
 

@@ -39,7 +39,10 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
 )
 @lab_option
 @click.option(
-    "--minutes", default=5.0, show_default=True, help=tr("Minutes after which the incident undoes itself; 120 at most.")
+    "--minutes",
+    default=5.0,
+    show_default=True,
+    help=tr("Minutes after which the incident is undone automatically; 120 at most."),
 )
 @click.argument(
     "incident", required=False, shell_complete=complete_incidents, help=tr("The incident's name, as in the list.")
@@ -69,7 +72,7 @@ def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...
     _print_progress(str(kind.title))
     active_incident = incidents.inject(opened_lab, incident, *nodes, minutes=minutes, owned=False)
     message = tr(
-        "{title}: {where}. Undone in {minutes:g} min, or by: {undo}",
+        "{title}: {where}. It is undone in {minutes:g} min, or at once by: {undo}",
         title=kind.title,
         where=active_incident.where,
         minutes=minutes,

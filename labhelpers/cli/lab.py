@@ -47,12 +47,12 @@ def warmup(edition: Edition | None) -> None:
 
 
 @workshop_command(
-    tr("Build the lab, or bring it back with its data."),
+    tr("Build the lab, or restart it with its data."),
     tr("The command returns when SSH answers on every node."),
     examples={
         "up": tr("after a reboot, too"),
-        "up --lab second": tr("another lab beside it"),
-        "up --postgres next": tr("with the next versions"),
+        "up --lab second": tr("a second lab on this machine"),
+        "up --postgres next": tr("with newer PostgreSQL and Patroni"),
     },
 )
 @lab_option
@@ -91,7 +91,7 @@ def ensure_up(lab: str, edition: Edition | None = None, *, as_json: bool = False
 @workshop_command(
     tr("Remove the lab; named snapshots and the image are kept."),
     tr("In a terminal, it first says what will be lost, and asks for confirmation."),
-    examples={"down": "", "down --purge": tr("its snapshots too")},
+    examples={"down": "", "down --purge": tr("remove its snapshots too")},
 )
 @any_lab_option
 @click.option("--purge", is_flag=True, help=tr("Remove its snapshots too, and the image once no lab is left."))
@@ -108,7 +108,7 @@ def down(lab: str, purge: bool, yes: bool) -> int:
     with steps() as report:
         changed = destroy(lab, report, say_waiting, purge=purge)
     if changed:
-        click.echo(tr("The lab {lab!r} is gone ({took}).", lab=lab, took=duration(report.seconds)))
+        click.echo(tr("The lab {lab!r} is removed ({took}).", lab=lab, took=duration(report.seconds)))
     else:
         click.echo(_no_such_lab_message(lab, purge))
     return 0
@@ -130,7 +130,7 @@ def _data_loss_warning(lab: str, purge: bool) -> str:
         return f"{message}."
     names = ", ".join(named_snapshots)
     if purge:
-        return message + tr(". Your own snapshots too: {listed}.", listed=names)
+        return message + tr(". Your own snapshots will be deleted too: {listed}.", listed=names)
     return message + tr(". Your own snapshots stay: {listed}.", listed=names)
 
 
@@ -212,7 +212,7 @@ def packages(lab: str, names: tuple[str, ...]) -> None:
         "changes no data. It explains why that commit fails, why a member does not replicate or why there is no "
         "leader. It also reports pending restarts, failing WAL archiving, and an interrupted `goto` or `snapshot`."
     ),
-    examples={"status": "", "status --json": tr("for a program")},
+    examples={"status": "", "status --json": tr("output for scripts")},
 )
 @lab_option
 @json_option

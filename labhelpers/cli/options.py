@@ -99,7 +99,7 @@ json_option = click.option("--json", "as_json", is_flag=True, help=tr("For progr
 yes_option = click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
 force_option = click.option("--force", is_flag=True, help=tr("Replace a snapshot of that name."))
 seed_option = click.option(
-    "--seed", metavar="NUMBER", type=click.IntRange(0), help=tr("Draw the same values as somebody else.")
+    "--seed", metavar="NUMBER", type=click.IntRange(0), help=tr("The random seed: the same seed gives the same faults.")
 )
 
 chapters_argument = click.argument(

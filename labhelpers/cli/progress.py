@@ -30,7 +30,7 @@ SHOWN_OUTAGES = 20
         "checks, hints, solutions, challenges and the measured outages, from JupyterLab and from `check` in a "
         "terminal. Neither what you type nor what a batch does is recorded."
     ),
-    tr("It stays on this machine, and is removed with the lab."),
+    tr("The log stays on this machine, and is removed with the lab."),
     examples={"progress": ""},
 )
 @lab_option
@@ -56,7 +56,9 @@ def progress(lab: str, as_json: bool) -> None:
 
 def _print(summary: Tally) -> None:
     totals = (tr("Checks"), tr("Hints"), "Solutions", tr("Right answers"), tr("Wrong answers"))
-    print_table((tr("Chapter"), *totals, tr("Last")), map(_chapter_row, summary.chapters), right=(1, 2, 3, 4, 5))
+    print_table(
+        (tr("Chapter"), *totals, tr("Last activity")), map(_chapter_row, summary.chapters), right=(1, 2, 3, 4, 5)
+    )
     impact = (tr("Clients waited"), tr("Commits lost"), tr("When"))
     if summary.calibration.answers:
         click.echo(f"\n{calibration_text(summary.calibration)}")
@@ -81,7 +83,7 @@ def _chapter_row(chapter: ChapterTally) -> tuple[str, ...]:
 def _outage_row(outage: OutageEntry) -> tuple[str, ...]:
     from labhelpers.recording.analysis.summary import known_title
 
-    outage_text = tr("not over") if outage.seconds is None else duration(outage.seconds)
+    outage_text = tr("in progress") if outage.seconds is None else duration(outage.seconds)
     lost_commits = "?" if outage.lost is None else number(outage.lost)
     title = known_title(outage.fault) or outage.fault
     return title, outage.chapter or "", outage_text, lost_commits, _moment(outage.at)
@@ -108,7 +110,11 @@ def calibration_text(calibration: Calibration) -> str:
     text = tr("Right predictions: {right} of {answers} ({share} %).", right=right, answers=answers, share=share)
     if durations := calibration.durations:
         right = calibration.durations_right
-        text += tr(" For durations: {durations_right} of {durations}", durations_right=right, durations=durations)
+        text += tr(
+            " Predicted durations that were right: {durations_right} of {durations}",
+            durations_right=right,
+            durations=durations,
+        )
         if calibration.off_seconds is not None:
             text += tr("; the others were off by {off} (median)", off=duration(calibration.off_seconds))
         text += "."

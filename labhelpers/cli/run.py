@@ -53,7 +53,9 @@ LAST = "\0last"
 @lab_option
 @postgres_option
 @chapters_argument
-@click.option("--path", type=click.Choice(list(PATHS)), help=tr("The chapters that fit into so much time."))
+@click.option(
+    "--path", type=click.Choice(list(PATHS)), help=tr("Run the chapters of the learning path of this length.")
+)
 @language_option
 @click.option(
     "--output",

@@ -31,19 +31,22 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
         The decorated function.
     """
     for option in (
-        click.option("--real-time", is_flag=True, help=tr("Keep quiet periods of several minutes between the pages.")),
+        click.option("--real-time", is_flag=True, help=tr("Keep quiet periods of several minutes between the alerts.")),
         click.option("--exam", is_flag=True, help=tr("No hints, no heal and no goto.")),
         click.option(
             "--chapters",
             metavar="LIST",
-            help=tr("Only their faults, such as 03-09,11. Default: the chapters done; for a class, the three days."),
+            help=tr(
+                "Use only the faults of these chapters, such as 03-09,11. Default: the chapters done; for a class, "
+                "those of the three-day path."
+            ),
         ),
         seed_option,
         click.option(
             "--minutes",
             metavar="N",
             type=click.IntRange(3, 120),
-            help=tr("How long it may last. Default: 45, or less with few chapters."),
+            help=tr("The shift's maximum length in minutes. Default: 45, or less with few chapters."),
         ),
     ):
         command = option(command)
@@ -61,16 +64,18 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
         "shift": tr("begin one, or return to it"),
         "shift --exam --seed 7": tr("an exam that can be repeated"),
         "shift --cause network": tr("name the cause"),
-        "shift --give-up": tr("put the lab back"),
+        "shift --give-up": tr("give up and restore the lab"),
     },
 )
 @lab_option
 @shift_options
-@click.option("--no-wait", is_flag=True, help=tr("Show the pages so far, and return."))
-@click.option("--ack", "action", flag_value="ack", help=tr("Say that you have seen the page."))
+@click.option("--no-wait", is_flag=True, help=tr("Show the alerts so far, and exit."))
+@click.option("--ack", "action", flag_value="ack", help=tr("Acknowledge the current alert."))
 @click.option("--cause", metavar="WORD", shell_complete=complete_causes, help=tr("Name the cause of the alert."))
 @click.option("--hint", "action", flag_value="hint", help=tr("Give the next hint."))
-@click.option("--next", "action", flag_value="next", help=tr("Close the page as it is, and get the next one."))
+@click.option(
+    "--next", "action", flag_value="next", help=tr("Leave the current alert unresolved, and get the next one.")
+)
 @click.option("--report", "action", flag_value="report", help=tr("Show the last shift again."))
 @click.option("--give-up", "action", flag_value="give-up", help=tr("Return the lab to its state before the shift."))
 def shift(

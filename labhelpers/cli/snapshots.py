@@ -101,7 +101,7 @@ def snapshots(lab: str, deleted: str | None, as_json: bool) -> None:
     if deleted:
         operations.find_in(paths, deleted)
         with steps() as report:
-            report(tr("Removing what only this snapshot needs"), {})
+            report(tr("Removing the data that only this snapshot uses"), {})
             operations.delete(lab, deleted)
         click.echo(tr("The snapshot {deleted!r} is deleted.", deleted=deleted), err=as_json)
         if not as_json:
@@ -120,15 +120,15 @@ def snapshots(lab: str, deleted: str | None, as_json: bool) -> None:
 def _print(rows: list[schemas.SnapshotJson]) -> None:
     if not rows:
         snapshot_hint = command_hint(tr("snapshot NAME"))
-        click.echo(tr("There are no snapshots yet. Keep the present state: {keep}", keep=snapshot_hint))
+        click.echo(tr("There are no snapshots yet. To take one: {keep}", keep=snapshot_hint))
         return
-    kinds = {"named": tr("named"), "automatic": tr("automatic"), "state": tr("chapter's state")}
+    kinds = {"named": tr("named"), "automatic": tr("automatic"), "state": tr("start of a chapter")}
     lines = []
     for row in rows:
         created_at = datetime.datetime.fromisoformat(row["created_at"]).strftime("%Y-%m-%d %H:%M:%S")
         sizes = map(megabytes, (row["size_bytes"], row["own_bytes"]))
         lines.append((row["name"], kinds[row["kind"]], created_at, *sizes))
-    print_table((tr("Name"), tr("Kind"), tr("Made"), tr("Size"), tr("only here")), lines, right=(3, 4))
+    print_table((tr("Name"), tr("Kind"), tr("Created"), tr("Size"), tr("Not shared")), lines, right=(3, 4))
 
 
 def _row(record: Snapshot, all_records: list[Snapshot], sizes: dict[str, int]) -> schemas.SnapshotJson:

@@ -36,8 +36,8 @@ START_SECONDS = 120.0
     examples={
         "start": "",
         "start --no-browser": tr("on a server: print the address"),
-        "start --postgres next": tr("with the next versions"),
-        "start --port 8889": tr("where 8888 is taken"),
+        "start --postgres next": tr("with newer PostgreSQL and Patroni"),
+        "start --port 8889": tr("if port 8888 is in use"),
     },
 )
 @lab_option

@@ -158,8 +158,8 @@ class CommandSucceededError(LabError):
     def __init__(self, nodes: Iterable[str]) -> None:
         self.nodes = tuple(nodes)
         message = tr(
-            "The command was expected to fail and succeeded on {listed}: the lab is not in the state that this step "
-            "needs.",
+            "The command was expected to fail, but it succeeded on {listed}: the lab is not in the state that this "
+            "step needs.",
             listed=", ".join(self.nodes),
         )
         super().__init__(message)
@@ -177,7 +177,10 @@ class WaitTimeoutError(LabError):
     def __init__(self, goal: str, timeout: float, last_seen: str) -> None:
         self.goal, self.timeout, self.last_seen = goal, timeout, last_seen
         message = tr(
-            "Waited {within:g} s for {what}, in vain. Last seen: {state}.", within=timeout, what=goal, state=last_seen
+            "Timed out after {within:g} s waiting for {what}. Last seen: {state}.",
+            within=timeout,
+            what=goal,
+            state=last_seen,
         )
         super().__init__(message)
 

@@ -52,8 +52,8 @@ def validate_lab_name(name: str) -> str:
     """
     if not is_lab_name(name):
         message = tr(
-            "{name!r} is not a lab's name: a lower-case letter, then lower-case letters, digits or hyphens,"
-            " at most {longest} characters, such as 'scratch'.",
+            "{name!r} is not a valid lab name. Use a lower-case letter, then lower-case letters, digits or hyphens, at "
+            "most {longest} characters, such as 'scratch'.",
             name=name,
             longest=LONGEST_LAB_NAME,
         )

@@ -55,7 +55,7 @@ class StateFileDamagedError(LabError):
     ) -> None:
         self.path, self.why, self.file_stat, self.aside = path, why, file_stat, aside
         super().__init__(
-            tr("{path} was damaged ({why}): it is set aside as {aside}.", path=path, why=why, aside=aside.name)
+            tr("{path} was damaged ({why}) and has been renamed to {aside}.", path=path, why=why, aside=aside.name)
             if aside
             else tr("{path} is damaged ({why}): it is ignored.", path=path, why=why)
         )
@@ -73,8 +73,8 @@ class StateFileTooNewError(LabError):
     def __init__(self, path: Path, file_format: int, supported_format: int) -> None:
         self.path, self.format = path, file_format
         message = tr(
-            "{path} was written by a later version of the workshop (format {its}, this one knows {known}): it "
-            "stays as it is. Use that version.",
+            "{path} was written by a later version of the workshop (format {its}; this version reads format {known}) "
+            "and was not changed. Use that later version.",
             path=path,
             its=file_format,
             known=supported_format,
@@ -166,7 +166,7 @@ def _decode(content: str, kind: type[T]) -> T:
     if kind is dict:
         value = json.loads(content)
         if not isinstance(value, dict):
-            raise ValueError(tr("not an object"))
+            raise ValueError(tr("not a JSON object"))
         return value  # type: ignore[return-value]
     # not at the top: Debian's own Ansible, used for a teardown by hand, lacks it and reads plain objects
     import msgspec

@@ -31,7 +31,7 @@ def bounded(seconds: float) -> float:
         UsageError: The timeout is infinite or NaN.
     """
     if not math.isfinite(seconds):
-        raise UsageError(tr("A wait needs a limit: a finite number of seconds, not {seconds}.", seconds=seconds))
+        raise UsageError(tr("A timeout must be a finite number of seconds, not {seconds}.", seconds=seconds))
     return seconds
 
 
@@ -49,7 +49,7 @@ def timeout_factor() -> float:
         factor = float(setting)
         if math.isfinite(factor) and factor > 0:
             return factor
-    raise UsageError(tr("WORKSHOP_SLOWNESS is a positive number, such as 2, not {given!r}.", given=setting))
+    raise UsageError(tr("WORKSHOP_SLOWNESS must be a positive number, such as 2, not {given!r}.", given=setting))
 
 
 def wait_until(

@@ -95,7 +95,7 @@ def cannot_tell(chapter: str) -> str:
         The message, in the current language.
     """
     return tr(
-        "The lab is healthy. Chapter {chapter} leaves no trace, so it is not known whether it was done.",
+        "The lab is healthy. Chapter {chapter} changes nothing permanently, so no check can tell whether it was done.",
         chapter=chapter,
     )
 

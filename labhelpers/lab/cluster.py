@@ -149,7 +149,7 @@ class Cluster:
             for member in self.members
         ) or tr("no member")
         resume = f"patronictl resume {self.scope}"
-        return summary + (tr(" (paused; end it: {resume})", resume=resume) if self.paused else "")
+        return summary + (tr(" (paused; to resume: {resume})", resume=resume) if self.paused else "")
 
 
 @dataclass(frozen=True, slots=True)

@@ -79,7 +79,7 @@ def find_edition(name: str) -> Edition:
     """
     if name not in EDITIONS:
         message = tr(
-            "The course can't be taught on the version {name!r}. Give --postgres or {variable} one of: {names}.",
+            "The course does not support the version {name!r}. Give --postgres or {variable} one of: {names}.",
             name=name,
             variable=EDITION_VARIABLE,
             names=", ".join(EDITIONS),

@@ -44,7 +44,7 @@ def holder(paths: LabPaths) -> Holder | None:
 def reminder() -> str:
     """Return the message that says that a shift runs, and how to return to it or give it up."""
     return tr(
-        "A shift is under way. Return to it: {on}. Give it up: {end}",
+        "A shift is in progress. Return to it: {on}. Give it up: {end}",
         on=command_hint("shift"),
         end=command_hint("shift --give-up"),
     )

@@ -111,7 +111,10 @@ class Lab:
         """
         if not SECRET_NAME.fullmatch(name):
             raise UsageError(
-                tr("{name!r} is not a secret's name: letters, digits, hyphens, at most 64, such as 'app'.", name=name)
+                tr(
+                    "{name!r} is not a valid secret name. Use at most 64 letters, digits and hyphens, such as 'app'.",
+                    name=name,
+                )
             )
         path = self.paths.keys / f"{name}.secret"
         if not path.exists():

@@ -37,7 +37,7 @@ LARGEST_BYTES = 1 << 20
 LONGEST_TEXT = 200
 """The most characters that are kept of an answer, a measured value, or a name."""
 
-_NOT_WRITTEN = LazyText("{path} can't be written ({why}): `{progress}` will not show this.")
+_NOT_WRITTEN = LazyText("{path} can't be written ({why}), so `{progress}` will not show this step.")
 _APPEND = os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK
 
 

@@ -38,7 +38,7 @@ class LabOnMachine:
             "running": tr("running"),
             "partly running": tr("partly running"),
             "stopped": tr("stopped"),
-            "only snapshots": tr("taken down, its snapshots are kept"),
+            "only snapshots": tr("removed, its snapshots are kept"),
         }[self.state]
 
 

@@ -175,7 +175,7 @@ def _work_on_image(log: str) -> str:
         "success in": tr("finishing"),
     }
     position, last_step = max((log.rfind(marker), step) for marker, step in steps.items())
-    return last_step if position >= 0 else tr("beginning")
+    return last_step if position >= 0 else tr("preparing")
 
 
 def image_is_there() -> bool:
@@ -195,7 +195,7 @@ def ansible_playbook() -> str:
     in_environment = Path(sysconfig.get_path("scripts")) / "ansible-playbook"
     program = str(in_environment) if in_environment.exists() else shutil.which("ansible-playbook")
     if program is None:
-        message = tr("There is no ansible-playbook in this environment. Make it again: rm -r .venv && ./workshop up")
+        message = tr("There is no ansible-playbook in .venv. Recreate the environment: rm -r .venv && ./workshop up")
         raise HostError(message)
     return program
 
@@ -215,7 +215,7 @@ def play(playbook: str, topology: Topology, report: ProgressCallback, *, only: s
     """
     containers = Containers(topology)
     steps = {
-        "Look whether anything is in the way": tr("Looking at this machine"),
+        "Look whether anything is in the way": tr("Checking this machine"),
         "Bring up the network": tr("Bringing up the network"),
         "Create the nodes": tr("Creating the nodes"),
         "Start the nodes": tr("Starting the nodes"),

@@ -186,7 +186,7 @@ def _row(session: Session | PastSession, stage: Stage) -> dict[str, Any]:
         tr("writes stopped after"): _seconds(writing_seconds),
         tr("no commit for"): wait_text,
         tr("waiting for the leader key"): _seconds(detection_seconds),
-        tr("then promotion"): _seconds(promotion_seconds),
+        tr("promotion time"): _seconds(promotion_seconds),
         "leader": _change(old_leader, new_leader),
         "timeline": _timeline_change(session.recording, outage) if outage else NOTHING,
         tr("two nodes wrote for"): _seconds(split_brain_seconds or None),

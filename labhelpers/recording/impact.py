@@ -52,7 +52,9 @@ class Cost:
         if self.waited_seconds:
             writes = tr("The application could not write for {waited}", waited=duration(self.waited_seconds))
         if self.lost is None:
-            return tr("{writes}. Its commits could not be counted, so nobody knows whether one is lost.", writes=writes)
+            return tr(
+                "{writes}. Its commits could not be counted, so it is unknown whether any were lost.", writes=writes
+            )
         if not self.lost:
             return tr("{writes}, and lost no acknowledged commit.", writes=writes)
         lost = plural("{count} acknowledged commit", "{count} acknowledged commits", self.lost)

@@ -63,7 +63,7 @@ def take_lock(directory: Path, lab: str) -> IO[bytes]:
     if lock is None:
         raise BusyError(
             tr(
-                "A recording of the lab {lab!r} is under way. Finish that experiment, or restart the kernel of its "
+                "A recording of the lab {lab!r} is in progress. Finish that experiment, or restart the kernel of its "
                 "notebook, then try again.",
                 lab=lab,
             )
@@ -94,7 +94,7 @@ def end_recording(directory: Path, command: Command) -> None:
         return
     change = LabChange(command)
     if is_locked(directory / LOCK):
-        print(tr("A recording of this lab is under way: it ends now."), file=sys.stderr, flush=True)
+        print(tr("Stopping the recording that is in progress on this lab."), file=sys.stderr, flush=True)
         state_files.write(_file(directory), change)
         with suppress_and_log(WaitTimeoutError):
             goal = tr("the recording's end")

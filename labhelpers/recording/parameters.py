@@ -55,7 +55,11 @@ class Lease:
         """
         if not isinstance(ttl, int) or isinstance(ttl, bool) or ttl < LEAST_TTL_SECONDS:
             raise UsageError(
-                tr("ttl is {ttl!r}; Patroni takes whole seconds, {least} or more.", ttl=ttl, least=LEAST_TTL_SECONDS)
+                tr(
+                    "ttl is {ttl!r}, but must be a whole number of seconds, {least} or more.",
+                    ttl=ttl,
+                    least=LEAST_TTL_SECONDS,
+                )
             )
         third = min(DEFAULT_LOOP_SECONDS, ttl // 3)
         return cls(ttl, third, third)
@@ -80,8 +84,8 @@ def ordinary_client(pace: float = RATE) -> ClientSpec:
     if isinstance(pace, bool) or not isinstance(pace, int | float) or not LEAST_RATE <= pace <= MOST_RATE:
         raise UsageError(
             tr(
-                "pace is {pace!r}; a client makes {least_rate:g} to {most_rate:g} commits a second (slower, its own "
-                "pace would hide a short outage).",
+                "pace is {pace!r}, but must be from {least_rate:g} to {most_rate:g} commits a second (a slower client "
+                "would miss a short outage).",
                 pace=pace,
                 least_rate=LEAST_RATE,
                 most_rate=MOST_RATE,
@@ -116,5 +120,5 @@ def set_lease(lab: Lab, ttl: int) -> bool:
 
     lab.patroni.patch_config(settings)
     if Timing.from_config(config).ttl_seconds != ttl:  # Patroni creates a new lease only when the length changes
-        wait_until(has_new_lease, goal=tr("a lease of the new length"), timeout=3 * DEFAULT_LOOP_SECONDS)
+        wait_until(has_new_lease, goal=tr("the leader's lease to have the new ttl"), timeout=3 * DEFAULT_LOOP_SECONDS)
     return True

@@ -234,7 +234,7 @@ class Session:
             client.check()
         if self.sampler.error is not None and not self.stopped:
             raise LabError(
-                tr("The sampler stopped by itself ({error!r}). Start the recording again.", error=self.sampler.error)
+                tr("The sampler stopped unexpectedly ({error!r}). Start the recording again.", error=self.sampler.error)
             )
 
     # Results
@@ -343,10 +343,10 @@ class Session:
         if no_commit_sentence := without_commit(recording):
             sentences.append(no_commit_sentence)
         elif not sentences:
-            sentences.append(tr("Nothing was disturbed."))
+            sentences.append(tr("No incident was injected."))
         if unwatched_seconds := sum(stall.seconds for stall in recording.stalls.unwatched(recording.end)):
             duration = seconds(unwatched_seconds)
-            sentences.append(tr("For {unseen}, nobody watched the nodes: the chart is empty there.", unseen=duration))
+            sentences.append(tr("The nodes were not sampled for {unseen}, so the chart has a gap.", unseen=duration))
         if self._ended_by is not None:
             sentences.append(str(self._ended_by))
         return " ".join([*sentences, self.header.sentence()])

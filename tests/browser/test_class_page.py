@@ -103,7 +103,7 @@ def test_paused_class_page_does_not_refresh_until_resumed(browser: Browser, tmp_
         file.write_text(class_page(example_class(5), NOW, EVERY_SECONDS))
         page.clock.run_for(3000 * EVERY_SECONDS)
         expect(page.locator(".everybody tbody tr")).to_have_count(4)
-        page.get_by_role("button", name="Go on").click()
+        page.get_by_role("button", name="Resume").click()
         page.clock.run_for(1000 * EVERY_SECONDS)
         expect(page.locator(".everybody tbody tr")).to_have_count(5)
 

@@ -87,6 +87,6 @@ def test_the_shift_report_has_the_host_commands_and_names_its_plots(browser: Bro
         page.set_content(shift_report())
         commands = page.locator("table.commands code").all_inner_texts()
         assert "lxc-unfreeze pg-1" in commands and not {"clear", "exit"} & set(commands)
-        for text in ("Role", "lag", "writes", "page sent", "all checks pass"):
+        for text in ("Role", "lag", "writes", "alert sent", "all checks pass"):
             expect(page.locator("svg").first).to_contain_text(text, ignore_case=True)
         expect(page.locator("main")).to_contain_text("A good repair")

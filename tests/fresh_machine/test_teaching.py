@@ -79,7 +79,7 @@ def lesson(newcomer: FreshMachine, request: pytest.FixtureRequest) -> Iterator[C
 
 def test_unsuitable_machines_are_reported_and_the_others_get_a_lab(lesson: Class) -> None:
     output = lesson.fails_for("check", FULL, ABSENT)
-    assert "make it" in output and "SSH does not reach it" in output
+    assert "MB are needed" in output and "SSH does not reach it" in output
     lesson.fails_for("setup", FULL, ABSENT)
     for name in lesson.machines:
         assert {node["state"] for node in lesson.lab(name)["nodes"]} == {"running"}  # type: ignore[attr-defined]

@@ -311,7 +311,7 @@ def test_existing_bridge_is_reused_without_changing_its_interfaces(no_lab: None)
         with closing(open_lab("test-other")) as other, virtual_ip(other) as address:
             assert not outsider_reaches(address, 22)
 
-        assert "is gone" in workshop("down", "--lab", "test-other").stdout
+        assert "is removed" in workshop("down", "--lab", "test-other").stdout
         assert "nothing to do" in workshop("down", "--lab", "test-other").stdout
         assert outsider_reaches(theirs, 8080)
         links = [line for line in residues("test-other") if not line.startswith(("route", "interface"))]

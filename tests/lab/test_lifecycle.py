@@ -337,5 +337,5 @@ def test_missing_lab_is_reported_absent_and_down_succeeds() -> None:
 
 def test_a_bridge_that_was_interrupted_before_its_mark_is_removed_by_down(tmp_path: Path) -> None:
     cut_off_before_the_bridges_mark(tmp_path)
-    assert "is gone" in workshop("down", "--lab", LAB).stdout
+    assert "is removed" in workshop("down", "--lab", LAB).stdout
     assert residues(LAB) == []

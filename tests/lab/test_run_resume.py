@@ -87,7 +87,7 @@ def test_run_in_progress_cannot_be_resumed_by_another_process(tmp_path: Path) ->
     process.send_signal(signal.SIGSTOP)  # it must not come to its end meanwhile
     try:
         other = workshop("run", "--resume", str(tmp_path))
-        assert other.returncode == 1 and "still under way" in other.stderr
+        assert other.returncode == 1 and "still in progress" in other.stderr
     finally:
         process.send_signal(signal.SIGTERM)
         process.send_signal(signal.SIGCONT)

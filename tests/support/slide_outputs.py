@@ -19,9 +19,9 @@ from tests.support import executed_course, scenes
 from tests.support.scenes import predict
 
 COLUMNS = {
-    "en": "incident, recording, no commit for, waiting for the leader key, then promotion, leader, timeline, "
+    "en": "incident, recording, no commit for, waiting for the leader key, promotion time, leader, timeline, "
     "two nodes wrote for, commits lost",
-    "fr": "incident, nom, sans commit pendant, attente de la clé de leader, puis promu en, leader, timeline, "
+    "fr": "incident, nom, sans commit pendant, attente de la clé de leader, durée de la promotion, leader, timeline, "
     "deux nœuds ont écrit pendant, commits perdus",
 }
 ROW = (

@@ -43,7 +43,7 @@ def test_challenge_shows_its_symptom_and_only_the_solution_ends_it(lab: Lab, nam
         failed_repair, solution = case.moves(challenge)
         type_scripts(shell, failed_repair, attempt.values, lab.patroni.known_leader() or "")
         with pytest.raises(pexpect.TIMEOUT):
-            challenge_terminal.expect_exact("looks right", timeout=NOT_ACCEPTED_SECONDS)
+            challenge_terminal.expect_exact("All checks pass", timeout=NOT_ACCEPTED_SECONDS)
         type_scripts(shell, solution, attempt.values, lab.patroni.known_leader() or "")
         challenge_terminal.expect_exact("Solved in", timeout=PROOF_TIMEOUT_SECONDS)
         challenge_terminal.expect(pexpect.EOF)

@@ -48,7 +48,7 @@ def paged(lab: Lab) -> Iterator[None]:
     lab.patroni.wait_for_healthy(timeout=90)
     pager = terminal("workshop", lab.name, *f"shift --exam --minutes 10 --chapters 07 --seed {SEED}".split())
     try:
-        pager.expect_exact("PAGE 1: A test order got no answer.", timeout=TIMEOUT_SECONDS)
+        pager.expect_exact("ALERT 1: A test order got no answer.", timeout=TIMEOUT_SECONDS)
         pager.close(force=True)
         lab.patroni.wait_for_leader("pg-2", "pg-3")
         yield
@@ -60,7 +60,7 @@ def paged(lab: Lab) -> Iterator[None]:
 def result(lab: Lab, *last_words: str) -> tuple[dict[str, Any], str]:
     """The call in the report, and its page."""
     pager = terminal("workshop", lab.name, "shift")
-    pager.expect_exact("PAGE 1")
+    pager.expect_exact("ALERT 1")
     workshop(lab, "shift", *last_words)
     pager.expect(r"The report: (\S+\.html)", timeout=TIMEOUT_SECONDS)
     page = Path(pager.match[1])
@@ -116,7 +116,7 @@ def test_a_cell_takes_the_pager_over_until_the_end(lab: Lab) -> None:
     workshop(lab, "shift", "--next")
     cell = [sys.executable, "-m", "IPython", "--ext", "labhelpers", "-c", "%shift"]
     output = subprocess.check_output(["env", f"WORKSHOP_LAB={lab.name}", *cell], text=True, timeout=TIMEOUT_SECONDS)
-    assert "PAGE 1" in output and "The report: " in output
+    assert "ALERT 1" in output and "The report: " in output
 
 
 @pytest.mark.long

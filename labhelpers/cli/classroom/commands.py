@@ -50,9 +50,9 @@ class ClassGroup(click.Group):
     tr("Teach a class, with a machine for each trainee."),
     tr("The machines are in an Ansible inventory, class.yml. docs/trainers.md goes through a whole class."),
     examples={
-        "class check": tr("will these machines do?"),
-        "class setup": tr("the course and a lab on each"),
-        "class status --watch": tr("who is where, who is stuck"),
+        "class check": tr("check the requirements"),
+        "class setup": tr("install the course and a lab on each"),
+        "class status --watch": tr("each trainee's progress"),
         "class goto all 07": "",
     },
     cls=ClassGroup,
@@ -61,7 +61,7 @@ def class_() -> None:
     pass
 
 
-@workshop_command(tr("Check whether the machines will do, before anything is installed."), examples={"class check": ""})
+@workshop_command(tr("Check the machines' requirements, before anything is installed."), examples={"class check": ""})
 @class_option
 @hosts_argument(required=False)
 def check(classroom: Classroom, hosts: list[str]) -> int:
@@ -89,7 +89,7 @@ def check(classroom: Classroom, hosts: list[str]) -> int:
         "The nodes' image is built once, here, and copied. What is done already is not done again, so the "
         "same command continues after an interruption."
     ),
-    examples={"class setup": "", "class setup ada,bob": tr("only these")},
+    examples={"class setup": "", "class setup ada,bob": tr("only these machines")},
 )
 @class_option
 @hosts_argument(required=False)
@@ -114,11 +114,11 @@ def setup(classroom: Classroom, hosts: list[str], edition: Edition | None) -> in
 @workshop_command(
     tr("Show each lab, how far its trainee is, and who is stuck."),
     tr("It also writes class.html, a page with charts that needs no server."),
-    examples={"class status": "", "class status --watch": tr("all day; the page renews itself")},
+    examples={"class status": "", "class status --watch": tr("refresh the page continuously")},
 )
 @class_option
 @hosts_argument(required=False)
-@click.option("--watch", is_flag=True, help=tr("Look again every few seconds, until Ctrl-C."))
+@click.option("--watch", is_flag=True, help=tr("Refresh every few seconds, until Ctrl-C."))
 def status(classroom: Classroom, hosts: list[str], watch: bool) -> int:
     from labhelpers.trainer.classroom.pages import write_page
     from labhelpers.trainer.classroom.status import HostConnections
@@ -136,7 +136,7 @@ def status(classroom: Classroom, hosts: list[str], watch: bool) -> int:
                 if watch and sys.stdout.isatty():
                     click.clear()
                 exit_status = _print_status(statuses)
-                click.echo(tr("Seen in {took}. The page: {page}", took=duration(elapsed), page=page))
+                click.echo(tr("Status collected in {took}. The page: {page}", took=duration(elapsed), page=page))
                 if not watch:
                     return exit_status
                 time.sleep(max(0.0, WATCH_SECONDS - elapsed))
@@ -158,7 +158,15 @@ def _print_status(statuses: list[HostStatus]) -> int:
         last_seen = f"{chapter.last.astimezone():%H:%M}" if chapter and chapter.last else ""
         stuck_at = f"{stuck.check} ({duration((now - stuck.since).total_seconds())})" if stuck else ""
         rows.append((host.name, host.trainee, *position, last_seen, stuck_at, ", ".join(progress.incidents)))
-    headings = (tr("Machine"), tr("Trainee"), tr("Lab"), tr("Chapter"), tr("Checks"), tr("Last"), tr("Stuck at"))
+    headings = (
+        tr("Machine"),
+        tr("Trainee"),
+        tr("Lab"),
+        tr("Chapter"),
+        tr("Checks"),
+        tr("Last activity"),
+        tr("Stuck at"),
+    )
     print_table((*headings, tr("Incidents")), rows, right=(4,))
     return print_problems({progress.host.name: progress.problem for progress in trainees if progress.problem})
 
@@ -217,7 +225,7 @@ def snapshot(classroom: Classroom, hosts: list[str], force: bool, name: str) -> 
 
 @workshop_command(
     tr("Start the same challenge in these labs."),
-    tr("Each trainee reads the symptom and goes on with `{program} challenge`.", program=program()),
+    tr("Each trainee reads the symptom and continues with `{program} challenge`.", program=program()),
     examples={"class challenge all noon-reboot": ""},
 )
 @class_option
@@ -228,7 +236,7 @@ def snapshot(classroom: Classroom, hosts: list[str], force: bool, name: str) -> 
     type=click.IntRange(0),
     default=1,
     show_default=True,
-    help=tr("The same values are drawn on each machine."),
+    help=tr("The random values are the same on every machine."),
 )
 @click.argument("name", help=tr("The challenge's name, as in the list."))
 def challenge(classroom: Classroom, hosts: list[str], seed: int, name: str) -> int:
@@ -241,7 +249,7 @@ def challenge(classroom: Classroom, hosts: list[str], seed: int, name: str) -> i
 @workshop_command(
     tr("Begin the same shift on call in these labs."),
     tr(
-        "Each trainee gets the pages with `{program} shift`. The results are on the page of `class status`.",
+        "Each trainee receives the alerts with `{program} shift`. The results are on the page of `class status`.",
         program=program(),
     ),
     examples={"class shift all --exam --chapters 03-09": ""},

@@ -26,7 +26,7 @@ STEPS = {
     "Install git": LazyText("Installing git"),
     "Copy the course": LazyText("Copying the course"),
     "Unpack the course": LazyText("Unpacking the course"),
-    "See whether the image is needed": LazyText("Looking at the image"),
+    "See whether the image is needed": LazyText("Inspecting the image"),
     "Copy the image": LazyText("Copying the image"),
     "Unpack the image": LazyText("Unpacking the image"),
     "Install the course": LazyText("Installing the course"),
@@ -42,7 +42,7 @@ STEPS = {
     "Configure Caddy": LazyText("Configuring Caddy"),
     "Start Caddy and the tunnels": LazyText("Starting Caddy and the tunnels"),
     "Fetch the CA's certificate": LazyText("Fetching the CA's certificate"),
-    "Try the links": LazyText("Trying the links"),
+    "Try the links": LazyText("Testing the links"),
     "Close the link": LazyText("Closing the link"),
 }
 """The translated labels of the playbooks' tasks."""

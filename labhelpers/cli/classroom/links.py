@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 )
 @class_option
 @hosts_argument(required=False)
-@click.option("--domain", metavar="DOMAIN", help=tr("Each link is MACHINE.DOMAIN, which must lead to the gateway."))
+@click.option("--domain", metavar="DOMAIN", help=tr("Each link is MACHINE.DOMAIN, which must resolve to the gateway."))
 @click.option(
     "--until",
     metavar="TIME",
@@ -93,7 +93,7 @@ def links(
 
 
 @workshop_command(
-    tr("End the links of these machines at once."),
+    tr("Revoke the links of these machines at once."),
     tr("JupyterLab restarts there; the lab continues. `class links` then gives a new link."),
     examples={"class revoke ada": "", "class revoke all": ""},
 )

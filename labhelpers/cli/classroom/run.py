@@ -42,13 +42,13 @@ The machine may only be under load, or the network down for a moment.
 @workshop_command(
     tr("Run chapters as a batch on each machine, and write one report."),
     tr(
-        "The batches run on the machines themselves, so a lost connection or Ctrl-C here does not stop them. "
-        "--resume looks at them again, and continues those that were interrupted."
+        "The batches run on the machines themselves, so a lost connection or Ctrl-C here does not stop them. --resume "
+        "follows them again, and continues those that were interrupted."
     ),
     examples={
         "class run 06 07": "",
         "class run 06 07 --repeat 20": tr("twenty runs on each machine"),
-        "class run --resume": tr("the last one, continued"),
+        "class run --resume": tr("resume the last batch"),
     },
 )
 @class_option
@@ -58,7 +58,7 @@ The machine may only be under load, or the network down for a moment.
 @click.option(
     "--repeat", type=click.IntRange(min=1), default=1, metavar="N", help=tr("Run everything N times on each machine.")
 )
-@click.option("--resume", is_flag=True, help=tr("Look at the last batch again, and continue what was interrupted."))
+@click.option("--resume", is_flag=True, help=tr("Follow the last batch again, and continue what was interrupted."))
 def run(
     classroom: Classroom,
     hosts: list[str],
@@ -71,7 +71,9 @@ def run(
 
     if resume:
         if chapters or hosts or language or repeat > 1:
-            raise click.UsageError(tr("--resume keeps what was asked of the last batch; leave out the rest."))
+            raise click.UsageError(
+                tr("--resume reuses the chapters and options of the last batch; do not give them again.")
+            )
         batch = classroom_batch.last_batch(classroom)
     else:
         choose(chapters, chapter_files())  # names an unknown one before anything is started
@@ -80,7 +82,7 @@ def run(
     try:
         problems = _run_batch(classroom, batch)
     except KeyboardInterrupt:
-        click.echo(tr("\nThe batches go on without this command. Look at them again: {again}", again=resume_hint))
+        click.echo(tr("\nThe batches continue in the background. To follow them again: {again}", again=resume_hint))
         return 130
     summary = classroom_batch.class_summary(classroom, batch)
     _print(summary)

@@ -96,7 +96,7 @@ def answer(
         say(
             tr("The customer accepts your work.")
             if passed
-            else tr("Not yet. Change your settings, then: {again}", again=retry_command)
+            else tr("The requirements are not met yet. Change your settings, then: {again}", again=retry_command)
         )
     else:
         say(

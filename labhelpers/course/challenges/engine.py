@@ -247,7 +247,7 @@ def hint(lab: Lab) -> str:
     record = _require_challenge(lab)
     result = first_failure(lab, find(record.name))
     if result is None:
-        return tr("Everything looks right now. The challenge goes on to test that it lasts.")
+        return tr("All checks pass now. Next, the challenge tests whether the repair holds.")
     finding = result.findings[0]
     hint_count = record.hints.get(finding.key, 0)
     write_challenge(lab.paths, replace(record, hints={**record.hints, finding.key: hint_count + 1}))
@@ -448,7 +448,7 @@ def await_solution(lab: Lab, record: ChallengeRecord, say: Say) -> Solved | None
 
 def gone() -> str:
     """Return the message for a challenge that is no longer in the lab."""
-    return tr("The challenge is no longer in this lab: it was given up, or the lab was put into another state.")
+    return tr("The challenge has ended: it was given up, or the lab was put into another state.")
 
 
 def _latest(lab: Lab, record: ChallengeRecord) -> ChallengeRecord | None:
@@ -464,7 +464,7 @@ def _solved_at(lab: Lab, record: ChallengeRecord, say: Say, meter: Meter) -> flo
         if first_failure(lab, challenge) is None:
             repaired_at, meter.until = time.time(), time.monotonic()
             title = challenge.repair_test.title
-            say(tr("Everything looks right. Now the repair has to pass a test: {proof}.", proof=title))
+            say(tr("All checks pass. Now the repair has to pass a test: {proof}.", proof=title))
             problem = _test_repair(lab, challenge)
             if problem is None:
                 return repaired_at
@@ -493,7 +493,7 @@ def _busy_error(name: str, lab: str) -> BusyError:
     continue_command = command_hint("challenge", lab)
     give_up_command = command_hint("challenge --give-up", lab)
     message = tr(
-        "The challenge {name!r} is still in this lab. Continue it: {on}. Give it up: {end}",
+        "The challenge {name!r} is still in progress. Continue it: {on}. Give it up: {end}",
         name=name,
         on=continue_command,
         end=give_up_command,
@@ -503,7 +503,7 @@ def _busy_error(name: str, lab: str) -> BusyError:
 
 def _no_challenge_error(lab: str) -> LabError:
     listing = command_hint("challenge", lab)
-    return LabError(tr("No challenge is in this lab. List them: {listing}", listing=listing))
+    return LabError(tr("No challenge is in progress in this lab. List them: {listing}", listing=listing))
 
 
 class Meter:
@@ -545,7 +545,12 @@ def metered(lab: Lab, application: bool, say: Callable[[str], None]) -> Iterator
         try:
             session = Session(lab, "challenge").start()
         except BusyError:
-            say(tr("Another recording of this lab is under way, so the cost of your actions is not measured."))
+            say(
+                tr(
+                    "Another recording of this lab is in progress, so the outage and the lost commits caused by your "
+                    "actions are not measured."
+                )
+            )
     try:
         yield Meter(session)
     finally:

@@ -150,8 +150,8 @@ def require_no_challenge(lab: Lab) -> None:
             command_hint(f"challenge{option}", lab.name) for option in ("", " --hint", " --give-up")
         )
         message = tr(
-            "The challenge {name!r} is in this lab, and this would solve it for you. Continue it: {on}. A hint: "
-            "{hint}. Give it up: {end}",
+            "The challenge {name!r} is in progress, and this command would solve it for you. Continue it: {on}. A "
+            "hint: {hint}. Give it up: {end}",
             name=record.name,
             on=continue_command,
             hint=hint,
@@ -176,7 +176,7 @@ def reminder(lab: Lab) -> str | None:
         command_hint("challenge --give-up", lab.name),
     )
     return tr(
-        "The challenge {name!r} is in this lab. Continue it: {on}. Give it up: {end}",
+        "The challenge {name!r} is in progress. Continue it: {on}. Give it up: {end}",
         name=record.name,
         on=continue_command,
         end=give_up_command,

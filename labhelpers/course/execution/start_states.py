@@ -185,8 +185,8 @@ def other_start(lab: Lab, chapter: str) -> str | None:
     last, numbers = chain[-1].number, [entry.number for entry in omitted]
     numbers_text = tr(" and ").join(filter(None, (", ".join(numbers[:-1]), numbers[-1])))
     return tr(
-        "The lab is as chapter {last} left it. What was changed in {listed} is not there, and the timeline may be "
-        "lower.",
+        "The lab is as chapter {last} left it. It does not have the changes made in {listed}, and its timeline number "
+        "may be lower.",
         last=last,
         listed=numbers_text,
     )
@@ -444,8 +444,8 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], target: str, progress: Pro
             raise KeyboardInterrupt
         failed_index = sum(cell.outcome == "passed" for cell in record.cells)
         message = tr(
-            "The state for chapter {chapter} could not be made: chapter {of} did not pass ({reason}). Its executed"
-            " notebook: {notebook}",
+            "The start state of chapter {chapter} could not be built: chapter {of} did not pass ({reason}). Its "
+            "executed notebook: {notebook}",
             chapter=target,
             of=cells[failed_index][0],
             reason=record.reason or record.outcome,

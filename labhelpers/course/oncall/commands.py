@@ -72,7 +72,7 @@ def begin(
     for result in check_in_order(lab, ("04.cluster", "04.client")):
         for finding in result.findings:
             message = tr(
-                "A shift begins on a healthy cluster. {node}: {found}. To get one: {goto}",
+                "A shift needs a healthy cluster. {node}: {found}. To get one: {goto}",
                 node=finding.node,
                 found=finding.observed,
                 goto=command_hint("goto 11", lab.name),
@@ -118,7 +118,7 @@ def _require_not_interrupted(paths: LabPaths) -> None:
     shift = None if lab_exam.holder(paths) else state.last(paths)
     if shift and not shift.is_over:
         message = tr(
-            "The shift was interrupted (see {log}). Put the lab back: {back}",
+            "The shift was interrupted (see {log}). Restore the lab: {back}",
             log=paths.log / LOG,
             back=command_hint("shift --give-up"),
         )
@@ -166,7 +166,7 @@ def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) ->
 
 def _news(shift: ShiftState) -> Iterator[str]:
     yield tr(
-        "You are on call for up to {minutes} minutes. Pages: {pages}, from chapters {chapters} (seed {seed}).",
+        "You are on call for up to {minutes} minutes. Alerts: {pages}, from chapters {chapters} (seed {seed}).",
         minutes=shift.minutes,
         pages=shift.planned,
         chapters=", ".join(shift.chapters),
@@ -176,39 +176,41 @@ def _news(shift: ShiftState) -> Iterator[str]:
         "Work in another terminal, in new shells: {ssh}. What you type on the nodes goes into the report.",
         ssh=command_hint("ssh NODE"),
     )
-    yield tr("After each page, repair the fault and say what it was: {cause}", cause=command_hint("shift --cause WORD"))
+    yield tr("After each alert, repair the fault and name its cause: {cause}", cause=command_hint("shift --cause WORD"))
     yield "\n".join(f"  {word:14} {meaning}" for word, meaning in CAUSES.items())
     if not shift.exam:
         yield tr("A hint costs a point: {hint}", hint=command_hint("shift --hint"))
-    yield tr("To leave a page to a colleague: {next}", next=command_hint("shift --next"))
+    yield tr("To leave an alert to a colleague: {next}", next=command_hint("shift --next"))
     yield _announce(shift, 1)
     for number, call in enumerate(shift.calls, start=1):
         at, due = (time.strftime("%X", time.localtime(shift.began + moment)) for moment in (call.paged_at, call.due_at))
         yield "\n" + tr(
-            "{at} PAGE {number}: {page} You have until {due}.", at=at, number=number, page=call.page, due=due
+            "{at} ALERT {number}: {page} You have until {due}.", at=at, number=number, page=call.page, due=due
         )
-        yield from (tr("Page {number}: {notice}", number=number, notice=notice) for notice in call.notices)
+        yield from (tr("Alert {number}: {notice}", number=number, notice=notice) for notice in call.notices)
         if call.closed_at is None:
             continue
         if call.repaired_at is None:
-            closing = tr("Page {number}: a colleague takes over.", number=number)
+            closing = tr("Alert {number}: a colleague takes over.", number=number)
         else:
             closing = tr(
-                "Page {number}: closed after {took}.", number=number, took=duration(call.closed_at - call.paged_at)
+                "Alert {number}: closed after {took}.", number=number, took=duration(call.closed_at - call.paged_at)
             )
         yield f"{closing} " + tr("The problem was: {problem}", problem=call.found)
         if number < shift.planned and not shift.is_over:
             yield _announce(shift, number + 1)
     if len(shift.calls) == shift.planned and not shift.open_call and not shift.is_over:
-        yield tr("That was the last page. The report is being written.")
+        yield tr("That was the last alert. The report is being written.")
 
 
 def _announce(shift: ShiftState, number: int) -> str:
     if shift.real_time:
         return tr(
-            "Page {number} may take minutes. To skip the wait: {next}", number=number, next=command_hint("shift --next")
+            "Alert {number} may take several minutes to arrive. To skip the wait: {next}",
+            number=number,
+            next=command_hint("shift --next"),
         )
-    return tr("Page {number} comes in about a minute, or sooner.", number=number)
+    return tr("Alert {number} arrives within about a minute.", number=number)
 
 
 @contextmanager
@@ -223,7 +225,7 @@ def _running(paths: LabPaths) -> Iterator[ShiftState]:
 def _notice_open_call(shift: ShiftState) -> Call:
     call = shift.open_call
     if call is None:
-        raise LabError(tr("The pager is quiet. Wait for the next page: {listen}", listen=command_hint("shift")))
+        raise LabError(tr("No alert is open. Wait for the next one: {listen}", listen=command_hint("shift")))
     call.noticed_at = call.noticed_at or shift.now
     return call
 
@@ -258,7 +260,7 @@ def name_cause(paths: LabPaths, cause: str) -> str:
         call.answer, call.named_at = cause, shift.now
         call.answers.append(cause)
     if call.repaired_at is None:
-        return tr("Noted. The page closes once the repair is complete; the last check still found a problem.")
+        return tr("Noted. The alert closes once the repair is complete; the last check still found a problem.")
     return tr("Noted.")
 
 

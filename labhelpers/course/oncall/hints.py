@@ -69,13 +69,13 @@ class Feedback:
 
     def _next_hint(self, call: Call, findings: Sequence[Finding]) -> str:
         if not findings:
-            return tr("All checks pass now. Name the cause to close the page.")
+            return tr("All checks pass now. Name the cause to close the alert.")
         if findings[0].key in self._fault_keys:
             return next((hint for hint in self._hints if hint not in call.hint_texts), self._hints[-1])
         return f"{describe(findings[0])} {findings[0].remedy}"  # a consequence, or a mistake of the trainee's
 
     def _notice(self, findings: Sequence[Finding]) -> str:
         if not findings:
-            return tr("All checks pass now. Name the cause to close the page.")
+            return tr("All checks pass now. Name the cause to close the alert.")
         notice = tr("Something has changed, but the repair is not complete.")
         return notice if self._exam else f"{notice} {describe(findings[0])}"

@@ -40,7 +40,7 @@ def heading(number: int, call: Call) -> str:
     Returns:
         The number and the points.
     """
-    return tr("Page {number}: {points} of {most} points", number=number, points=call.points, most=POINTS)
+    return tr("Alert {number}: {points} of {most} points", number=number, points=call.points, most=POINTS)
 
 
 def verdict(shift: ShiftState) -> str:
@@ -55,8 +55,8 @@ def verdict(shift: ShiftState) -> str:
     points = tr("Points: {points} of {most}.", points=shift.points, most=POINTS * shift.planned)
     outage = duration(shift.outage_seconds)
     if shift.outage_seconds <= BUDGET_SECONDS:
-        return f"{points} " + tr("Outage: {outage}. The budget of five minutes is kept.", outage=outage)
-    return f"{points} " + tr("Outage: {outage}. The budget of five minutes is spent.", outage=outage)
+        return f"{points} " + tr("Outage: {outage}, within the budget of five minutes.", outage=outage)
+    return f"{points} " + tr("Outage: {outage}, over the budget of five minutes.", outage=outage)
 
 
 def facts(call: Call) -> dict[str, str]:
@@ -141,7 +141,7 @@ def _marks(call: Call, began: float) -> Iterator[Mark]:
     def mark(at: float, label: str) -> Mark:
         return Mark(began + at, f"shift-{at}", "shift", (), label, label, is_incident=False)
 
-    yield mark(call.paged_at, tr("page sent"))
+    yield mark(call.paged_at, tr("alert sent"))
     if call.case in CASES and CASES[call.case].challenge:  # an incident has marked itself
         until = began + (call.repaired_at or call.closed_at or call.due_at)
         yield replace(mark(call.fault_at, tr("fault injected")), is_incident=True, until=until)

@@ -50,7 +50,7 @@ def explain(call: Call) -> list[PointsLine]:
         *(PointsLine(tr("Hint {number}", number=number), -1, None, hint) for number, hint in enumerate(hints, start=1)),
     ]
     if correction := call.earned() - sum(line.points for line in lines):
-        lines.append(PointsLine(tr("Correction"), correction, None, tr("A page never counts less than 0.")))
+        lines.append(PointsLine(tr("Adjustment"), correction, None, tr("The score of an alert is never below 0.")))
     return lines
 
 
@@ -69,7 +69,7 @@ def describe_harm(harm: Harm) -> str:
 
 def _response(call: Call) -> str:
     if call.noticed_at is None:
-        return tr("You did not react to the page, so it earns nothing.")
+        return tr("You did not react to the alert, so it earns no points.")
     return tr("You reacted after {time}; the limit is two minutes.", time=duration(call.noticed_at - call.paged_at))
 
 

@@ -236,7 +236,7 @@ def read(paths: LabPaths) -> ShiftState:
     """
     shift = last(paths)
     if shift is None:
-        raise LabError(tr("No shift is under way. Begin one: {begin}", begin=command_hint("shift")))
+        raise LabError(tr("No shift is in progress. Begin one: {begin}", begin=command_hint("shift")))
     return shift
 
 

@@ -33,7 +33,7 @@ _NO_USER_MESSAGE = "user name is empty"
 """etcd's error message for a client without a user, once authentication is on."""
 _TEST_WRITE_KEY = "/workshop-tries-to-write"
 _STILL_FULL = LazyText(
-    "etcd still has no room: its keys alone fill it. Raise ETCD_QUOTA_BACKEND_BYTES in "
+    "etcd's database is still over its quota, because its current keys fill it. Raise ETCD_QUOTA_BACKEND_BYTES in "
     "/etc/default/etcd on each etcd node and restart its etcd, or delete keys that are not Patroni's"
 )
 

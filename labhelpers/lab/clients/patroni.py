@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 import httpx
 
 from labhelpers.common.errors import LabError, PatroniRefusedError, PatroniUnreachableError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import plural, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients import patroni_responses as responses
 from labhelpers.lab.clients.transport import Service, is_of_tls, patroni_service
@@ -367,7 +367,9 @@ class Patroni:
         if replicas is None:
             description = tr("the cluster {scope} to be healthy", scope=self.scope)
         else:
-            description = tr("a leader with {wanted} streaming replicas", wanted=replicas)
+            description = plural(
+                "a leader with {count} streaming replica", "a leader with {count} streaming replicas", replicas
+            )
         return self._wait_for(healthy, description, timeout)
 
     def _wait_for(self, condition: Callable[[Cluster], T | None], description: str, timeout: float) -> T:

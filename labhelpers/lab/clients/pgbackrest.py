@@ -39,7 +39,11 @@ class BackupInfoUnreadableError(LabError):
     def __init__(self, node: str, why: str) -> None:
         self.node, self.why = node, why
         super().__init__(
-            tr("pgBackRest on {node} does not list its backups ({why}). Ask it: pgbackrest info", node=node, why=why)
+            tr(
+                "pgBackRest on {node} does not list its backups ({why}). To see why, run there: pgbackrest info",
+                node=node,
+                why=why,
+            )
         )
 
 

@@ -22,7 +22,8 @@ _CANNOT_START = LazyText(
     "to new nodes: {fresh}"
 )
 _NOT_THE_LABS = LazyText(
-    "The container {name} in {parent} does not belong to the lab (the mark {group} is missing): it stays as it is."
+    "The container {name} in {parent} does not belong to the lab (it is not in the LXC group {group}), so it was not "
+    "changed."
 )
 
 

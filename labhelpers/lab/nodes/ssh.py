@@ -147,7 +147,10 @@ class Node:
         for variable in env or {}:
             if not variable.isidentifier():
                 raise UsageError(
-                    tr("{variable!r} is not a variable's name: letters, digits and underscores.", variable=variable)
+                    tr(
+                        "{variable!r} is not a valid variable name. Use letters, digits and underscores.",
+                        variable=variable,
+                    )
                 )
         started = time.monotonic()
         remote = remote_command(command, user=user, login=login, timeout=timeout, input=input, env=env or {})

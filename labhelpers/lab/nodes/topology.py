@@ -35,7 +35,7 @@ _HOST = re.compile(r"\{\{\s*network\s*\}\}\.([0-9]+)")
 _NODE_NAME = re.compile("[a-z][a-z0-9-]{0,8}")  # Linux takes an interface's name of 15 characters, six are the prefix
 _BAD_ADDRESS = LazyText("the address of {name} must be '{{{{ network }}}}.N', N from {lowest} to {highest}")
 _ADDRESS_TAKEN = LazyText("{name} has the address of {other} (.{number})")
-_CONFIG_DAMAGED = LazyText("{path} is damaged ({why}). Nodes and data are unharmed. Write it again: {up}")
+_CONFIG_DAMAGED = LazyText("{path} is damaged ({why}). Nodes and data are intact. To regenerate the file: {up}")
 
 POSTGRES_PORT = 5432
 
@@ -372,7 +372,7 @@ def _inventory(path: Path) -> tuple[Variables, tuple[tuple[str, Role, int], ...]
         for key, host in _as_dict(group.get("hosts"), path, GROUPS[role]).items():
             name = str(key)
             if not _NODE_NAME.fullmatch(name):
-                reason = tr("{name!r} is not a node's name ({rule})", name=name, rule=_NODE_NAME.pattern)
+                reason = tr("{name!r} is not a valid node name ({rule})", name=name, rule=_NODE_NAME.pattern)
                 raise _bad_inventory(path, _line_of(path, name), reason)
             address = str(_as_dict(host, path, name).get("address", ""))
             match = _HOST.fullmatch(address)

@@ -206,12 +206,12 @@ def why_unusable(lab: Lab, snapshot: Snapshot) -> str | None:
         return tr("it has other nodes ({nodes})", nodes=", ".join(snapshot.nodes))
     if snapshot.id_base != config.id_base:
         return tr(
-            "its files have owner ids from {id_base} on, and those of this lab start at {own_id_base}",
+            "its user IDs are mapped from {id_base}, and those of this lab from {own_id_base}",
             id_base=snapshot.id_base,
             own_id_base=config.id_base,
         )
     if image_for(lab, snapshot) is None:
-        return tr("the image here has other versions of the packages")
+        return tr("this machine's image has other package versions")
     return None
 
 
@@ -246,8 +246,8 @@ def require_room(lab: Lab, free: FreeBytes) -> None:
     available = free(lab.paths.root)
     if available < ROOM_BYTES:
         message = tr(
-            "Only {free} MB are free in {directory}, and the nodes need {needed} MB to go on; nothing was changed."
-            " Make room: {delete}",
+            "Only {free} MB are free in {directory}, and the nodes need {needed} MB; nothing was changed. To free disk "
+            "space: {delete}",
             free=available >> 20,
             directory=lab.paths.root,
             needed=ROOM_BYTES >> 20,

@@ -50,7 +50,7 @@ def below(lab_dir: Path) -> tuple[tuple[str, ...], str]:
     directories = [Path(os.fsdecode(line)) for line in file.read_bytes().splitlines()] if file.is_file() else []
     if not directories or directories[-1].name != "root":
         down = command_hint("down", lab_dir.name)
-        message = tr("{file} is damaged. Remove the lab, whose named snapshots stay: {down}", file=file, down=down)
+        message = tr("{file} is damaged. Remove the lab (its named snapshots are kept): {down}", file=file, down=down)
         raise LabError(message)
     return tuple(layer.name for layer in directories[:-1]), directories[-1].parent.name
 

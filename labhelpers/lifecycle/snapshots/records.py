@@ -237,8 +237,8 @@ def checked_name(name: str, existing: Iterable[Snapshot], *, replace: bool = Fal
         raise UsageError(message)
     if not NAME.fullmatch(name):
         message = tr(
-            "{name!r} can't be a snapshot's name: a lower-case letter, then lower-case letters, digits, '.', '_' "
-            "or '-', at most 40 characters. This one can: {snapshot}",
+            "{name!r} is not a valid snapshot name. Use a lower-case letter, then lower-case letters, digits, '.', '_' "
+            "or '-', at most 40 characters. For example: {snapshot}",
             name=name,
             snapshot=hint,
         )

@@ -39,7 +39,7 @@ class RestoreResult:
     def describe(self) -> str:
         """Return the message that says where the lab is and how to return."""
         if self.snapshot is None:
-            return tr("This chapter starts from any state: the lab stays as it is.")
+            return tr("This chapter needs no particular state, so the lab was not changed.")
         duration = in_seconds(self.ready_seconds)
         message = tr("The lab is at {snapshot!r} ({took}).", snapshot=self.snapshot.name, took=duration)
         return f"{message} {_kept_text(self.automatic)}" if self.automatic else message
@@ -110,8 +110,8 @@ def unfinished_text(lab: str) -> str | None:
         return None
     command, up = f"{program()} {position.command}", command_hint("up", lab)
     if is_held(lab):
-        return tr("Under way: {what}.", what=command)
+        return tr("In progress: {what}.", what=command)
     if position.leaving:
         return tr("Interrupted: {what}. No disk was replaced. Start the nodes again: {up}", what=command, up=up)
     name = position.name
-    return tr("The lab was put at {name!r} and has not become healthy yet. Wait for it: {up}", name=name, up=up)
+    return tr("The lab was restored to {name!r} and is not healthy yet. Wait for it: {up}", name=name, up=up)

@@ -32,7 +32,7 @@ from typing import Any
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import plural, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import STATE
 from labhelpers.common.state_files import write
@@ -171,13 +171,13 @@ class Transition:
         if position is None or position.settled:
             return None
         if position.leaving:
-            message = tr("`{what}` did not finish: the lab returns to the state that it had.", what=position.command)
+            message = tr("`{what}` did not finish, so the lab returns to its previous state.", what=position.command)
             notify(message)
             holder = _leader_key_holder(lab)  # another may have taken over since
             first = holder if holder in lab.topology.postgres else position.expected.first
             self._stop(position.command, replace(position.expected, first=first), _kill)
         else:
-            message = tr("The lab had been put at {where!r} and was not ready yet.", where=position.name)
+            message = tr("The lab had been restored to {where!r} and was not ready yet.", where=position.name)
             notify(message)
         # If a state does not become healthy, it must still be possible to leave it.
         with suppress_and_log(LabError), self._failure_is_final():
@@ -196,7 +196,7 @@ class Transition:
             compatibility.require_usable(lab, target)
             require_room(lab, self._free)
             end_recording(lab.paths.recordings, "goto")
-            self._report(tr("Looking at the present state"), lab.containers.states())
+            self._report(tr("Inspecting the current state"), lab.containers.states())
             if not keep or is_kept(lab):
                 return None
             name = records.automatic_name(snapshot.name for snapshot in records.read_snapshots(lab.paths))
@@ -297,14 +297,14 @@ class Transition:
                     # https://github.com/patroni/patroni/blob/master/patroni/dcs/etcd.py). Once a starting etcd
                     # listens, it keeps the request until its election is over.
                     if self._expected().etcd:
-                        nodes.start_until(first, lambda: _etcd_listens(lab), tr("etcd's majority"))
+                        nodes.start_until(first, lambda: _etcd_listens(lab), tr("etcd to have a quorum"))
                     nodes.start([leader])
                     nodes.hold(replicas)
                 nodes.start(lab.topology.backup)
             while_waiting()
             if self._expected().etcd:
                 with self._timed("etcd"):
-                    nodes.start_until(first, lab.etcd.has_quorum, tr("etcd's majority"))
+                    nodes.start_until(first, lab.etcd.has_quorum, tr("etcd to have a quorum"))
             if leader:
                 with self._timed("leader"):
                     _connect(lab, [*first, leader])
@@ -318,7 +318,11 @@ class Transition:
         """Wait until the lab is as healthy as when the snapshot was taken."""
         lab, replicas = self._lab, self._expected().replicas
         if replicas is not None:
-            goal = tr("{wanted} replicas that the leader sees streaming", wanted=replicas)
+            goal = plural(
+                "{count} replica in the leader's pg_stat_replication",
+                "{count} replicas in the leader's pg_stat_replication",
+                replicas,
+            )
             with self._timed("streaming"):
                 _connect(lab, lab.topology.names)
                 wait_until(lambda: _streaming(lab) >= replicas, goal=goal, timeout=READY_SECONDS, every=POLL_SECONDS)

@@ -114,7 +114,7 @@ def _losses(accounts: Sequence[Account]) -> Iterable[ReportLine]:
     if lost is not None:
         total = number(sum(account.acknowledged for account in accounts))
         text = tr(
-            "nothing that was acknowledged is lost: {lost} of {acknowledged} commits",
+            "no acknowledged commit is lost ({lost} lost of {acknowledged})",
             lost=number(lost),
             acknowledged=total,
         )
@@ -134,7 +134,7 @@ def _observations(
     attempts: Sequence[Attempt], accounts: Sequence[Account], outage: Outage | None
 ) -> Iterable[ReportLine]:
     if attempts and not accounts:
-        yield ReportLine(tr("the commits were not counted, so nobody knows whether one is lost"))
+        yield ReportLine(tr("the commits were not counted, so it is unknown whether any were lost"))
     if read_count := sum(account.lost_were_read for account in accounts):
         yield ReportLine(tr("{read} of the lost rows had already been read by a client", read=number(read_count)))
     present = sum(account.cancelled_present for account in accounts)

@@ -246,7 +246,7 @@ class Outage:
         if not self.wrote_before:
             return tr("No client had written before the fault, so the outage was not measured.")
         if self.undisturbed:
-            return tr("Clients noticed nothing: writes went on.")
+            return tr("Clients noticed nothing: writes continued.")
         waited, new, old = self._bounds_text(), self.new_leader, self.old_leader
         if not self.is_over and self.is_measured:
             return " ".join([tr("Writes had not resumed after {since}.", since=waited), *self._caveats()])
@@ -299,7 +299,7 @@ class Outage:
 
     def _stall_sentence(self) -> str:
         duration = format_seconds(sum(stall.seconds for stall in self.stalls))
-        return tr("The client itself did not run for {stood}, and measured nothing in that time.", stood=duration)
+        return tr("The test client itself was stalled for {stood}, and measured nothing in that time.", stood=duration)
 
     def _caveats(self) -> list[str]:
         return [self.prediction.caveat()] if self.prediction is not None and self.prediction.caveat() else []

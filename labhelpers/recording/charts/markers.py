@@ -154,4 +154,4 @@ def _stalls(chart_data: ChartData) -> Iterator[Marker]:
         yield Marker(stall.begin, tr("nothing recorded for {seconds}", seconds=in_seconds(stall.seconds)))
     for stall in chart_data.unmeasured:
         if not stalls_between(chart_data.unwatched, stall.begin, stall.end):
-            yield Marker(stall.begin, tr("the client did not run for {seconds}", seconds=in_seconds(stall.seconds)))
+            yield Marker(stall.begin, tr("the client was stalled for {seconds}", seconds=in_seconds(stall.seconds)))

@@ -71,7 +71,7 @@ def _title(outage: Outage, total: float) -> str:
         return tr("The outage is not over")
     if outage.client_seconds is not None and abs(outage.client_seconds - total) < LEAST_GAP_SECONDS:
         total = outage.client_seconds  # the number that the other chart and the summary give
-    return tr("Where the {total} went", total=seconds(total))
+    return tr("Phases of the outage ({total})", total=seconds(total))
 
 
 def _bar(row: int, phase: Phase, axis: TimeAxis) -> dict[str, Any]:

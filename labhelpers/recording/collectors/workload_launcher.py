@@ -168,7 +168,7 @@ class Client:
         lines = (process.stderr.read() if process.stderr else b"").decode("utf-8", "replace").splitlines()
         raise LabError(
             tr(
-                "The client {client} stopped by itself (exit status {exited}): {last}. Start the recording again.",
+                "The client {client} exited unexpectedly (exit status {exited}): {last}. Start the recording again.",
                 client=self.name,
                 exited=process.returncode,
                 last=lines[-1] if lines else tr("no message"),

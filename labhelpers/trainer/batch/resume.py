@@ -201,7 +201,8 @@ def held(directory: Path) -> Iterator[None]:
     lock = take(directory / LOCK, "run")
     if lock is None:
         message = tr(
-            "The run in {directory} is still under way. Wait for its end, or stop it with Ctrl-C.", directory=directory
+            "The run in {directory} is still in progress. Wait until it ends, or stop it with Ctrl-C.",
+            directory=directory,
         )
         raise BusyError(message)
     with lock:

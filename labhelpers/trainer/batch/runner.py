@@ -226,7 +226,7 @@ class _Batch:
     ) -> ChapterRecord:
         """Run a chapter, unless the batch was interrupted, the lab is too old, or there is no state to start from."""
         if self.interrupted.is_set():
-            return self._not_started(chapter, "not run", tr("the batch was interrupted before it"))
+            return self._not_started(chapter, "not run", tr("the batch was interrupted before this chapter"))
         if reason := load_chapter(chapter.number).why_unavailable(chapter.edition):
             return self._not_started(chapter, "skipped", reason)
         unusable = {record.number for record in earlier_records if record.outcome != "passed"}

@@ -184,7 +184,11 @@ def start(classroom: Classroom, batch: Batch, report: HostProgressCallback = no_
         The playbook's result for each machine, by name.
     """
     words = [*batch.chapters, "--language", batch.language, "--repeat", str(batch.repeat)]
-    variables = {"directory": batch.remote_directory, "words": words, "busy": tr("another batch is under way there")}
+    variables = {
+        "directory": batch.remote_directory,
+        "words": words,
+        "busy": tr("another batch is running on this machine"),
+    }
     return play(classroom, "start_batch.yml", variables, only=batch.hosts, report=report)
 
 
@@ -275,7 +279,7 @@ def _unpack(archive: Path, directory: Path) -> None:
                 continue
             total_bytes += member.size
             if total_bytes > MAX_UNPACKED_BYTES:
-                raise ValueError(tr("it has more than {size}", size=megabytes(MAX_UNPACKED_BYTES)))
+                raise ValueError(tr("the archive is larger than {size}", size=megabytes(MAX_UNPACKED_BYTES)))
             (directory / path).parent.mkdir(parents=True, exist_ok=True)
             with content, (directory / path).open("wb") as file:
                 shutil.copyfileobj(content, file)

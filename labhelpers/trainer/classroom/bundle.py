@@ -39,7 +39,12 @@ def prepare(
     directory.mkdir(parents=True, exist_ok=True)
     commit = course_commit()
     if _git("rev-parse", "--is-shallow-repository") == "true":
-        raise HostError(tr("This clone lacks its history, so it can't be shipped. Fetch it: git fetch --unshallow"))
+        raise HostError(
+            tr(
+                "This is a shallow clone, so it can't be copied to the machines. Fetch its history: git fetch "
+                "--unshallow"
+            )
+        )
     bundle = directory / "course.bundle"
     _git("bundle", "create", "--quiet", str(bundle), "HEAD")
     image = warm_up(report, edition)
@@ -75,7 +80,9 @@ def _git(*arguments: str) -> str:
         raise HostError(tr("There is no git on this machine: sudo apt install git")) from None
     except subprocess.CalledProcessError as error:
         reason = (error.stderr.strip().splitlines() or [str(error.returncode)])[-1]
-        message = tr("{clone} can't be shipped ({why}). The course must be a git clone.", clone=clone, why=reason)
+        message = tr(
+            "{clone} can't be copied to the machines ({why}). The course must be a git clone.", clone=clone, why=reason
+        )
         raise HostError(message) from None
 
 

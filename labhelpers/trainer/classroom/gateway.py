@@ -84,7 +84,7 @@ def open_links(
 
 
 def _no_key() -> str:
-    return tr("it did not answer with an Ed25519 key of SSH")
+    return tr("it did not return an Ed25519 SSH key")
 
 
 def _open_on_machines(

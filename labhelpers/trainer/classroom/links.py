@@ -124,7 +124,9 @@ def choose_links(
         own_ca=earlier.own_ca if own_ca is None else own_ca,
     )
     if not DOMAIN.fullmatch(links.domain):
-        raise UsageError(tr("Name the domain whose names lead to the gateway, such as: --domain class.example.org"))
+        raise UsageError(
+            tr("Give the domain whose host names resolve to the gateway, such as: --domain class.example.org")
+        )
     if links.until <= now:
         example = f"{datetime.date.fromtimestamp(now) + datetime.timedelta(days=1)} 18:00"
         raise UsageError(tr("Say when the links expire, in the future, such as: --until '{time}'", time=example))
@@ -132,7 +134,7 @@ def choose_links(
     for host, host_label in zip(classroom.hosts, labels, strict=True):
         if not host_label or labels.count(host_label) > 1:
             message = tr(
-                "{name} would have no host name of its own. In the inventory, name it with a-z, 0-9 and hyphens.",
+                "{name} does not give a valid, unique host name. In the inventory, name it with a-z, 0-9 and hyphens.",
                 name=host.name,
             )
             raise UsageError(message)

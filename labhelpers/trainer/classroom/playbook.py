@@ -214,7 +214,7 @@ def why_unreachable(host: TraineeHost, message: str) -> str:
     if "HOST IDENTIFICATION HAS CHANGED" in message or "Host key for server" in message:
         address = host.address if host.port == SSH_PORT else f"'[{host.address}]:{host.port}'"
         return tr(
-            "it is another machine than last time. If you have replaced it: ssh-keygen -R {address}", address=address
+            "its SSH host key has changed. If you have replaced the machine: ssh-keygen -R {address}", address=address
         )
     if "Permission denied" in message or "Authentication" in message:
         return tr("it refuses the user or the key. Try it by hand: {ssh}", ssh=ssh_line(host, key=True))
@@ -245,4 +245,4 @@ def no_course(host: TraineeHost) -> str:
     Returns:
         The message, with the command that installs the course.
     """
-    return tr("the course is not there yet: {setup}", setup=class_command(f"setup {host.name}"))
+    return tr("the course is not installed there yet: {setup}", setup=class_command(f"setup {host.name}"))

@@ -102,15 +102,17 @@ def problems(machine: MachineFacts) -> Iterator[str]:
         yield tr("it has {system} {release}; install Debian 12 or 13", system=machine.system, release=machine.release)
     needed = disk_mb_needed(machine)
     if machine.disk_mb < needed:
-        yield tr("the disk has {free} MB free; make it {needed} MB", free=machine.disk_mb, needed=needed)
+        yield tr("the disk has {free} MB free, and {needed} MB are needed", free=machine.disk_mb, needed=needed)
     if not machine.lab and machine.memory_mb < MEMORY_MB_NEEDED:
-        yield tr("{free} MB of memory are free; make it {needed} MB", free=machine.memory_mb, needed=MEMORY_MB_NEEDED)
+        yield tr(
+            "{free} MB of memory are free, and {needed} MB are needed", free=machine.memory_mb, needed=MEMORY_MB_NEEDED
+        )
     if not machine.sudo:
         yield tr(
             "its user can't become root without a password; add a line to /etc/sudoers.d: USER ALL=(ALL) NOPASSWD:ALL"
         )
     if (offset := abs(machine.clock_seconds)) > CLOCK_SECONDS:
-        yield tr("its clock is off by {seconds}; there: sudo timedatectl set-ntp true", seconds=duration(offset))
+        yield tr("its clock is off by {seconds}; run there: sudo timedatectl set-ntp true", seconds=duration(offset))
 
 
 def disk_mb_needed(machine: MachineFacts) -> int:
@@ -139,5 +141,9 @@ def course_text(machine: MachineFacts, commit: str) -> str:
         A few words, with the command to run if the machine has another commit.
     """
     if not machine.commit:
-        return tr("not there")
-    return tr("the same") if machine.commit == commit else tr("another: {setup}", setup=class_command("setup"))
+        return tr("not installed")
+    return (
+        tr("the same")
+        if machine.commit == commit
+        else tr("another version; to update it: {setup}", setup=class_command("setup"))
+    )

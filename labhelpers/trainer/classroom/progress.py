@@ -111,7 +111,7 @@ def progress_of(status: HostStatus) -> TraineeProgress:
     except msgspec.ValidationError:
         readable = False
     if not readable:
-        message = tr("It has another version of the course: its answers can't be read.")
+        message = tr("This machine has another version of the course, so its progress can't be read.")
         return TraineeProgress(status.host, status.reachable, status.problem or message)
     return TraineeProgress(
         status.host,

@@ -137,10 +137,12 @@ def await_token() -> None:
     as_root(["systemctl", "restart", SERVICE])
     status = _await_answer()
     if status is None:
-        raise HostError(tr("JupyterLab does not start. To see why, there: sudo journalctl -u {unit}", unit=SERVICE))
+        raise HostError(
+            tr("JupyterLab does not start. To see why, run on that machine: sudo journalctl -u {unit}", unit=SERVICE)
+        )
     if status != httpx.codes.OK:
         message = tr(
-            "another program has port {port}, perhaps a JupyterLab that was started by hand. End it, and try again.",
+            "another program uses port {port}, perhaps a JupyterLab that was started by hand. Stop it, and try again.",
             port=JUPYTERLAB_PORT,
         )
         raise HostError(message)

@@ -131,7 +131,7 @@ class Limit(StreamWatcher):
     def submit(self, stream: str) -> tuple[()]:
         """Raise ``WatcherError`` if the output so far is too long, and return no response otherwise."""
         if len(stream) > MAX_OUTPUT_CHARACTERS:
-            raise WatcherError(tr("its answer has no end"))
+            raise WatcherError(tr("its answer is too long"))
         return ()
 
 
@@ -211,9 +211,9 @@ def host_status(host: TraineeHost, result: Any) -> HostStatus:
         output = msgspec.json.decode(result.stdout, type=_StatusOutput)
     except (ValueError, RecursionError):
         last = (result.stderr.strip().splitlines() or [tr("no answer")])[-1]
-        return HostStatus(host, True, tr("its lab can't be asked ({why})", why=last))
+        return HostStatus(host, True, tr("its lab can't be queried ({why})", why=last))
     if output.status is None:
-        return HostStatus(host, True, output.error or tr("its lab can't be asked ({why})", why=tr("no answer")))
+        return HostStatus(host, True, output.error or tr("its lab can't be queried ({why})", why=tr("no answer")))
     return HostStatus(host, True, status=output.status, progress=output.progress)
 
 
@@ -230,7 +230,7 @@ def without_answer(host: TraineeHost, error: BaseException) -> HostStatus:
     if isinstance(error, CommandTimedOut):
         return HostStatus(host, True, tr("its lab did not answer within {seconds} s", seconds=COMMAND_TIMEOUT_SECONDS))
     if isinstance(error, Failure):
-        return HostStatus(host, True, tr("its lab can't be asked ({why})", why=error.reason))
+        return HostStatus(host, True, tr("its lab can't be queried ({why})", why=error.reason))
     if isinstance(error, EOFError) or str(error).startswith(HUNG):
         message = tr("it accepts connections and does not answer")
     else:

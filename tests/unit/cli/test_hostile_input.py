@@ -41,7 +41,7 @@ def test_wait_without_a_bound_is_refused(seconds: float) -> None:
 
 @pytest.mark.parametrize("name", ["", "../main/app", "a/b", ".hidden", "a\0b", "x" * 65])
 def test_secret_stays_in_its_directory(name: str) -> None:
-    with pytest.raises(UsageError, match="not a secret's name"):
+    with pytest.raises(UsageError, match="not a valid secret name"):
         Lab(topology()).secret(name)
 
 

@@ -121,7 +121,9 @@ def test_down_says_what_is_lost_and_what_stays(paths: LabPaths) -> None:
     message = lab_commands._data_loss_warning(paths.lab, purge=False)
     assert "2 snapshots that the workshop made" in message
     assert message.endswith("Your own snapshots stay: mine.")
-    assert lab_commands._data_loss_warning(paths.lab, purge=True).endswith("Your own snapshots too: mine.")
+    assert lab_commands._data_loss_warning(paths.lab, purge=True).endswith(
+        "Your own snapshots will be deleted too: mine."
+    )
 
 
 def test_down_asks_on_a_terminal_and_a_no_changes_nothing(paths: LabPaths) -> None:
@@ -210,7 +212,7 @@ def test_image_build_progress_uses_plain_step_names() -> None:
     log = "I: automatically chosen format: directory\nI: downloading packages with apt...\n"
     assert _work_on_image(log) == "downloading Debian"
     assert _work_on_image(f"{log}I: extracting archives...\n") == "downloading Debian"
-    assert _work_on_image("I: chroot architecture amd64 is equal to the host's architecture\n") == "beginning"
+    assert _work_on_image("I: chroot architecture amd64 is equal to the host's architecture\n") == "preparing"
 
 
 def test_chapters_that_leave_the_lab_unchanged_are_recognized() -> None:

@@ -242,7 +242,7 @@ def test_challenge_reminder_is_dropped_after_the_lab_was_restored(lab: Lab) -> N
 
 def test_hint_status_and_give_up_need_a_running_challenge(lab: Lab) -> None:
     for command in (engine.hint, engine.status, engine.give_up):
-        with pytest.raises(LabError, match="No challenge is in this"):
+        with pytest.raises(LabError, match="No challenge is in progress"):
             command(lab)
 
 

@@ -108,5 +108,5 @@ def test_points_are_kept_in_the_labs_logbook() -> None:
 @pytest.mark.usefixtures("state")
 def test_lab_without_a_shift_has_no_score() -> None:
     assert last(LabPaths("test-score")) is None
-    with pytest.raises(LabError, match=r"^No shift is under way\. .*workshop shift"):
+    with pytest.raises(LabError, match=r"^No shift is in progress\. .*workshop shift"):
         read(LabPaths("test-score"))

@@ -86,7 +86,7 @@ def test_standby_cluster_has_a_leader_that_accepts_no_writes(member: Member, is_
             Cluster("17-main", (LEADER, replace(REPLICA, timeline=None))),
             "pg-1 leader running TL 3, pg-2 replica streaming TL ?",
         ),
-        (Cluster("17-main", paused=True), "no member (paused; end it: patronictl resume 17-main)"),
+        (Cluster("17-main", paused=True), "no member (paused; to resume: patronictl resume 17-main)"),
     ],
 )
 def test_cluster_is_described_in_one_line(cluster: Cluster, text: str) -> None:

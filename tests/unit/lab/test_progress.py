@@ -280,7 +280,7 @@ def test_progress_command_prints_text_and_json(paths: LabPaths, capsys: pytest.C
     for line in LINES:
         progress.write(paths, line)
     text = said()
-    assert "Right predictions: 1 of 1 (100 %). For durations: 1 of 1." in text
+    assert "Right predictions: 1 of 1 (100 %). Predicted durations that were right: 1 of 1." in text
     assert "32 s" in text and "two-leaders" in text and "4 min 00 s" in text
     document = json.loads(said("--json"))
     assert document["calibration"]["right"] == 1 and document["outages"][0]["seconds"] == 31.5

@@ -106,7 +106,7 @@ def test_damaged_address_is_reported_with_its_line(tmp_path: Path) -> None:
         ('pg-2: {address: "{{ network }}.202', 'pg-2: {address: "{{ network }}.101', "pg-2 has the address of e1"),
         ('pg-2: {address: "{{ network }}.202', 'pg-2: {address: "{{ network }}.250', "address of client_host"),
         ('pg-2: {address: "{{ network }}.202"}', "pg-2: 202", "'pg-2' must be a mapping, not int"),
-        ("pg-2: {address", "postgresql-2: {address", "'postgresql-2' is not a node's name"),
+        ("pg-2: {address", "postgresql-2: {address", "'postgresql-2' is not a valid node name"),
     ],
 )
 def test_inventory_that_no_lab_could_be_built_from_is_reported_with_its_line(

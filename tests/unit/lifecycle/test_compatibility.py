@@ -50,6 +50,6 @@ def test_without_its_image_a_snapshot_needs_one_with_the_same_packages(
 ) -> None:
     snapshot = new_snapshot(lab, "mine", "named", NOTHING_EXPECTED)
     shutil.rmtree(state / "images" / OLD)
-    assert "other versions of the packages" in str(why_unusable(lab, snapshot))
+    assert "other package versions" in str(why_unusable(lab, snapshot))
     monkeypatch.setattr(compatibility, "packages_of", lambda image: snapshot.packages)
     assert image_for(lab, snapshot) == NEW

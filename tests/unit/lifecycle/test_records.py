@@ -72,7 +72,7 @@ def test_valid_snapshot_name_is_accepted(name: str) -> None:
     "name", ["", "07", "7up", "Mine", "a b", "../x", "x" * 41, "auto-1", "after-03", "fresh", "é", "a/b"]
 )
 def test_bad_name_is_refused(name: str) -> None:
-    with pytest.raises(UsageError, match=r"can't be a snapshot's name|are reserved"):
+    with pytest.raises(UsageError, match=r"not a valid snapshot name|are reserved"):
         checked_name(name, [])
 
 

@@ -43,7 +43,7 @@ def test_no_snapshot_name_is_printed_before_one_is_taken(paths: LabPaths, capsys
 
 
 def test_a_chapter_that_starts_anywhere_says_that_the_lab_stays() -> None:
-    assert "stays as it is" in RestoreResult(None, None, 0.0, {}).describe()
+    assert "was not changed" in RestoreResult(None, None, 0.0, {}).describe()
 
 
 def test_snapshot_list_of_an_absent_lab_suggests_how_to_build_it() -> None:

@@ -70,7 +70,7 @@ def test_comparison_has_one_row_per_recording_and_no_empty_column() -> None:
         "recording",
         "no commit for",
         "waiting for the leader key",
-        "then promotion",
+        "promotion time",
         "leader",
         "timeline",
     ]

@@ -269,7 +269,7 @@ def test_phases_stand_above_the_prediction(outage: Outage) -> None:
     assert rows == ["detect", "elect", "promote", "reconnect", "simulated"]
     lines = [shape["x0"] for shape in layout["shapes"] if shape["type"] == "line"]
     assert lines == [22, 41, pytest.approx(32.14, abs=0.01)]
-    assert layout["meta"].startswith("Where the 32.2 s went"), "the same number as in the other chart"
+    assert layout["meta"].startswith("Phases of the outage (32.2 s)"), "the same number as in the other chart"
     assert "the leader key expires after its ttl" in layout["meta"]
 
 

@@ -39,7 +39,7 @@ def test_old_leader_without_patroni_breaks_the_second_invariant() -> None:
 
 def test_commits_that_were_not_counted_are_not_judged() -> None:
     text = str(report(acknowledged("pg-1", 1.0), [], None))
-    assert "nothing that was acknowledged is lost" not in text
+    assert "no acknowledged commit is lost" not in text
     assert "the commits were not counted" in text
     assert "counted" not in str(report([], [], None))
 

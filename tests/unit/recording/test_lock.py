@@ -21,7 +21,7 @@ def test_lab_change_waits_for_the_recording_to_end(tmp_path: Path, capsys: pytes
     lock.close()
     mover.join(30)
     assert watch.change() == LabChange("goto", done=True)
-    assert capsys.readouterr().err.count("under way") == 1
+    assert capsys.readouterr().err.count("in progress") == 1
 
 
 def test_finished_recording_detects_a_later_lab_change(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -169,7 +169,7 @@ def test_invariants_hold_without_lost_commits() -> None:
     assert result.holds
     assert str(result).splitlines() == [
         "What must hold",
-        "  ✓ nothing that was acknowledged is lost: 0 of 10 commits",
+        "  ✓ no acknowledged commit is lost (0 lost of 10)",
         "  ✓ only one node at a time acknowledges commits",
     ]
 
@@ -185,7 +185,7 @@ def test_report_separates_broken_invariants_from_observations() -> None:
     accounts = [replace(TWO_LOST, lost_were_read=1), replace(NO_LOSS, cancelled_absent=3)]
     assert str(report(attempts, accounts, None)).splitlines() == [
         "What must hold",
-        "  ✗ nothing that was acknowledged is lost: 2 of 20 commits",
+        "  ✗ no acknowledged commit is lost (2 lost of 20)",
         "  ✗ only one node at a time acknowledges commits: two did for 1.0 s",
         "Other observations",
         "  · 1 of the lost rows had already been read by a client",
@@ -195,4 +195,4 @@ def test_report_separates_broken_invariants_from_observations() -> None:
 
 def test_report_warns_when_the_commits_were_not_counted() -> None:
     result = report(attempts_on("pg-1", 1), [], None)
-    assert str(result).endswith("· the commits were not counted, so nobody knows whether one is lost")
+    assert str(result).endswith("· the commits were not counted, so it is unknown whether any were lost")

@@ -114,7 +114,7 @@ def test_outage_without_an_end_or_a_key_change_has_no_phases() -> None:
 @pytest.mark.parametrize(
     ("outage", "sentence"),
     [
-        (UNDISTURBED, "Clients noticed nothing: writes went on."),
+        (UNDISTURBED, "Clients noticed nothing: writes continued."),
         (ONGOING, "Writes had not resumed after 40.0 s."),
         (RESTART, "pg-1 remained the leader; clients waited 4.0 s."),
         (replace(RESTART, old_leader=None, new_leader=None), "the leader remained the leader; clients waited 4.0 s."),

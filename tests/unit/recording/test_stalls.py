@@ -92,7 +92,8 @@ def test_suspended_recording_gives_only_bounds_for_the_outage() -> None:
     assert outage.phases == ()
     assert outage.sentence() == (
         "pg-2 (timeline 4) took over from pg-1; clients waited at least 3.6 s, at most 93.6 s. "
-        "The client itself did not run for 90.0 s, and measured nothing in that time. The outcome was as predicted."
+        "The test client itself was stalled for 90.0 s, and measured nothing in that time. The outcome was as "
+        "predicted."
     )
     headline = final_headline(chart_data_of(recording.records), outage)
     assert "Writes stopped for at least 3.6 s, at most 93.6 s." in headline.findings

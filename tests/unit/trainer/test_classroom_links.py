@@ -180,7 +180,7 @@ def test_down_closes_the_links_on_the_machines_even_without_the_gateway(machines
 )
 def test_a_machine_cannot_put_its_own_text_into_the_gateways_playbook(machines: Machines, answer: str) -> None:
     machines.answers = {("open_link.yml", "ada"): HostResult(True, True, text=answer)}
-    assert "workshop: ada: it did not answer with" in machines.run("links", *FIRST, status=1)
+    assert "workshop: ada: it did not return an Ed25519" in machines.run("links", *FIRST, status=1)
     assert [tunnel["label"] for tunnel in machines.tunnels()] == ["host-2"]
 
 
@@ -208,14 +208,14 @@ def test_invalid_domain_is_refused(machines: Machines, domain: str | None) -> No
 
 def test_two_machines_cannot_share_a_host_name(tmp_path: Path) -> None:
     twin = TraineeHost("host-2", "Eve", "en", "192.0.2.13", None, 22)
-    with pytest.raises(UsageError, match="Host_2 would have no host name of its own"):
+    with pytest.raises(UsageError, match="Host_2 does not give a valid, unique host name"):
         choose_links(Classroom(tmp_path / "class.yml", (BOB, twin)), "example.org", 2, None, now=1)
 
 
 def test_links_are_revoked_and_replaced_although_their_file_is_damaged(machines: Machines) -> None:
     urls = machines.links(*FIRST)
     links_file(machines.classroom).write_text("{")
-    assert "set aside" in machines.run("revoke", "ada")
+    assert "has been renamed" in machines.run("revoke", "ada")
     assert machines.played[0][2]["labels"] == ["ada"]
     assert machines.links(*FIRST)["ada"] != urls["ada"]
 

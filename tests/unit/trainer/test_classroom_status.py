@@ -32,10 +32,10 @@ def test_host_status_parses_status_and_progress() -> None:
     [
         (answer(exited=NO_COURSE), True, "class setup ada"),
         (answer('{"error": "The lab is busy."}', exited=1), True, "The lab is busy."),
-        (answer("{}"), True, "can't be asked"),
-        (answer('["status"]'), True, "can't be asked"),
-        (answer('{"status": {}, "progress": {"seconds": NaN}}'), True, "can't be asked"),
-        (answer("[" * 100_000), True, "can't be asked"),
+        (answer("{}"), True, "can't be queried"),
+        (answer('["status"]'), True, "can't be queried"),
+        (answer('{"status": {}, "progress": {"seconds": NaN}}'), True, "can't be queried"),
+        (answer("[" * 100_000), True, "can't be queried"),
         (answer("", "Segmentation fault", exited=139), True, "Segmentation fault"),
         (CommandTimedOut(Result(command="x"), 15), True, "did not answer within 15 s"),
         (SSHException("No existing session"), False, "accepts connections and does not answer"),
@@ -67,7 +67,7 @@ def test_endless_status_output_is_truncated() -> None:
     with pytest.raises(Failure) as error:
         Context().run("yes", hide=True, in_stream=False, watchers=[Limit()], timeout=60)
     status = host_status(ADA, error.value)
-    assert status.reachable and "(its answer has no end)" in status.problem
+    assert status.reachable and "(its answer is too long)" in status.problem
 
 
 def test_a_line_of_known_hosts_that_cannot_be_read_hides_no_other(

@@ -105,7 +105,7 @@ def test_new_run_in_the_same_directory_discards_earlier_results(tmp_path: Path) 
 
 
 def test_two_processes_never_share_a_run(tmp_path: Path) -> None:
-    with held(tmp_path), pytest.raises(BusyError, match="still under way"), held(tmp_path):
+    with held(tmp_path), pytest.raises(BusyError, match="still in progress"), held(tmp_path):
         pass
     with held(tmp_path):
         pass

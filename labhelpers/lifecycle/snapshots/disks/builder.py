@@ -89,7 +89,8 @@ def build(order: Order) -> dict[str, Any]:
 def _checked_layers(order: Order) -> list[Path]:
     if not all(map(ID.fullmatch, order["layers"])) or not are_secrets(order["secrets"]):
         message = tr(
-            "The record of {name!r} is damaged: it contains unexpected names or secrets. Nothing was changed.",
+            "The metadata of the snapshot {name!r} is damaged: it contains unexpected names or secrets. Nothing was "
+            "changed.",
             name=order["name"],
         )
         raise DiskError(message)

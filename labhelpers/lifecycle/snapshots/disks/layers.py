@@ -107,4 +107,4 @@ def keep_together(layer: Path, upper: Path) -> None:
     result = subprocess.run(copy, cwd=layer, input=members, capture_output=True, check=False)
     if result.returncode:
         reason = result.stderr.decode(errors="replace").strip().splitlines()[0]
-        raise DiskError(tr("Files with several names could not be copied ({reason}).", reason=reason))
+        raise DiskError(tr("Files with hard links could not be copied ({reason}).", reason=reason))
