@@ -22,7 +22,7 @@ dependencies:
   - ipykernel>=7.4
   - ipywidgets>=8.1
   - jinja2
-  - jupyterlab>=4.6
+  - jupyterlab>=4.6,<4.8
   - jupytext>=1.17
   - lazy-loader
   - nbclient

@@ -41,7 +41,9 @@ def copy_project(module_paths: Sequence[str]) -> None:
     """Replace the previous copy, so that no result of an earlier run is reused."""
     shutil.rmtree(COPY, ignore_errors=True)
     for directory in ("labhelpers", "tests"):
-        shutil.copytree(ROOT / directory, COPY / directory, ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(
+            ROOT / directory, COPY / directory, ignore=shutil.ignore_patterns("__pycache__", "node_modules")
+        )
     shutil.copy(ROOT / "pyproject.toml", COPY)
     for path in module_paths:
         source = (ROOT / path).read_text(encoding="utf-8")

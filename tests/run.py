@@ -50,7 +50,7 @@ PARTS_WITH_LAB = (
     "smoke",
 )
 """Folders of ``tests/``, the longest first, so that the parts end at about the same time."""
-PARTS_WITHOUT_LAB = ("simulation", "fuzz", "processes", "unit", "static")
+PARTS_WITHOUT_LAB = ("extension", "simulation", "fuzz", "processes", "unit", "static")
 NOTEBOOK_TOOLS = ("papermill", "nbval")
 READER_PACE = "reader_pace"
 """The longest part: it takes about eight hours, most of them waiting."""
@@ -62,6 +62,7 @@ RELEASE_PARTS = (
     "production",
     "lab",
     "smoke",
+    "extension",
     "simulation",
     "fuzz",
     "processes",
@@ -109,6 +110,8 @@ def plan(parts: Sequence[str], everything: bool, language: str | None, shard: st
             jobs.append(Job(part, (f"tests/{part}", "-v", "-rP", *chapters), needs_lab=True))
         elif part == "runbooks":  # its output has the measured downtimes
             jobs.append(Job(part, (f"tests/{part}", "-v", "-rP"), needs_lab=True))
+        elif part == "extension":  # the tests of a module are the steps of one session
+            jobs.append(Job(part, (f"tests/{part}", "-v", *selection)))
         elif part in PARTS_WITH_LAB:
             jobs.append(Job(part, (f"tests/{part}", "-v", *selection), needs_lab=True))
         else:

@@ -43,6 +43,7 @@ jobs:
           - lab
           - live
           - browser
+          - extension
           - wrong_states
           - production
           - trials
@@ -76,7 +77,7 @@ jobs:
           # Every part except reader_pace, which would exceed this job's time limit and has the next job.
           arguments: >-
             papermill nbval tour wrong_states live trials runbooks fresh_machine lab image browser production smoke
-            simulation fuzz processes unit static fast --all
+            extension simulation fuzz processes unit static fast --all
           seed: ${{ github.run_number }}
 
   reader-pace:

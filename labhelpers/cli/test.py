@@ -20,9 +20,9 @@ from labhelpers.lab.edition import EDITION_VARIABLE, Edition
         "lab. `fast` needs neither root nor a lab. `nbval` and `papermill` execute every notebook."
     ),
     tr(
-        "The other parts are folders of tests/. static, unit, processes, simulation and fuzz need no lab; "
-        "smoke, lab, live, browser, wrong_states, trials, runbooks, production, image, fresh_machine and tour do. "
-        "A PART may also be a file. reader_pace executes the chapters with a reader's pauses."
+        "The other parts are folders of tests/. static, unit, processes, simulation, extension and fuzz need no "
+        "lab; smoke, lab, live, browser, wrong_states, trials, runbooks, production, image, fresh_machine and tour "
+        "do. A PART may also be a file. reader_pace executes the chapters with a reader's pauses."
     ),
     tr("A run removes only the labs that it created. The exit status is 0 only if a test passed and none failed."),
     examples={

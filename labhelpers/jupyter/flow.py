@@ -18,6 +18,7 @@ Action = Literal["run", "continue", "solve", "skip"]
 REQUEST_MIME = "application/vnd.patroni-workshop.request+json"
 
 TEXTS = {
+    "pluginFailed": LazyText("Part of the course's interface failed to load. Notebooks still run. Reload the page."),
     "run": LazyText("Run"),
     "runHint": LazyText("or Shift+Enter in the cell"),
     "skip": LazyText("Skip"),

@@ -6,7 +6,11 @@ import { Flow } from "./flow.js";
 import { FlowView } from "./flow_view.js";
 import { buttonLabel, hasTag, isAutomatic, isQuestion, isStep } from "./steps.js";
 
-/** Resolve once a widget is on the screen. A chapter in a background tab must not start. */
+/**
+ * Resolve once a widget is on the screen. A chapter in a background tab must not start.
+ * @param {Widget} widget
+ * @returns {Promise<void>}
+ */
 function shown(widget) {
   return new Promise(resolve => {
     const observer = new ResizeObserver(() => {
@@ -18,6 +22,10 @@ function shown(widget) {
   });
 }
 
+/**
+ * @param {ImportShared} importShared
+ * @returns {Promise<AppPlugin>}
+ */
 export async function createPlugin(importShared) {
   const { Dialog, showDialog } = await importShared("@jupyterlab/apputils");
   const { CodeCell } = await importShared("@jupyterlab/cells");
@@ -25,6 +33,12 @@ export async function createPlugin(importShared) {
   const { INotebookCellExecutor, NotebookActions, runCell } = await importShared("@jupyterlab/notebook");
   const { Widget } = await importShared("@lumino/widgets");
 
+  /**
+   * @param {string} title
+   * @param {string} body
+   * @param {string} cancel
+   * @param {string} accept
+   */
   async function confirm(title, body, cancel, accept) {
     const buttons = [Dialog.cancelButton({ label: cancel }), Dialog.warnButton({ label: accept })];
     return (await showDialog({ title, body, buttons, defaultButton: 0 })).button.accept;
@@ -35,10 +49,17 @@ export async function createPlugin(importShared) {
     #texts;
     #flow;
     #view;
-    /** The cells that one command of JupyterLab is handing over, one by one but without a pause. */
+    /**
+     * The cells that one command of JupyterLab is handing over, one by one but without a pause.
+     * @type {{requests: RunOptions[], index: number, result: Promise<boolean>} | null}
+     */
     #command = null;
     #queued = new Set();
 
+    /**
+     * @param {NotebookPanel} panel
+     * @param {Texts} texts
+     */
     constructor(panel, texts) {
       const notebook = panel.content;
       this.#panel = panel;
@@ -57,7 +78,10 @@ export async function createPlugin(importShared) {
       });
     }
 
-    /** Take over a cell that JupyterLab wants to run. */
+    /**
+     * Take over a cell that JupyterLab wants to run.
+     * @param {RunOptions} options
+     */
     runCell(options) {
       this.#command ??= {
         requests: [],
@@ -73,8 +97,9 @@ export async function createPlugin(importShared) {
       return options.cell.model.type === "code" ? this.#command.result : runCell(options);
     }
 
+    /** @param {RunOptions} options */
     async #runOne(options) {
-      const { cell } = options;
+      const cell = /** @type {CodeCell} */ (options.cell);
       const flow = this.#flow;
       const hasButton = cell === flow.failed || (buttonLabel(cell) && !flow.steps.isFinished(cell));
       const offersPreparation = cell.node.querySelector(".workshop-prepare"); // preparation.js runs it again
@@ -95,7 +120,10 @@ export async function createPlugin(importShared) {
       }
     }
 
-    /** Ask before a cell skips steps, and return whether to run it. */
+    /**
+     * Ask before a cell skips steps, and return whether to run it.
+     * @param {Cell} cell
+     */
     async #reach(cell) {
       const { steps } = this.#flow;
       const step = isStep(cell) ? cell : steps.taskOf(cell);
@@ -107,6 +135,7 @@ export async function createPlugin(importShared) {
       return isAccepted;
     }
 
+    /** @param {RunOptions} options */
     async #run(options) {
       const { cell } = options;
       if (isStep(cell) || this.#flow.steps.taskOf(cell)) return this.#flow.run(cell);
@@ -116,6 +145,7 @@ export async function createPlugin(importShared) {
       });
     }
 
+    /** @param {RunOptions[]} requests */
     async #runMany(requests) {
       const flow = this.#flow;
       const cells = requests.map(({ cell }) => cell);
@@ -178,10 +208,12 @@ export async function createPlugin(importShared) {
     }
   }
 
+  /** @param {App} app */
   function activate(app) {
     const texts = JSON.parse(PageConfig.getOption("workshopTexts"));
     const chapters = new WeakMap();
 
+    /** @param {NotebookPanel} panel */
     async function adopt(panel) {
       await panel.context.ready;
       const { model } = panel;
@@ -192,8 +224,11 @@ export async function createPlugin(importShared) {
     }
 
     // The notebook tracker requires this plugin, so this plugin cannot require the tracker.
-    app.docRegistry.addWidgetExtension("Notebook", { createNew: panel => void adopt(panel) });
+    /** @type {(panel: NotebookPanel) => undefined} */
+    const createNew = panel => void adopt(panel);
+    app.docRegistry.addWidgetExtension("Notebook", { createNew });
     return {
+      /** @param {RunOptions} options */
       runCell(options) {
         const { panel, chapter } = chapters.get(options.notebook) ?? {};
         return panel?.content.widgets.includes(options.cell) ? chapter.runCell(options) : runCell(options);

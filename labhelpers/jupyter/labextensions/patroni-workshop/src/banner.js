@@ -1,6 +1,12 @@
 // A line above a notebook that stays in sight while the notebook scrolls.
 
-/** Return a function that shows a text and a control above a notebook, or hides them if there is no text. */
+/**
+ * Return a function that shows a text and a control above a notebook, or hides them if there is no text.
+ * @param {ImportShared} importShared
+ * @param {string} className
+ * @param {(panel: NotebookPanel) => HTMLElement} createControl
+ * @returns {Promise<(panel: NotebookPanel, text: string) => HTMLElement>}
+ */
 export async function createBanner(importShared, className, createControl) {
   const { Widget } = await importShared("@lumino/widgets");
   const banners = new WeakMap();

@@ -15,16 +15,32 @@ export class Flow extends EventTarget {
   #isKernelReady = false;
   #hasStartPassed = false;
   steps;
-  /** The `cell` that runs or waits for the kernel, and `since` when. */
+  /**
+   * The `cell` that runs or waits for the kernel, and `since` when.
+   * @type {{cell: Cell, since: number} | null}
+   */
   running = null;
-  /** The task or prediction whose card waits for the trainee. */
+  /**
+   * The task or prediction whose card waits for the trainee.
+   * @type {Cell | null}
+   */
   open = null;
-  /** The step that has failed. It does not run again by itself. */
+  /**
+   * The step that has failed. It does not run again by itself.
+   * @type {Cell | null}
+   */
   failed = null;
-  /** The step at which the chapter was resumed in a new kernel. */
+  /**
+   * The step at which the chapter was resumed in a new kernel.
+   * @type {Cell | null}
+   */
   resumedAt = null;
 
-  /** `executeCell` is JupyterLab's `CodeCell.execute`. */
+  /**
+   * `executeCell` is JupyterLab's `CodeCell.execute`.
+   * @param {NotebookPanel} panel
+   * @param {typeof import("@jupyterlab/cells").CodeCell.execute} executeCell
+   */
   constructor(panel, executeCell) {
     super();
     this.#panel = panel;
@@ -41,12 +57,16 @@ export class Flow extends EventTarget {
     session.statusChanged.connect((_, status) => status.endsWith("restarting") && this.#onKernelLost(), this.#panel);
   }
 
-  /** Run a job after the earlier ones, and then the automatic cells that are due. Return the job's result. */
+  /**
+   * Run a job after the earlier ones, and then the automatic cells that are due. Return the job's result.
+   * @param {() => boolean | void | Promise<boolean | void>} job
+   * @returns {Promise<boolean>}
+   */
   enqueue(job = () => true) {
     const result = this.#queue.then(async () => {
       if (this.#panel.isDisposed) return false;
       if (!this.#isKernelReady) await this.#prepareKernel();
-      return job();
+      return Boolean(await job());
     });
     this.#queue = result
       .then(() => this.#advance())
@@ -59,13 +79,21 @@ export class Flow extends EventTarget {
     return result;
   }
 
-  /** Do what the trainee chose at the step where the notebook has stopped. A second click has no effect. */
+  /**
+   * Do what the trainee chose at the step where the notebook has stopped. A second click has no effect.
+   * @param {Cell} cell
+   * @param {Ending["action"]} action
+   * @param {number} [answer]
+   */
   request(cell, action, answer) {
     const isDue = () => cell === this.steps.current || cell === this.failed;
     return this.enqueue(() => isDue() && (action === "run" ? this.run(cell) : this.#end(cell, { action, answer })));
   }
 
-  /** Run a step that the trainee has just skipped, and the automatic cells below it again. */
+  /**
+   * Run a step that the trainee has just skipped, and the automatic cells below it again.
+   * @param {Cell} cell
+   */
   runSkipped(cell) {
     void this.enqueue(() => {
       const { all, finished } = this.steps;
@@ -75,7 +103,10 @@ export class Flow extends EventTarget {
     });
   }
 
-  /** Within a job, run a step or a solution. Return whether the notebook can go on. */
+  /**
+   * Within a job, run a step or a solution. Return whether the notebook can go on.
+   * @param {Cell} cell
+   */
   async run(cell) {
     if (!isStep(cell)) return this.#end(this.steps.taskOf(cell), { action: "solve" });
     const isFirst = cell === this.steps.all[0];
@@ -93,14 +124,21 @@ export class Flow extends EventTarget {
     return canGoOn;
   }
 
-  /** Within a job, close a prediction without asking it. */
+  /**
+   * Within a job, close a prediction without asking it.
+   * @param {Cell} cell
+   * @param {Ending} ending
+   */
   async settle(cell, ending = { action: "skip" }) {
     await this.#execute(cell, ending);
     this.steps.finish(cell, ending);
     return true;
   }
 
-  /** Within a job, skip the steps above a cell, except those that set up the kernel. */
+  /**
+   * Within a job, skip the steps above a cell, except those that set up the kernel.
+   * @param {Cell} cell
+   */
   async skipTo(cell) {
     for (const step of this.steps.unfinishedAbove(cell)) {
       if (hasTag(step, "predict")) await this.settle(step);
@@ -110,7 +148,10 @@ export class Flow extends EventTarget {
     this.failed = null;
   }
 
-  /** Forget that these steps were run. */
+  /**
+   * Forget that these steps were run.
+   * @param {Cell[]} cells
+   */
   reopen(cells) {
     this.steps.reopen(cells);
     this.#hasStartPassed = false;
@@ -118,6 +159,10 @@ export class Flow extends EventTarget {
     this.failed = this.resumedAt = null;
   }
 
+  /**
+   * @param {Cell} cell
+   * @param {Ending} ending
+   */
   async #end(cell, ending) {
     const solution = this.steps.solutionOf(cell);
     if (solution) {
@@ -153,16 +198,22 @@ export class Flow extends EventTarget {
     if (context.model.dirty && context.canSave) void context.save();
   }
 
+  /**
+   * @param {Cell} cell
+   * @param {object} request
+   * @returns {Promise<{status: string, ename?: string}>}
+   */
   async #execute(cell, request) {
     if (this.#panel.sessionContext.hasNoKernel) throw new Error("Canceled: the notebook has no kernel");
     if (cell === this.failed) this.failed = null;
     this.#setRunning(cell);
     const workshop = { finished: this.steps.finished, finishes: {}, ...request };
-    const reply = await this.#executeCell(cell, this.#panel.sessionContext, { workshop });
+    const reply = await this.#executeCell(/** @type {CodeCell} */ (cell), this.#panel.sessionContext, { workshop });
     this.running = null;
-    return reply?.content ?? { status: "ok" }; // an empty cell has no reply
+    return reply ? reply.content : { status: "ok" }; // an empty cell has no reply
   }
 
+  /** @param {Cell} cell */
   #setRunning(cell) {
     this.running = cell ? { cell, since: Date.now() } : null;
     this.dispatchEvent(new Event("changed"));
@@ -191,17 +242,22 @@ export class Flow extends EventTarget {
     this.#isKernelReady = true;
   }
 
-  /** Return the steps that the kernel has seen finish, once it is idle; undefined if it is new. */
+  /**
+   * Return the steps that the kernel has seen finish, once it is idle; undefined if it is new.
+   * @returns {Promise<Record<string, Ending> | undefined>}
+   */
   async #askKernel() {
     const session = this.#panel.sessionContext;
     await session.ready;
     if (session.hasNoKernel) await session.startKernel();
     const request = { code: "", silent: true, user_expressions: { steps: KERNEL_STEPS } };
+    /** @type {{content: any}} JupyterLab's types have the status "abort", and ipykernel sends "aborted". */
     const { content } = await session.session.kernel.requestExecute(request).done;
     // A cell that fails aborts the requests that wait behind it.
     return content.status === "aborted" ? this.#askKernel() : content.user_expressions.steps.data["application/json"];
   }
 
+  /** @returns {void} */
   #onKernelLost() {
     if (this.#panel.isDisposed) return;
     this.#isKernelReady = false;
@@ -211,6 +267,7 @@ export class Flow extends EventTarget {
     this.#setRunning(null);
   }
 
+  /** @param {{content: any, parent_header: {session?: string}}} message */
   #onMessage({ content, parent_header: cause }) {
     const request = content.data?.[REQUEST_MIME];
     if (!request) return;

@@ -2,36 +2,62 @@
 
 import { buttonLabel, hasTag, isAutomatic, isOwn, isQuestion, isStep, needsTrainee } from "./steps.js";
 
+/** @typedef {{text: string, style?: string, onClick?: () => void, title?: string, disabled?: boolean}} Item */
+
 const READING_LINE = 0.4; // of the notebook's height
 const MARGIN_PIXELS = 40;
 
-/** The introduction is read while the lab is being prepared, and a case study is optional. */
+/**
+ * The introduction is read while the lab is being prepared, and a case study is optional.
+ * @param {Cell} step
+ */
 const concealsRest = step => !hasTag(step, "setup") && !step.model.sharedModel.source.includes("%case_study");
 
+/**
+ * @param {string} tag
+ * @param {string} className
+ * @param {...(Node | string)} children
+ */
 function element(tag, className, ...children) {
   const node = Object.assign(document.createElement(tag), { className });
   node.append(...children);
   return node;
 }
 
-/** Draw an item of a row: a button if it has `onClick`, otherwise a text. */
+/**
+ * Draw an item of a row: a button if it has `onClick`, otherwise a text.
+ * @param {Item} item
+ */
 function drawItem({ text, style = "", onClick, ...properties }) {
   const node = element(onClick ? "button" : "span", style, text);
   return Object.assign(node, { onclick: onClick }, properties);
 }
+
+/** @param {Cell} cell */
+const outputOf = cell => /** @type {CodeCell} */ (cell).outputArea.node;
 
 export class FlowView {
   #notebook;
   #flow;
   #texts;
   #startAgain;
+  /** @type {WeakMap<Cell, {key: string, nodes: HTMLElement[]}>} */
   #controls = new WeakMap();
   /** The steps above this index hide nothing, because the trainee has asked for what is below them. */
   #revealedIndex = 0;
-  /** The step that the trainee has just run. The selection moves on once something is shown below it. */
+  /**
+   * The step that the trainee has just run. The selection moves on once something is shown below it.
+   * @type {Cell | null}
+   */
   #lastRun = null;
   showsAll = false;
 
+  /**
+   * @param {Notebook} notebook
+   * @param {import("./flow.js").Flow} flow
+   * @param {Texts} texts
+   * @param {() => void} startAgain
+   */
   constructor(notebook, flow, texts, startAgain) {
     this.#notebook = notebook;
     this.#flow = flow;
@@ -39,7 +65,7 @@ export class FlowView {
     this.#startAgain = startAgain;
     notebook.addClass("workshop-chapter");
     flow.addEventListener("changed", () => this.draw());
-    flow.addEventListener("ended", event => this.#moveOn(event.detail));
+    flow.addEventListener("ended", event => this.#moveOn(/** @type {CustomEvent} */ (event).detail));
     const timer = setInterval(() => flow.running && this.#drawControls(flow.running.cell, this.#limit()), 1000);
     notebook.disposed.connect(() => clearInterval(timer));
     this.draw();
@@ -54,18 +80,26 @@ export class FlowView {
     return element("label", "workshop-switch", checkbox, this.#texts.showAll);
   }
 
+  /** @param {Cell} cell */
   isConcealed(cell) {
     return cell.hasClass("workshop-concealed");
   }
 
-  /** Show the chapter down to the first unfinished step from this index on. */
+  /**
+   * Show the chapter down to the first unfinished step from this index on.
+   * @param {number} index
+   */
   reveal(index) {
     this.#revealedIndex = index;
     this.draw();
   }
 
-  /** Return the index of the next cell that has something to read or to do, or the same index if there is none. */
+  /**
+   * Return the index of the next cell that has something to read or to do, or the same index if there is none.
+   * @param {number} index
+   */
   nextIndex(index) {
+    /** @param {Cell} cell */
     const isDue = cell => isStep(cell) && needsTrainee(cell) && !this.#flow.steps.isFinished(cell);
     const next = this.#notebook.widgets.findIndex(
       (cell, other) => other > index && !cell.isHidden && (this.showsAll || !isAutomatic(cell) || isDue(cell)),
@@ -99,7 +133,10 @@ export class FlowView {
     if (this.#lastRun && this.#flow.steps.isFinished(this.#lastRun)) this.#selectNext();
   }
 
-  /** Show the output of a cell that the trainee has run, and then select what follows it. */
+  /**
+   * Show the output of a cell that the trainee has run, and then select what follows it.
+   * @param {Cell} cell
+   */
   follow(cell) {
     if (cell.isDisposed) return;
     this.#lastRun = cell;
@@ -107,7 +144,7 @@ export class FlowView {
     requestAnimationFrame(() => {
       const frame = this.#notebook.outerNode.getBoundingClientRect();
       if (cell.node.getBoundingClientRect().top > frame.bottom) return; // the trainee has scrolled up meanwhile
-      const { top, bottom } = cell.outputArea.node.getBoundingClientRect();
+      const { top, bottom } = outputOf(cell).getBoundingClientRect();
       const distance = Math.min(bottom + MARGIN_PIXELS - frame.bottom, top - MARGIN_PIXELS - frame.top);
       if (distance > 0) this.#notebook.outerNode.scrollBy({ top: distance, behavior: "smooth" });
     });
@@ -123,6 +160,7 @@ export class FlowView {
     this.#lastRun = null;
   }
 
+  /** @param {number} index */
   #select(index) {
     const notebook = this.#notebook;
     notebook.activeCellIndex = index;
@@ -141,6 +179,10 @@ export class FlowView {
     return (step && [open, steps.current].includes(step) && steps.solutionOf(step)) || step;
   }
 
+  /**
+   * @param {Cell} cell
+   * @param {Cell} limit
+   */
   #drawControls(cell, limit) {
     const state = this.#stateOf(cell);
     cell.node.dataset.step = state;
@@ -156,6 +198,7 @@ export class FlowView {
     this.#controls.set(cell, { key, nodes });
   }
 
+  /** @param {Cell} cell */
   #stateOf(cell) {
     const { steps, running, failed, open } = this.#flow;
     if (cell === running?.cell) return "running";
@@ -167,6 +210,10 @@ export class FlowView {
     return isDue ? "due" : "later";
   }
 
+  /**
+   * @param {Cell} cell
+   * @param {string} state
+   */
   #stepRow(cell, state) {
     const flow = this.#flow;
     const texts = this.#texts;
@@ -198,6 +245,7 @@ export class FlowView {
     }
   }
 
+  /** @param {Cell} cell */
   #resumeRow(cell) {
     const { steps, resumedAt } = this.#flow;
     const startAgain = { text: this.#texts.startAgain, style: "workshop-link", onClick: this.#startAgain };
@@ -206,6 +254,7 @@ export class FlowView {
     return steps.current ? [this.#goToStepLink(), startAgain] : [startAgain];
   }
 
+  /** @param {string} state */
   #limitItems(state) {
     const texts = this.#texts;
     const { open } = this.#flow;
@@ -224,14 +273,17 @@ export class FlowView {
     return { text: this.#texts.goToStep, style: "workshop-link", onClick: () => this.goToCurrentStep() };
   }
 
-  /** After a click, select what follows, and make room for it. Nothing that is new leaves the view. */
+  /**
+   * After a click, select what follows, and make room for it. Nothing that is new leaves the view.
+   * @param {Cell} cell
+   */
   #moveOn(cell) {
     const notebook = this.#notebook;
     this.draw();
     if (notebook.mode === "edit") return; // the trainee is typing elsewhere by now
     this.#select(this.nextIndex(notebook.widgets.indexOf(cell)));
     const frame = notebook.outerNode.getBoundingClientRect();
-    const start = (isAutomatic(cell) ? cell.node : cell.outputArea.node).getBoundingClientRect().top;
+    const start = (isAutomatic(cell) ? cell.node : outputOf(cell)).getBoundingClientRect().top;
     const distance = start - frame.top - READING_LINE * frame.height;
     if (distance > 0 && distance < 2 * frame.height) notebook.outerNode.scrollBy({ top: distance, behavior: "smooth" });
   }

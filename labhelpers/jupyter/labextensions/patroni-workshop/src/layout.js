@@ -3,16 +3,25 @@
 const NOTEBOOK_HEIGHT = 0.64; // as in settings.py
 const PANEL_WIDTH = 0.42;
 
+/** @param {Widget} widget */
+const dockOf = widget => /** @type {DockPanel} */ (widget.parent);
+/** @param {Widget & {content?: Widget}} widget */
 const isTerminal = widget => widget.content?.hasClass("jp-Terminal");
+/** @param {Widget} widget */
 const isPanel = widget => widget.hasClass("jupyterlab-sidecar");
 
-/** Give a widget's pane this share of the split that contains it, if the split has two parts. */
+/**
+ * Give a widget's pane this share of the split that contains it, if the split has two parts.
+ * @param {Widget} widget
+ * @param {number} share
+ */
 function resize(widget, share) {
-  const dock = widget.parent;
+  const dock = dockOf(widget);
   const layout = dock.saveLayout();
+  /** @param {import("@lumino/widgets").DockLayout.AreaConfig} area */
   const visit = area => {
     if (area.type !== "split-area") return;
-    const index = area.children.findIndex(child => child.widgets?.includes(widget));
+    const index = area.children.findIndex(child => child.type === "tab-area" && child.widgets.includes(widget));
     if (index < 0) area.children.forEach(visit);
     else if (area.children.length === 2) area.sizes = index === 0 ? [share, 1 - share] : [1 - share, share];
   };
@@ -20,9 +29,12 @@ function resize(widget, share) {
   dock.restoreLayout(layout);
 }
 
-/** The settings open a notebook in the first pane, which is the terminal's once all notebooks have been closed. */
+/**
+ * The settings open a notebook in the first pane, which is the terminal's once all notebooks have been closed.
+ * @param {NotebookPanel} notebook
+ */
 function leaveTerminalPane(notebook) {
-  const dock = notebook.parent;
+  const dock = dockOf(notebook);
   const tabBar = [...(dock?.tabBars?.() ?? [])].find(bar => bar.titles.includes(notebook.title));
   const tabs = tabBar?.titles.map(title => title.owner).filter(widget => widget !== notebook) ?? [];
   if (tabs.length === 0 || !tabs.every(isTerminal)) return;
@@ -31,9 +43,13 @@ function leaveTerminalPane(notebook) {
   dock.activateWidget(notebook);
 }
 
-/** Close the file list. The panel of a second chapter becomes a tab beside the first one, and not a third column. */
+/**
+ * Close the file list. The panel of a second chapter becomes a tab beside the first one, and not a third column.
+ * @param {Shell} shell
+ * @param {Widget} panel
+ */
 function placePanel(shell, panel) {
-  const dock = panel.parent;
+  const dock = dockOf(panel);
   const otherPanel = [...shell.widgets("main")].findLast(widget => widget !== panel && isPanel(widget));
   panel.title.closable = false; // it closes with its notebook, whose cell that opens it is hidden
   shell.collapseLeft();
@@ -45,12 +61,21 @@ function placePanel(shell, panel) {
   dock.selectWidget(panel);
 }
 
+/**
+ * @param {Shell} shell
+ * @param {string} path
+ */
 function panelsOf(shell, path) {
-  const owner = panel => panel.node.querySelector("[data-notebook]")?.dataset.notebook;
+  /** @param {Widget} panel */
+  const owner = panel => panel.node.querySelector("[data-notebook]")?.getAttribute("data-notebook");
   return [...shell.widgets("main")].filter(widget => isPanel(widget) && owner(widget)?.endsWith(path));
 }
 
-/** A panel gets its updates through its notebook's kernel, so it must not seem to outlive either. */
+/**
+ * A panel gets its updates through its notebook's kernel, so it must not seem to outlive either.
+ * @param {Shell} shell
+ * @param {NotebookPanel} notebook
+ */
 function tiePanel(shell, notebook) {
   const { path, sessionContext } = notebook.context;
   const markStale = () => {
@@ -63,10 +88,19 @@ function tiePanel(shell, notebook) {
   notebook.context.disposed.connect(() => panelsOf(shell, path).forEach(panel => panel.dispose()));
 }
 
+/**
+ * @param {ImportShared} importShared
+ * @returns {Promise<AppPlugin>}
+ */
 export async function createPlugin(importShared) {
   const { ILabShell } = await importShared("@jupyterlab/application");
   const { INotebookTracker } = await importShared("@jupyterlab/notebook");
 
+  /**
+   * @param {App} app
+   * @param {Shell} shell
+   * @param {NotebookTracker} notebooks
+   */
   function activate(app, shell, notebooks) {
     const placedPanels = new WeakSet();
     shell.layoutModified.connect(() => {
@@ -78,7 +112,7 @@ export async function createPlugin(importShared) {
     notebooks.widgetAdded.connect((_, notebook) => tiePanel(shell, notebook));
     notebooks.currentChanged.connect((_, notebook) => {
       if (!notebook || shell.mode !== "multiple-document") return;
-      for (const panel of panelsOf(shell, notebook.context.path)) panel.parent.selectWidget(panel);
+      for (const panel of panelsOf(shell, notebook.context.path)) dockOf(panel).selectWidget(panel);
     });
     notebooks.widgetAdded.connect(async (_, notebook) => {
       await notebook.context.ready;

@@ -11,9 +11,13 @@ import { METADATA_KEY, Steps, hasTag } from "./steps.js";
 const START_CLASS = "workshop-start-";
 const FIRST_PAGE = "00";
 
+/** @param {NotebookPanel} panel */
 const chapterOf = panel => panel.model?.getMetadata("workshop")?.chapter;
 
-/** Return how far the trainee is in a chapter, as a `Place` of learning_paths.py. */
+/**
+ * Return how far the trainee is in a chapter, as a `Place` of learning_paths.py.
+ * @param {NotebookPanel} panel
+ */
 function placeIn(panel) {
   const steps = new Steps(panel.content);
   const tasks = steps.all.filter(cell => hasTag(cell, "task"));
@@ -28,15 +32,24 @@ function placeIn(panel) {
   };
 }
 
+/**
+ * @param {ImportShared} importShared
+ * @returns {Promise<AppPlugin>}
+ */
 export async function createPlugin(importShared) {
   const { showErrorMessage } = await importShared("@jupyterlab/apputils");
   const { INotebookTracker } = await importShared("@jupyterlab/notebook");
   const request = await createClient(importShared, "bookmark");
   const showBanner = await createBanner(importShared, "workshop-bookmark", () => document.createElement("button"));
 
+  /**
+   * @param {App} app
+   * @param {NotebookTracker} notebooks
+   */
   function activate(app, notebooks) {
     const style = document.head.appendChild(document.createElement("style"));
 
+    /** @param {NotebookPanel} panel */
     async function showBookmark(panel) {
       if (!panel) return;
       await panel.context.ready;
@@ -50,13 +63,19 @@ export async function createPlugin(importShared) {
       });
     }
 
+    /**
+     * @param {Record<string, string>} parameters
+     * @param {object} [place]
+     */
     async function record(parameters, place) {
       await request("POST", parameters, place);
       await showBookmark(notebooks.currentWidget);
     }
 
+    /** @param {MouseEvent} event */
     async function onClick(event) {
-      const link = event.target.closest?.(`a[class^="${START_CLASS}"]`);
+      /** @type {HTMLAnchorElement} */
+      const link = /** @type {Element} */ (event.target).closest?.(`a[class^="${START_CLASS}"]`);
       if (!link || !event.isTrusted) return; // the click below is not trusted, and reaches JupyterLab
       event.preventDefault();
       event.stopPropagation();

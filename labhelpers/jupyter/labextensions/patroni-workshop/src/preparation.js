@@ -10,12 +10,19 @@ export const PREPARE = "patroni-workshop:prepare-lab";
 const BUTTON = "button.workshop-prepare";
 const POLL_MILLISECONDS = 500;
 
+/** @typedef {{kind: string, title: string, text: string, chapter: string, buttons: Texts}} Status */
+
+/**
+ * @param {ImportShared} importShared
+ * @returns {Promise<AppPlugin>}
+ */
 export async function createPlugin(importShared) {
   const { Dialog, Notification, showDialog, showErrorMessage } = await importShared("@jupyterlab/apputils");
   const { INotebookTracker, NotebookActions } = await importShared("@jupyterlab/notebook");
   const request = await createClient(importShared, "preparation");
   const showBanner = await createBanner(importShared, "workshop-preparation", () => document.createElement("progress"));
 
+  /** @param {Status} status */
   async function ask({ title, text, buttons: { cancel, keep, restore } }) {
     const buttons = [
       Dialog.cancelButton({ label: cancel }),
@@ -25,16 +32,28 @@ export async function createPlugin(importShared) {
     return (await showDialog({ title, body: text, buttons, defaultButton: 1 })).button;
   }
 
+  /** @param {Status} status */
   function announce({ kind, title, text }) {
     if (kind === "failed") void showErrorMessage(title, text);
     if (kind === "ready") Notification.success(text, { autoClose: 8000 });
   }
 
+  /**
+   * @param {App} app
+   * @param {NotebookTracker} notebooks
+   */
   function activate(app, notebooks) {
+    /**
+     * @param {string} method
+     * @param {object} [parameters]
+     */
     const send = (method, parameters) => request(method, { ...parameters, language: languageOf(notebooks.currentWidget) });
     let isFollowing = false;
 
-    /** Show a running preparation until it ends. */
+    /**
+     * Show a running preparation until it ends.
+     * @param {Status} status
+     */
     async function follow(status) {
       if (isFollowing || status.kind !== "running") return;
       isFollowing = true;
@@ -51,7 +70,10 @@ export async function createPlugin(importShared) {
       }
     }
 
-    /** Run the cells again that offer to prepare this chapter. They wait until the lab is ready. */
+    /**
+     * Run the cells again that offer to prepare this chapter. They wait until the lab is ready.
+     * @param {string} chapter
+     */
     function retryStart(chapter) {
       notebooks.forEach(({ content, sessionContext }) => {
         const cell = content.widgets.find(cell => cell.node.querySelector(`${BUTTON}[value="${chapter}"]`));
@@ -59,6 +81,10 @@ export async function createPlugin(importShared) {
       });
     }
 
+    /**
+     * @param {object} parameters
+     * @returns {Promise<boolean>}
+     */
     async function prepare(parameters) {
       const status = await send("POST", parameters);
       if (status.kind === "question") {
@@ -72,8 +98,10 @@ export async function createPlugin(importShared) {
       return true;
     }
 
+    /** @param {MouseEvent} event */
     async function onClick(event) {
-      const button = event.target.closest?.(BUTTON);
+      /** @type {HTMLButtonElement} */
+      const button = /** @type {Element} */ (event.target).closest?.(BUTTON);
       if (!button) return;
       button.disabled = true;
       try {

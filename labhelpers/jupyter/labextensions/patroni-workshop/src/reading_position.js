@@ -4,7 +4,10 @@
 
 const RETRY_MILLISECONDS = 250;
 
-/** Return the place of the first cell that begins in the view, or else of the cell that fills it. */
+/**
+ * Return the place of the first cell that begins in the view, or else of the cell that fills it.
+ * @param {Notebook} notebook
+ */
 function placeInView(notebook) {
   const frame = notebook.outerNode.getBoundingClientRect();
   const places = notebook.widgets
@@ -14,6 +17,10 @@ function placeInView(notebook) {
   return places.find(({ offset }) => offset >= 0) ?? places.at(-1);
 }
 
+/**
+ * @param {Notebook} notebook
+ * @param {{id: string, offset: number}} place
+ */
 function scrollToPlace(notebook, { id, offset }) {
   const node = notebook.widgets.find(cell => cell.model.id === id)?.node;
   if (!node?.offsetParent) return;
@@ -21,12 +28,15 @@ function scrollToPlace(notebook, { id, offset }) {
   if (Math.abs(distance) > 1) notebook.outerNode.scrollTop += distance;
 }
 
+/** @param {NotebookPanel} panel */
 function keepPlace(panel) {
   const notebook = panel.content;
   const view = notebook.outerNode;
   const key = `patroni-workshop:place:${panel.context.path}`;
   let place = JSON.parse(localStorage.getItem(key));
-  let width, timer;
+  let width = 0;
+  /** @type {number | undefined} */
+  let timer;
 
   // JupyterLab returns to the top while it arranges its panes and draws the cells, and has no signal for the end of
   // that (https://github.com/jupyterlab/jupyterlab/issues/14106). So the place is held until the reader acts.
@@ -79,7 +89,9 @@ function keepPlace(panel) {
   });
 }
 
+/** @returns {AppPlugin} */
 export function createPlugin() {
+  /** @param {App} app */
   function activate(app) {
     // The notebook tracker would announce a notebook only after its link has been followed.
     app.docRegistry.addWidgetExtension("Notebook", { createNew: keepPlace });

@@ -5,11 +5,15 @@
 // not wait for that. On a busy machine, the next save therefore takes the previous one for somebody else's change, and
 // opens the dialog "File Changed".
 
+/** @param {NotebookPanel["context"]} context */
 function saveInTurn(context) {
   const save = context.save.bind(context);
-  let latest, isWaiting, hasChanged;
+  let latest = Promise.resolve();
+  let isWaiting = false;
+  let hasChanged = false;
   context.model.contentChanged.connect(() => (hasChanged = true));
 
+  /** @param {Promise<void>} previous */
   async function saveAfter(previous) {
     isWaiting = true;
     await Promise.allSettled([previous]); // its caller gets its error
@@ -23,9 +27,17 @@ function saveInTurn(context) {
   context.save = () => (isWaiting ? latest : (latest = saveAfter(latest)));
 }
 
+/**
+ * @param {ImportShared} importShared
+ * @returns {Promise<AppPlugin>}
+ */
 export async function createPlugin(importShared) {
   const { INotebookTracker } = await importShared("@jupyterlab/notebook");
 
+  /**
+   * @param {App} app
+   * @param {NotebookTracker} notebooks
+   */
   function activate(app, notebooks) {
     notebooks.widgetAdded.connect((_, { context }) => saveInTurn(context));
   }

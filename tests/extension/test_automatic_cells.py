@@ -5,7 +5,6 @@ The tests are the steps of one session, and run in order.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -14,7 +13,7 @@ from playwright.sync_api import Page, expect
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.course.authoring.source import read_chapter
-from tests.support.jupyterlab import JupyterLab, command, open_notebook, save, serving_without_lab, standing_still
+from tests.support.jupyterlab import JupyterLab, command, open_notebook, save, standing_still
 from tests.support.trainee import Trainee
 
 pytestmark = [pytest.mark.browser]
@@ -76,12 +75,6 @@ SOURCE = [
     code("note('last')"),
     code("note('extra')", "hide-input", "Do more"),
 ]
-
-
-@pytest.fixture(scope="module")
-def jupyterlab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[JupyterLab]:
-    with serving_without_lab(tmp_path_factory.mktemp("automatic")) as server:
-        yield server
 
 
 @pytest.fixture(scope="module")

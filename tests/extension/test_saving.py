@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 from playwright.sync_api import Page
 
-from tests.support.jupyterlab import NOTEBOOK, JupyterLab, await_in_page, open_notebook, save, serving_without_lab
+from tests.support.jupyterlab import NOTEBOOK, JupyterLab, await_in_page, open_notebook, save
 
 pytestmark = [pytest.mark.browser]
 
@@ -25,12 +23,6 @@ SLOW_SAVE = """() => {
     cell.setSource('changed');
 }""".replace("NOTEBOOK", NOTEBOOK)
 """Edits the notebook, and delays the reply to its autosave until after the next one is due, as a busy machine does."""
-
-
-@pytest.fixture(scope="module")
-def jupyterlab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[JupyterLab]:
-    with serving_without_lab(tmp_path_factory.mktemp("saving")) as server:
-        yield server
 
 
 @pytest.fixture(scope="module", autouse=True)

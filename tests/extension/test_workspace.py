@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 from playwright.sync_api import FloatRect, Locator, Page, expect
 
@@ -18,7 +16,6 @@ from tests.support.jupyterlab import (
     ran,
     run_cell,
     save,
-    serving_without_lab,
     settled,
     standing_still,
 )
@@ -35,12 +32,6 @@ PANEL = """\
 from labhelpers.jupyter.widgets.side_area import EdgeSidecar
 with EdgeSidecar(title="Cluster"):
     print("the panel at {width}")"""
-
-
-@pytest.fixture(scope="module")
-def jupyterlab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[JupyterLab]:
-    with serving_without_lab(tmp_path_factory.mktemp("workspace")) as server:
-        yield server
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -1,0 +1,38 @@
+// The types that the JSDoc comments name. Only TypeScript reads this file (tests/extension/test_linters.py).
+
+type App = import("@jupyterlab/application").JupyterFrontEnd;
+type AppPlugin = import("@jupyterlab/application").JupyterFrontEndPlugin<unknown>;
+type Shell = import("@jupyterlab/application").ILabShell;
+type Cell = import("@jupyterlab/cells").Cell;
+type CodeCell = import("@jupyterlab/cells").CodeCell;
+type Notebook = import("@jupyterlab/notebook").Notebook;
+type NotebookPanel = import("@jupyterlab/notebook").NotebookPanel;
+type NotebookTracker = import("@jupyterlab/notebook").INotebookTracker;
+type RunOptions = import("@jupyterlab/notebook").INotebookCellExecutor.IRunCellOptions;
+type Widget = import("@lumino/widgets").Widget;
+type DockPanel = import("@lumino/widgets").DockPanel;
+
+interface SharedPackages {
+  "@jupyterlab/application": typeof import("@jupyterlab/application");
+  "@jupyterlab/apputils": typeof import("@jupyterlab/apputils");
+  "@jupyterlab/cells": typeof import("@jupyterlab/cells");
+  "@jupyterlab/coreutils": typeof import("@jupyterlab/coreutils");
+  "@jupyterlab/notebook": typeof import("@jupyterlab/notebook");
+  "@jupyterlab/services": typeof import("@jupyterlab/services");
+  "@lumino/widgets": typeof import("@lumino/widgets");
+}
+
+type ImportShared = <Name extends keyof SharedPackages>(name: Name) => Promise<SharedPackages[Name]>;
+
+/** `TEXTS` of labhelpers/jupyter/flow.py, in one language. */
+type Texts = Record<string, string>;
+
+/** How a step ended: an `Action` of labhelpers/jupyter/flow.py, and the index of a prediction's answer. */
+interface Ending {
+  action: "run" | "continue" | "solve" | "skip";
+  answer?: number;
+}
+
+interface Window {
+  _JUPYTERLAB?: Record<string, object>;
+}

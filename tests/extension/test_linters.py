@@ -1,0 +1,38 @@
+"""ESLint, and TypeScript with JupyterLab's own types, report no problems in the extension."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import playwright
+import pytest
+
+from labhelpers.jupyter.settings import LABEXTENSIONS
+
+TOOLS = Path(__file__).parent
+NODE = Path(playwright.__file__).with_name("driver") / "node"
+"""Playwright's Node.js is locked with it, and Debian 12's is too old for ESLint."""
+
+
+def run(*argv: str | Path, directory: Path) -> None:
+    result = subprocess.run(argv, cwd=directory, capture_output=True, text=True, timeout=600, check=False)
+    assert result.returncode == 0, f"{result.stdout}{result.stderr}"
+
+
+@pytest.fixture(scope="module")
+def programs() -> Path:
+    """The folder of the locked tools, which are installed if the lock has changed."""
+    lock, installed = (TOOLS / "package-lock.json").read_bytes(), TOOLS / "node_modules/installed-lock.json"
+    if not installed.exists() or installed.read_bytes() != lock:
+        run("npm", "ci", "--ignore-scripts", "--prefer-offline", directory=TOOLS)
+        installed.write_bytes(lock)
+    return TOOLS / "node_modules/.bin"
+
+
+def test_eslint_passes(programs: Path) -> None:
+    run(NODE, programs / "eslint", "--config", TOOLS / "eslint.config.js", "--max-warnings=0", directory=LABEXTENSIONS)
+
+
+def test_typescript_passes(programs: Path) -> None:
+    run(NODE, programs / "tsc", "--project", TOOLS, directory=LABEXTENSIONS)
