@@ -464,7 +464,7 @@ class SmallDisk(_NodeAction, frozen=True, tag="small-disk"):
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Mount the tmpfs, and copy the necessary WAL files to it."""
-        refusal = shlex.quote(tr("pg_wal has a disk of its own already, and that one stays"))
+        refusal = shlex.quote(tr("pg_wal is already on a separate disk, which is not replaced"))
         script = _small_disk_script(driver, _PLACE_SMALL_DISK, megabytes=self.megabytes, taken=refusal)
         driver.nodes.run([self.node], script, timeout=DISK_SECONDS)
 

@@ -134,9 +134,9 @@ class AutoUndo:
 
     def _undo_or_close(self, entry: Incident) -> None:
         if entry.orphaned and entry.age_seconds > ORPHAN_GRACE_SECONDS:
-            self._try(f"undo {entry.id}", lambda: self._undo(entry, tr("its notebook is gone")))
+            self._try(f"undo {entry.id}", lambda: self._undo(entry, tr("its notebook's kernel has stopped")))
         elif entry.remaining_seconds <= 0:
-            self._try(f"undo {entry.id}", lambda: self._undo(entry, tr("its time is over")))
+            self._try(f"undo {entry.id}", lambda: self._undo(entry, tr("its duration has expired")))
         elif entry.age_seconds > SETTLED_SECONDS:
             self._try(f"close {entry.id}", lambda: self.engine.close_if_gone(entry))
 

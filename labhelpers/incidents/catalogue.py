@@ -120,7 +120,7 @@ _KINDS = (
     IncidentSpec(
         "primary-frozen",
         LazyText("Freeze the primary"),
-        LazyText("{nodes} stops between two instructions: its TCP sessions stay open and nobody answers."),
+        LazyText("{nodes} is frozen: its TCP connections stay open, but nothing answers."),
         _FREEZE, _THAW, ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
@@ -147,7 +147,7 @@ _KINDS = (
     IncidentSpec(
         "dcs-lost",
         LazyText("Lose the whole DCS"),
-        LazyText("{nodes} frozen: nobody can be leader."),
+        LazyText("{nodes} frozen: no member can hold the leader key."),
         LazyText("Freeze all etcd members"), LazyText("Thaw etcd"),
         ("etcd", "members", "client"),
     ),
@@ -172,7 +172,7 @@ _KINDS = (
     IncidentSpec(
         "replica-lag",
         LazyText("Lagging replica"),
-        LazyText("{nodes} stops replaying; it still receives."),
+        LazyText("{nodes} still receives WAL, but stops replaying it."),
         LazyText("Pause replay on {nodes}"), LazyText("Resume replay on {nodes}"),
         ("lag",),
     ),
@@ -206,7 +206,7 @@ _KINDS = (
     IncidentSpec(
         "patroni-frozen",
         LazyText("Patroni frozen"),
-        LazyText("SIGSTOP of Patroni alone on {nodes}: after the ttl, two leaders."),
+        LazyText("SIGSTOP of Patroni alone on {nodes}: after the ttl, two nodes accept writes."),
         LazyText("Suspend Patroni"), LazyText("Resume Patroni"),
         ("leader-key", "leader", "timeline", "client"),
     ),
@@ -255,15 +255,15 @@ _KINDS = (
     IncidentSpec(
         "partition",
         LazyText("Network partition"),
-        LazyText("{nodes}: the two sides no longer hear each other."),
-        LazyText("Cut the network"), LazyText("Restore the network"),
+        LazyText("{nodes}: the two sides can no longer reach each other."),
+        LazyText("Partition the network"), LazyText("Restore the network"),
         ("leader-key", "leader", "etcd", "members", "client"),
     ),
     IncidentSpec(
         "one-way-partition",
         LazyText("One-way partition"),
         LazyText("{nodes}: what the first side sends no longer arrives on the second."),
-        LazyText("Cut one way"), LazyText("Restore the network"),
+        LazyText("Block one direction"), LazyText("Restore the network"),
         ("leader-key", "leader", "etcd", "members", "client"),
     ),
 )  # fmt: skip

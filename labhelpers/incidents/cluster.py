@@ -154,7 +154,7 @@ class LiveCluster:
         """
         others = [other for other in self._lab.topology.etcd if other != node and self._holds_patroni(other)]
         if not others:
-            reason = tr("no other etcd member holds Patroni's keys: its data stays as it is")
+            reason = tr("no other etcd member holds Patroni's keys, so its data was not removed")
             raise EtcdUnreachableError(node, reason, self._lab.name)
         script = rejoin(node, self._lab.etcd.members(via=others[0]), others, self._lab.topology)
         self._nodes.run([node], script, timeout=REJOIN_SECONDS)

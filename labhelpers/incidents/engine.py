@@ -286,7 +286,7 @@ class Engine:
             if current is None or not current.act.gone(driver, current.since):
                 return False
             self.journal.remove(entry.id)
-        self.say(tr("{title}, {nodes}: over", title=title_of(entry.kind), nodes=entry.where))
+        self.say(tr("{title}, {nodes}: ended", title=title_of(entry.kind), nodes=entry.where))
         return True
 
     def forget(self, *, keep_data: bool) -> None:
@@ -335,6 +335,8 @@ def checked_minutes(minutes: float) -> float:
         UsageError: It is not positive, or exceeds ``LONGEST_MINUTES``.
     """
     if not 0 < minutes <= LONGEST_MINUTES:
-        message = LazyText("An incident lasts more than 0 and at most {longest_minutes:g} minutes, not {minutes:g}.")
+        message = LazyText(
+            "An incident must last more than 0 and at most {longest_minutes:g} minutes, not {minutes:g}."
+        )
         raise UsageError(message.translate(longest_minutes=LONGEST_MINUTES, minutes=minutes))
     return minutes

@@ -18,7 +18,7 @@ class IncidentNotPossibleError(LabError):
 
     def __init__(self, kind: str, why: str, remedy: str) -> None:
         self.kind, self.why, self.reason = kind, why, f"{why}. {remedy}"
-        super().__init__(tr("Not now ({kind}): {reason}", kind=kind, reason=self.reason))
+        super().__init__(tr("Can't inject {kind} now: {reason}", kind=kind, reason=self.reason))
 
 
 class LabBusyError(BusyError):
@@ -26,7 +26,8 @@ class LabBusyError(BusyError):
 
     def __init__(self, lab: str) -> None:
         message = LazyText(
-            "The lab {lab!r} is being built, restored or destroyed right now. Wait for its end, then try again."
+            "The lab {lab!r} is being built, restored or destroyed right now. Wait until that has finished, then try "
+            "again."
         )
         super().__init__(message.translate(lab=lab))
 
@@ -42,7 +43,8 @@ class JournalUnwritableError(LabError):
     def __init__(self, path: object, reason: str) -> None:
         self.path, self.reason = path, reason
         message = LazyText(
-            "The journal {path} can't be written ({reason}), so nothing was injected. Free some room, then try again."
+            "The incident journal {path} can't be written ({reason}), so nothing was injected. Free disk space, then "
+            "try again."
         )
         super().__init__(message.translate(path=path, reason=reason))
 

@@ -92,7 +92,7 @@ def _refuse_wrong_groups(kind: str, groups: Sequence[Group]) -> None:
     if len(groups) < 2 or len(set(nodes)) != len(nodes):
         requested, example = " ".join(",".join(group) for group in groups), f"{kind} pg-1,e1 pg-2,pg-3,e2,e3"
         message = LazyText(
-            "{kind} takes two groups or more, and a node in one of them only, not {asked}. For example: {example}"
+            "{kind} needs at least two groups, with no node in more than one, not {asked}. For example: {example}"
         )
         raise UsageError(message.translate(kind=kind, asked=requested, example=example))
 
@@ -109,7 +109,9 @@ def _refuse_incomplete_etcd(kind: str, lab_state: LabState) -> None:
     if not lab_state.has_quorum:
         raise _quorum_lost(kind, lab_state)
     if lost := _lost_etcd_members(lab_state):
-        cause = tr("etcd already lacks {lost}, so this would do more than it says", lost=lost)
+        cause = tr(
+            "etcd has already lost {lost}, so this incident would have a larger effect than described", lost=lost
+        )
         raise IncidentNotPossibleError(kind, cause, _heal_remedy(lab_state))
 
 
@@ -119,7 +121,12 @@ def _refuse_unavailable(kind: str, node: str, lab_state: LabState) -> None:
     entry = next(others, None)
     if entry is not None:
         since, heal = entry.since.astimezone().strftime("%H:%M:%S"), command_hint("heal", lab_state.topology.lab)
-        cause = tr("{node} is in “{incident}” since {since}", node=node, incident=title_of(entry.kind), since=since)
+        cause = tr(
+            "{node} has had the incident “{incident}” since {since}",
+            node=node,
+            incident=title_of(entry.kind),
+            since=since,
+        )
         raise IncidentNotPossibleError(kind, cause, tr("Undo that first: {heal}", heal=heal))
     state = lab_state.states.get(node, "absent")
     if state != "running":
@@ -131,14 +138,14 @@ def _the_leader(kind: str, lab_state: LabState, requested: Group) -> Group:
     leader = _leader(kind, lab_state)
     if requested not in ((), (leader,)):
         cause = tr("{node} is not the leader, {leader} is", node=requested[0], leader=leader)
-        raise IncidentNotPossibleError(kind, cause, tr("Name that one, or none."))
+        raise IncidentNotPossibleError(kind, cause, tr("Name that node, or leave the node out."))
     return (leader,)
 
 
 def _a_replica(kind: str, lab_state: LabState, requested: Group) -> Group:
     if lab_state.leader in requested:
         cause = tr("{node} is the leader", node=requested[0])
-        raise IncidentNotPossibleError(kind, cause, tr("Name a replica, or none."))
+        raise IncidentNotPossibleError(kind, cause, tr("Name a replica, or leave the node out."))
     return requested or (_replica(kind, lab_state),)
 
 
@@ -148,7 +155,7 @@ def _etcds_leader(kind: str, lab_state: LabState, requested: Group) -> Group:
         raise IncidentNotPossibleError(kind, tr("etcd has no leader"), _status_remedy(lab_state))
     if requested not in ((), (leader,)):
         cause = tr("etcd's leader is {etcd_leader}, not {node}", etcd_leader=leader, node=requested[0])
-        raise IncidentNotPossibleError(kind, cause, tr("Name that one, or none."))
+        raise IncidentNotPossibleError(kind, cause, tr("Name that node, or leave the node out."))
     return (leader,)
 
 
@@ -238,5 +245,5 @@ def _replica(kind: str, lab_state: LabState) -> str:
     if free:
         return ([node for node in free if node in working] or free)[-1]
     replica_states = ", ".join(f"{node} ({lab_state.states.get(node, 'absent')})" for node in replicas) or "—"
-    cause = tr("no replica is free: {listed}", listed=replica_states)
+    cause = tr("no replica is available: {listed}", listed=replica_states)
     raise IncidentNotPossibleError(kind, cause, _heal_remedy(lab_state))

@@ -122,7 +122,9 @@ def guard(engine: Engine, node: str, messages: SimpleQueue[str], is_reading: Cal
         for _ in range(messages.qsize()):
             timer.receive(messages.get())
         if timer.has_expired:
-            engine.cut_power(node, tr("no keepalive for its watchdog in {seconds} s", seconds=timer.timeout_seconds))
+            engine.cut_power(
+                node, tr("its watchdog received no keepalive for {seconds} s", seconds=timer.timeout_seconds)
+            )
             return
         time.sleep(POLL_SECONDS)
 

@@ -84,7 +84,7 @@ def _root() -> MachineFact:
     try:
         require_root_without_terminal()
     except RootNeedsPasswordError as problem:
-        return MachineFact("root", tr("not without a password"), problem.remedy)
+        return MachineFact("root", tr("sudo asks for a password"), problem.remedy)
     return MachineFact("root", tr("yes"))
 
 
@@ -103,14 +103,16 @@ def firewall(lab: str, listing: str, devices: Path = preflight.NETWORK_DEVICES) 
     subject = tr("firewall")
     chains = preflight.dropping_chains(preflight.rules_in(listing), lab)
     if not chains:
-        return MachineFact(subject, tr("lets the nodes through"))
+        return MachineFact(subject, tr("allows the traffic between the nodes"))
     chain_list = ", ".join(" ".join(place) for place in chains)
     for alias in devices.glob("*/ifalias"):
         if alias.read_text(encoding="utf-8").strip() == preflight.MARK + lab:
             rules = [rule for place in chains for rule in preflight.accept_rules(place, alias.parent.name, lab)]
             remedy = " && ".join(f"sudo {shlex.join(rule)}" for rule in rules)
-            return MachineFact(subject, tr("{where} cuts the nodes off from each other", where=chain_list), remedy)
-    return MachineFact(subject, tr("{where} drops; the lab adds its own rule there", where=chain_list))
+            return MachineFact(subject, tr("{where} blocks the traffic between the nodes", where=chain_list), remedy)
+    return MachineFact(
+        subject, tr("{where} drops forwarded packets; the lab adds its own rule there", where=chain_list)
+    )
 
 
 def kernel_facts(output: str) -> Iterator[MachineFact]:
@@ -164,14 +166,14 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     path = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
     missing = sorted({package for command, package in COMMANDS.items() if not shutil.which(command, path=path)})
     remedy = f"sudo apt install --no-install-recommends {' '.join(missing)}" if missing else None
-    yield MachineFact(tr("packages"), tr("missing: ") + ", ".join(missing) if missing else tr("all there"), remedy)
+    yield MachineFact(tr("packages"), tr("missing: ") + ", ".join(missing) if missing else tr("all installed"), remedy)
     root = _root()
     yield root
     if root.remedy is None:
         kernel_problems = list(kernel_facts(as_root(["env", f"STATE={STATE}", str(kernel_features.TRY)]).stdout))
         yield from kernel_problems
         if not kernel_problems and not missing:  # without a package, some features are not tried
-            yield MachineFact(tr("kernel"), tr("has all that the lab uses"))
+            yield MachineFact(tr("kernel"), tr("has all required features"))
     if root.remedy is None and "nftables" not in missing:
         yield firewall(lab, as_root(preflight.LIST_RULES, check=False).stdout)
     free_mb = preflight.megabytes_free(STATE)

@@ -93,7 +93,7 @@ def test_long_output_is_folded(page: Page) -> None:
     cell = run_cell(page, MANY_LINES)
     ran(cell)
     output = cell.locator(".jp-OutputArea-output")
-    expect(output.locator("summary")).to_contain_text("lines before these")
+    expect(output.locator("summary")).to_contain_text("earlier lines")
     assert settled(lambda: 0 < extent(output, "height") < 500, True)
     output.locator("summary").click()
     expect(output.locator("details pre")).to_be_visible()
@@ -104,9 +104,9 @@ def test_quorum_explorer_answers_the_sliders(page: Page) -> None:
     expect(output).to_contain_text("1 more may fail")
     output.get_by_role("slider").nth(1).focus()
     page.keyboard.press("ArrowRight")
-    expect(output).to_contain_text("None may fail now")
+    expect(output).to_contain_text("no other member may fail")
     page.keyboard.press("ArrowRight")
-    expect(output).to_contain_text("no decision is possible")
+    expect(output).to_contain_text("there is no quorum")
 
 
 def test_task_card_gives_hints_until_the_task_is_solved_elsewhere(page: Page, lab: Lab) -> None:

@@ -89,7 +89,7 @@ def test_chapter_offers_to_prepare_the_lab_and_then_starts(page: Page, lab: Lab)
     first_cell = Trainee(page).stop("failed", "not in the state that chapter 06 starts from")
     page.screenshot(path=SCREENSHOTS / "path-wrong-state.png")
     Trainee(page).finish(first_cell, "Prepare the lab")
-    expect(first_cell).to_contain_text("starts from: a leader and two streaming replicas")
+    expect(first_cell).to_contain_text("prerequisites: a leader and two streaming replicas")
 
 
 def test_chapter_is_open_while_a_fresh_lab_is_prepared(page: Page, lab: Lab) -> None:
@@ -102,7 +102,7 @@ def test_chapter_is_open_while_a_fresh_lab_is_prepared(page: Page, lab: Lab) -> 
     expect(banner).to_contain_text("Preparing the lab for chapter 07")
     page.screenshot(path=SCREENSHOTS / "path-progress.png")
     expect(banner).to_be_hidden(timeout=3 * PATIENCE_MILLISECONDS)
-    expect(Trainee(page).cells("finished").first).to_contain_text("starts from: a leader and two streaming replicas")
+    expect(Trainee(page).cells("finished").first).to_contain_text("prerequisites: a leader and two streaming replicas")
 
 
 def test_first_page_continues_in_another_browser(page: Page, browser: Browser, jupyterlab: JupyterLab) -> None:

@@ -27,7 +27,7 @@ def nodes(lab: Lab) -> Findings:
             yield Finding("address", node, observed, expected, hint, remedy, command_hint("up", lab.topology.lab))
 
 
-@check("02.hosts", title=LazyText("Every node knows all names"))
+@check("02.hosts", title=LazyText("Every node resolves the names of all nodes"))
 def hosts(lab: Lab) -> Findings:
     """Check that ``/etc/hosts`` on every node maps each node's name to its address."""
     facts = yield from probe(lab, lab.topology.names, hosts="cat /etc/hosts")
@@ -66,7 +66,15 @@ def scratch_gone(lab: Lab) -> Findings:
         hint = tr("How did the teardown end? Its last line counts what failed.")
         remedy = tr("Tear it down again; that does no harm.")
         command = command_hint("down", scratch.lab)
-        yield Finding("scratch-left", scratch.lab, observed, tr("nothing of it is left"), hint, remedy, command)
+        yield Finding(
+            "scratch-left",
+            scratch.lab,
+            observed,
+            tr("no node or network of the second lab is left"),
+            hint,
+            remedy,
+            command,
+        )
 
 
 def parse_hosts(text: str) -> dict[str, str]:

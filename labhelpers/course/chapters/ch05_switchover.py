@@ -20,7 +20,7 @@ from labhelpers.lab.lab import Lab
 SWITCHOVERS = 3
 
 
-timelines = cluster_findings.alias("05.timelines", LazyText("Everybody follows the leader's timeline"))
+timelines = cluster_findings.alias("05.timelines", LazyText("Every member is on the leader's timeline"))
 
 
 @check("05.history", title=LazyText("Each node has been the leader"))

@@ -63,11 +63,11 @@ def writers(lab: Lab) -> Findings:
     if writable:
         nodes = ", ".join(writable)
         observed = tr("{leader}, but writes are accepted by {nodes}", leader=describe_leader(leader), nodes=nodes)
-    expected = tr("the leader, and it alone")
+    expected = tr("only the leader accepts writes")
     hint = tr("What does each Patroni say of its own instance?")
     remedy = tr(
-        "After a thaw, wait until a member holds the leader key again. A node that accepts writes without being "
-        "the leader has lost its Patroni."
+        "After a thaw, wait until a member holds the leader key again. If a node accepts writes without being the "
+        "leader, its Patroni is not running."
     )
     command = on_cell(
         "postgres",

@@ -75,7 +75,7 @@ def home(lab: Lab) -> Findings:
         command = postgres_cell(HOME, f"patronictl switchover --candidate {HOME} --force")
         yield Finding("not-home", HOME, observed, tr("leader: {home}", home=HOME), hint, remedy, command)
     if cluster.paused:
-        observed = tr("the cluster is paused: nobody would take over")
+        observed = tr("the cluster is paused: no replica would be promoted")
         hint = tr("Who paused it, and is the reason gone?")
         remedy = tr("End the pause.")
         command = postgres_cell(HOME, "patronictl resume")

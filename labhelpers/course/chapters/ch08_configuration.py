@@ -96,7 +96,9 @@ def _not_stored(lab: Lab, config: Mapping[str, Any], documents: Mapping[str, Map
         if str(parameters_of(bootstrap_dcs).get(PARAMETER)) == str(TARGET_VALUE):
             observed = f"{lab.topology.patroni_config}: bootstrap.dcs … {PARAMETER}: {TARGET_VALUE}"
             hint = tr("When is the section bootstrap.dcs read?")
-            remedy = tr("Only when the cluster is created. Change an existing cluster with edit-config.")
+            remedy = tr(
+                "bootstrap.dcs is read only when the cluster is created. Change an existing cluster with edit-config."
+            )
             yield Finding("config-in-bootstrap", node, observed, expected, hint, remedy, edit)
             return
     observed = tr("the dynamic configuration does not set {name} to {value}", name=PARAMETER, value=TARGET_VALUE)
@@ -133,7 +135,7 @@ def _not_in_use(lab: Lab, node: str, value: str, pending: bool) -> Finding:
         remedy = tr("A raised value: restart the replicas first, then the leader.")
         command = f"{restart} --role replica --force\n{restart} --role primary --force"
     else:
-        remedy = tr("It is stored, and waits for a restart.")
+        remedy = tr("The value is stored, and takes effect after a restart.")
         command = f"{restart} --force"
     observed = f"show {PARAMETER}: {value or '—'}"
     expected = str(TARGET_VALUE)
@@ -149,7 +151,7 @@ def _pending(lab: Lab, node: str) -> Finding:
     return Finding("pending-restart", node, tr("a restart is pending"), tr("no restart pending"), hint, remedy, command)
 
 
-@check("08.one-source", title=LazyText("No instance has settings of its own"))
+@check("08.one-source", title=LazyText("No instance overrides the dynamic configuration"))
 def one_source(lab: Lab) -> Findings:
     """Check that no instance has a setting made by ``ALTER SYSTEM``."""
     path = f"{lab.topology.data_directory}/postgresql.auto.conf"
@@ -176,7 +178,7 @@ def _alter_system_settings(fact: Facts) -> dict[str, str]:
     return settings
 
 
-@check("08.timeouts", title=LazyText("ttl, loop_wait and retry_timeout agree"))
+@check("08.timeouts", title=LazyText("ttl, loop_wait and retry_timeout are consistent"))
 def timeouts(lab: Lab) -> Findings:
     """Check that the dynamic configuration satisfies ``loop_wait + 2 * retry_timeout <= ttl``."""
     # https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
@@ -186,9 +188,9 @@ def timeouts(lab: Lab) -> Findings:
     leader = leader_or_first(lab)
     effective = dynamic_configuration(configured)
     if effective is None:
-        key, hint = "timeout-invalid", tr("One of the three is not a number.")
+        key, hint = "timeout-invalid", tr("ttl, loop_wait or retry_timeout is not a number.")
     elif adjusted := {name: effective[name] for name, value in configured.items() if effective[name] != int(value)}:
-        key, hint = "timeout-sum", tr("Can a member try twice before its lease ends?")
+        key, hint = "timeout-sum", tr("Does ttl leave time for one loop_wait and two retry_timeouts?")
         observed = tr("{written}; Patroni uses {changed} instead", written=observed, changed=_format_settings(adjusted))
     else:
         return

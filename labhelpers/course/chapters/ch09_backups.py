@@ -165,7 +165,7 @@ def _ssh_refused(node: str, other: str, output: str) -> Finding:
     key, hint = "ssh-refused", tr("Whose keys are in authorized_keys of postgres on {other}?", other=other)
     if "host key verification failed" in output.lower():
         key, hint = "ssh-host-unknown", tr("Does {node} know the host {other}?", node=node, other=other)
-    remedy = tr("The playbook exchanges them all; run it again.")
+    remedy = tr("The playbook exchanges all SSH keys; run it again.")
     return Finding(key, node, observed, expected, hint, remedy, EXCHANGE_KEYS)
 
 
@@ -195,15 +195,15 @@ def read_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
         if not facts[backup]["there"]:
             return None, [_not_installed(backup)]
         observed = tr("pgbackrest info fails: {why}", why=error.why)
-        expected = tr("pgBackRest says what it holds")
+        expected = tr("pgbackrest info lists the backups")
         hint = tr("Run it yourself, as postgres on this node.")
         remedy = tr("Repair what it reports, then run pgbackrest check.")
         return None, [Finding("repository-silent", backup, observed, expected, hint, remedy, "%check")]
 
 
 def _not_installed(node: str) -> Finding:
-    hint = tr("Which of the seven nodes need it?")
-    remedy = tr("The three PostgreSQL nodes and the backup server.")
+    hint = tr("Which of the seven nodes need pgBackRest?")
+    remedy = tr("Install it on the three PostgreSQL nodes and the backup server.")
     command = on_cell(node, "apt-get install -y pgbackrest", "--timeout 300")
     return Finding("package-missing", node, tr("pgBackRest is not installed"), "pgbackrest", hint, remedy, command)
 
@@ -218,7 +218,7 @@ def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
     if repository is None:
         observed = tr("the repository has no stanza {stanza}", stanza=STANZA)
         hint = tr("What does pgbackrest info say on the backup server?")
-        remedy = tr("Create it from the leader, once.")
+        remedy = tr("Create the stanza once, from the leader.")
         return None, [Finding("stanza-missing", backup, observed, STANZA, hint, remedy, create)]
     control = f"{lab.topology.bin_directory}/pg_controldata"
     datadir = lab.topology.data_directory
@@ -288,7 +288,7 @@ def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Fi
             yield Finding("archive-pending", node, observed, "archive_mode: on", hint, remedy, command)
         else:
             hint = tr("Error 087. Where is this parameter set for all nodes at once?")
-            remedy = tr("In the dynamic configuration, with archive_command; then restart.")
+            remedy = tr("Set it in the dynamic configuration, together with archive_command, then restart PostgreSQL.")
             yield Finding("archive-off", node, observed, "archive_mode: on", hint, remedy, edit)
     elif (
         "pgbackrest" not in fact.require("command")
@@ -297,7 +297,7 @@ def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Fi
     ):
         observed = f"archive_command: {fact['command'] or '—'}"
         hint = tr("What does PostgreSQL run for each finished segment?")
-        remedy = tr("pgBackRest's archive-push, with %p for the segment's path.")
+        remedy = tr("Use pgBackRest's archive-push, with %p for the segment's path.")
         yield Finding("archive-command", node, observed, "pgbackrest --stanza=main archive-push %p", hint, remedy, edit)
     elif fact.require("failing") == "t" and (segment := _refused_segment(fact)):
         status = f"{lab.topology.data_directory}/pg_wal/archive_status/{segment}"
@@ -360,7 +360,7 @@ def leader_script(lab: Lab) -> Findings:
             yield Finding("script-wrong", node, observed, leader or "—", hint, remedy, repair)
 
 
-@check("09.backup", title=LazyText("There is a full backup, and it is sound"))
+@check("09.backup", title=LazyText("There is a full backup, and it has no errors"))
 def backup(lab: Lab) -> Findings:
     """Check that a full backup exists, and that neither it, a later backup nor the stanza reports an error."""
     node = lab.topology.backup[0]
@@ -375,7 +375,7 @@ def backup(lab: Lab) -> Findings:
     if not full_backups:
         observed = tr("the stanza has no full backup")
         hint = tr("What does pgbackrest info list below the archive?")
-        remedy = tr("Take one, from the leader.")
+        remedy = tr("Take a full backup from the leader.")
         yield Finding("no-backup", node, observed, tr("a full backup"), hint, remedy, take_backup)
     elif (
         any(entry.failed for entry in repository.backups[repository.backups.index(full_backups[-1]) :])

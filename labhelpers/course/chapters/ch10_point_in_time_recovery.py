@@ -43,7 +43,7 @@ _COUNT = (
 """A command that prints the number of rows, and how many of the thousand original customers exist."""
 
 
-cluster = cluster_findings.alias("10.cluster", LazyText("The cluster is whole, on one timeline"))
+cluster = cluster_findings.alias("10.cluster", LazyText("All members are running, on one timeline"))
 
 
 @check("10.rows", title=LazyText("The dropped table is back on every node"))
@@ -94,8 +94,8 @@ def config_kept(lab: Lab) -> Findings:
     targets = [name for name in recovery or {} if name in TARGETS]
     if isinstance(recovery, Mapping) and targets:
         observed = f"recovery_conf: {', '.join(targets)}"
-        hint = tr("Where would the next replica stop?")
-        remedy = tr("A target belongs to one restore, not to the cluster.")
+        hint = tr("At which point would a new replica stop its recovery?")
+        remedy = tr("A recovery target applies to one restore; it must not stay in the cluster's configuration.")
         command = postgres_cell(
             leader, f"patronictl edit-config -s postgresql.recovery_conf.{targets[0]}=null", "--input y"
         )
@@ -115,12 +115,14 @@ def backup_after(lab: Lab) -> Findings:
     newest, timeline = (full_backups[-1].timeline if full_backups else None), (leader.timeline if leader else None)
     if newest is None or timeline is None or newest < _last_restore_timeline(lab, leader.node if leader else node):
         observed = tr("the newest full backup is from timeline {newest}", newest=newest or "—")
-        hint = tr("Which past would the next restore start from?")
+        hint = tr("Which backup would the next restore start from, and on which timeline was it taken?")
         remedy = tr("Take a full backup now.")
         command = postgres_cell(
             node, f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full --log-level-console=info"
         )
-        yield Finding("backup-before-restore", node, observed, tr("one of the restored cluster"), hint, remedy, command)
+        yield Finding(
+            "backup-before-restore", node, observed, tr("a full backup of the restored cluster"), hint, remedy, command
+        )
 
 
 def _last_restore_timeline(lab: Lab, leader: str) -> int:
@@ -171,7 +173,10 @@ def method(lab: Lab) -> Findings:
         observed = tr("replicas have no restore_command")
         expected = 'restore_command: pgbackrest --stanza=main archive-get %f "%p"'
         hint = tr("The backup is a few hours old. Where does the WAL written since then come from?")
-        remedy = tr("From the leader as long as it has it, then from the archive: give the replicas a restore_command.")
+        remedy = tr(
+            "The WAL comes from the leader as long as the leader has it, then from the archive: give the replicas a "
+            "restore_command."
+        )
         setting = 'postgresql.recovery_conf.restore_command=pgbackrest --stanza=main archive-get %f "%p"'
         command = postgres_cell("leader", f"patronictl edit-config -s '{setting}'", "--input y")
         yield Finding("method-no-archive", node, observed, expected, hint, remedy, command)
@@ -194,7 +199,7 @@ def _method_finding(lab: Lab, node: str, path: str, parse_result: tuple[dict[str
     key, observed = judge_methods(document.get("postgresql"))
     if key == "method-missing":
         hint = tr("Methods are tried in order. Which comes first?")
-        remedy = tr("Put the backup before the copy of the leader.")
+        remedy = tr("In create_replica_methods, put pgbackrest before basebackup.")
         return Finding(key, node, observed, f"{METHOD}, …", hint, remedy, _write_method(lab, node, path))
     if key:
         expected = "command: pgbackrest … restore, no_params: true, keep_data: true"
@@ -322,7 +327,7 @@ CHAPTER = ChapterSpec(
     tasks=(
         task(
             "late-orders-saved",
-            LazyText("Whatever the recovery may cost is saved in late_orders.csv"),
+            LazyText("The orders that the recovery may lose are saved in late_orders.csv"),
             on("pg-1", _LATE_ORDERS_SAVED),
             LazyText("The recovery replays the archived WAL up to the target. Compare the column at with that time."),
             'psql -d app -c "copy (select … where …) to stdout (format csv)" > late_orders.csv',
@@ -330,7 +335,7 @@ CHAPTER = ChapterSpec(
         ),
         task(
             "restored",
-            LazyText("pg-1 is restored, with a moment as its target"),
+            LazyText("pg-1 is restored, with a point in time as its recovery target"),
             on(
                 "pg-1",
                 "cd $data_dir && [ -e recovery.signal ] && [ -e global/pg_control ] && "
@@ -343,7 +348,7 @@ CHAPTER = ChapterSpec(
         ),
         task(
             "late-orders-back",
-            LazyText("The saved orders are back, and their numbers are taken"),
+            LazyText("The saved orders are back, and the sequence is past their numbers"),
             on("pg-1", f'[ "$({_MISSING_ORDERS})" = 0 ]', _SEQUENCE_IS_AHEAD),
             LazyText(
                 "COPY keeps the numbers in the file. Then compare the sequence orders_id_seq with the highest id."
@@ -364,7 +369,7 @@ CHAPTER = ChapterSpec(
         Challenge(
             "date-with-the-past",
             LazyText(
-                "The restore went well, and the cluster is whole again. An auditor claims that from {year} on, no "
+                "The restore went well, and all members are running again. An auditor claims that from {year} on, no "
                 "replica will follow the leader any more."
             ),
             (RECOVERY_TARGET,),

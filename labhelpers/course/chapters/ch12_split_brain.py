@@ -35,8 +35,8 @@ def restart(lab: Lab) -> Findings:
             continue
         if fact["unread"] == "yes":
             observed = tr("the unit's files have changed, and systemd has not read them")
-            hint = tr("Who has to read the file again?")
-            remedy = tr("systemd does: reload it. Patroni goes on meanwhile.")
+            hint = tr("Which program has to reload a unit file after a change?")
+            remedy = tr("Reload systemd. Patroni keeps running meanwhile.")
             command = on_cell(node, "systemctl daemon-reload")
             yield Finding("unit-not-read", node, observed, "Restart=always", hint, remedy, command)
             continue

@@ -29,7 +29,7 @@ def writer(lab: Lab) -> Findings:
             observed = tr("several nodes accept writes: {nodes}", nodes=", ".join(writable))
         expected = tr("one PostgreSQL node, the leader")
         hint = tr("What does Patroni need before it may promote a PostgreSQL?")
-        remedy = tr("It needs the leader key. Is there a majority of etcd members that can grant it?")
+        remedy = tr("Patroni needs the leader key. Does etcd have a quorum to grant it?")
         command = command_hint("status", lab.topology.lab)
         key = "several-writers" if writable else "no-writer"
         yield Finding(key, " ".join(writable or lab.topology.postgres), observed, expected, hint, remedy, command)
@@ -88,7 +88,7 @@ CHAPTER = ChapterSpec(
         ),
         question(
             "failsafe-field",
-            LazyText("Find the field that reveals this state"),
+            LazyText("Find the REST API field that shows failsafe mode in action"),
             LookupTask("pg-1", api("patroni", lambda status: [name for name in status if "failsafe" in name])),
             LazyText("Ask the REST API of the primary, and look for a field that a healthy leader does not report."),
             "curl -s http://pg-1:8008/patroni | jq",

@@ -36,7 +36,7 @@ An unresponsive standby stays in ``pg_stat_replication`` for a minute; a healthy
 """
 
 
-@check("15.commits", title=LazyText("No commit waits in vain for a standby"))
+@check("15.commits", title=LazyText("No commit waits for a standby that does not answer"))
 def commits(lab: Lab) -> Findings:
     """Check that commits on the leader do not wait for a standby that is absent or unresponsive."""
     leader = leader_or_first(lab)
@@ -57,7 +57,7 @@ def commits(lab: Lab) -> Findings:
             yield Finding("commits-wait", node, observed, tr("a standby that answers, or none"), hint, remedy, command)
 
 
-@check("15.promise", title=LazyText("The application's commits wait for what they should"))
+@check("15.promise", title=LazyText("The application's sessions have the expected synchronous_commit"))
 def promise(lab: Lab) -> Findings:
     """Check that ``synchronous_commit`` is neither ``off`` nor ``local`` in the application's sessions."""
     leader = leader_or_first(lab)
@@ -85,8 +85,8 @@ def settings(lab: Lab) -> Findings:
     if leftovers:
         reset = " ".join(f"-s {name}=null" for name in leftovers)
         observed = ", ".join(f"{name}: {config[name]}" for name in leftovers)
-        hint = tr("The chapter sets them for its experiments.")
-        remedy = tr("Remove them again.")
+        hint = tr("The chapter uses these settings only for its experiments.")
+        remedy = tr("Remove these settings.")
         command = postgres_cell(HOME, f"patronictl edit-config --force {reset}")
         yield Finding("synchronous-left", HOME, observed, tr("none of these settings"), hint, remedy, command)
 
@@ -129,7 +129,7 @@ def _synchronous_settings(lab: Lab) -> str:
 def _explain_key(lab: Lab, answer: str) -> str | None:
     name = answer.rpartition("/")[2]
     if name == "leader":
-        return tr("the leader key has expired, so it stops no member")
+        return tr("the leader key has expired, so it prevents no promotion")
     if name in ("config", "status", "history", "initialize"):
         return tr("the key {name} does not say which members may be promoted", name=name)
     return None

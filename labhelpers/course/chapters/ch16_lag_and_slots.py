@@ -38,21 +38,23 @@ def writer(lab: Lab) -> Findings:
         yield Finding("no-writer", (running or lab.topology.postgres)[0], observed, expected, hint, remedy, command)
 
 
-@check("16.slots", title=LazyText("Somebody reads from each slot of the leader"))
+@check("16.slots", title=LazyText("Each slot of the leader has a consumer"))
 def slots(lab: Lab) -> Findings:
     """Check that every replication slot on the leader is active."""
     leader = leader_or_first(lab)
     facts = yield from probe(lab, [leader], unused=f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"')
     for node, fact in facts.items():
         if fact.require("unused"):
-            observed = tr("nobody reads from: {slots}", slots=fact["unused"])
-            hint = tr("Whom is the WAL of this slot kept for, and does this reader still exist?")
+            observed = tr("slots without a consumer: {slots}", slots=fact["unused"])
+            hint = tr("For which consumer does this slot retain WAL, and does that consumer still exist?")
             remedy = tr(
                 "A member's slot goes with its member. Any other is named in the configuration, below slots. "
                 "Remove it there, or Patroni creates it again."
             )
             command = postgres_cell(node, "psql -c 'select * from pg_replication_slots'\npatronictl show-config")
-            yield Finding("slot-unused", node, observed, tr("a connected reader for each slot"), hint, remedy, command)
+            yield Finding(
+                "slot-unused", node, observed, tr("a connected consumer for each slot"), hint, remedy, command
+            )
 
 
 @check("16.settings", title=LazyText("The limits are as they were before"))
@@ -72,7 +74,7 @@ def settings(lab: Lab) -> Findings:
         observed = ", ".join(f"{name}: {value}" for name, value in leftovers.items())
         expected = tr("{setting}: {default}, and no limit for slots", setting=_LAG, default=default)
         hint = tr("Which limits does patronictl show-config name, and whom does each of them protect?")
-        remedy = tr("Set them back. null removes a setting.")
+        remedy = tr("Restore the previous values. null removes a setting.")
         command = postgres_cell(HOME, f"patronictl edit-config --force {reset}")
         yield Finding("limits-left", HOME, observed, expected, hint, remedy, command)
 

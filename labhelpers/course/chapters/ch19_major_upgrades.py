@@ -38,10 +38,12 @@ def sequences(lab: Lab) -> Findings:
         hint = tr("Insert a row, and read the error.")
         remedy = tr("Set the sequence to the highest number in the table.")
         command = postgres_cell(node, f'psql -d app -c "{repair}"')
-        yield Finding("sequence-behind", node, observed, tr("new numbers"), hint, remedy, command)
+        yield Finding(
+            "sequence-behind", node, observed, tr("the sequence returns unused numbers"), hint, remedy, command
+        )
 
 
-@check("19.statistics", title=LazyText("No table waits in vain for statistics"))
+@check("19.statistics", title=LazyText("Every table has planner statistics"))
 def statistics(lab: Lab) -> Findings:
     """Check that no table with data lacks statistics while its autovacuum is off."""
     for node, table in query_rows(lab, [leader_or_first(lab)], _TABLES_WITHOUT_STATISTICS):

@@ -79,7 +79,7 @@ CHAPTER = ChapterSpec(
             "running-version",
             LazyText("Find the version that runs"),
             LookupTask("pg-1", _RUNNING_VERSION),
-            LazyText("Ask the process, not the program on the disk."),
+            LazyText("Ask the running process for its version, not the program on disk."),
             "curl pg-1:8008/patroni",
             explain=_explain_version,
         ),

@@ -19,7 +19,7 @@ from labhelpers.course.toolkit.tasks import on, task
 from labhelpers.lab.lab import Lab
 
 
-@check("21.writes", title=LazyText("The cluster follows no other"))
+@check("21.writes", title=LazyText("The cluster is not a standby cluster"))
 def writes(lab: Lab) -> Findings:
     """Check that the dynamic configuration has no ``standby_cluster`` section."""
     if lab.patroni.config().get("standby_cluster"):
@@ -88,7 +88,7 @@ CHAPTER = ChapterSpec(
         ),
         task(
             "paris-writes",
-            LazyText("Paris writes, and Lyon follows"),
+            LazyText("Paris is the primary cluster, and Lyon its standby cluster"),
             on("pg-3", _IS_STANDBY_LEADER, STREAMS, _PARIS_WRITES, _SLOTS_ARE_SWAPPED),
             LazyText(
                 "Declare the slot lyon in Paris. Demote Lyon, wait until both sites are at the same WAL position, "
@@ -107,7 +107,7 @@ CHAPTER = ChapterSpec(
         ),
         task(
             "no-site-slot",
-            LazyText("Nothing fills the disks in Paris any more"),
+            LazyText("Paris no longer retains WAL for Lyon"),
             on(
                 "pg-1 pg-2",
                 api("config", lambda config: (config.get("slots") or {}).get("lyon") is None),
@@ -122,8 +122,8 @@ CHAPTER = ChapterSpec(
         Challenge(
             "after-the-exercise",
             LazyText(
-                "The disaster drill is over, and the second site is switched off. Every PostgreSQL node answers, and "
-                "none takes an order."
+                "The disaster drill is over, and the second site is switched off. Every PostgreSQL node answers "
+                "queries, but none accepts writes."
             ),
             (STANDBY_CLUSTER,),
             ("21.writes", "21.cluster"),

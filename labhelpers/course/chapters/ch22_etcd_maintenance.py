@@ -28,7 +28,7 @@ def members(lab: Lab) -> Findings:
         if member.name not in lab.topology.etcd:
             observed = tr("the member {id} is none of the etcd nodes", id=member.id)
             hint = tr("How many members does etcd list, and how many are a majority?")
-            remedy = tr("Remove the member that never came.")
+            remedy = tr("Remove the member that was added but never started.")
             command = on_cell(node, f"etcdctl member remove {member.id}")
             yield Finding("member-too-many", node, observed, ", ".join(lab.topology.etcd), hint, remedy, command)
 
@@ -129,8 +129,8 @@ CHAPTER = ChapterSpec(
         Challenge(
             "six-months",
             LazyText(
-                "An etcd member was set up again from an old recipe. Whenever it is etcd's leader, etcd's data only "
-                "grows."
+                "An etcd member was reinstalled from outdated instructions. Whenever it is etcd's leader, etcd's "
+                "database keeps growing."
             ),
             (NO_COMPACTION,),
             ("03.compaction", "22.cluster"),

@@ -27,12 +27,12 @@ def never_leads(lab: Lab) -> Findings:
     reload = f"systemctl reload {lab.topology.patroni_unit}"
     if facts[node].ok("written"):
         observed = tr("{tag} is in the file but not in use", tag=TAG)
-        hint = tr("A tag in the file is not yet in use. Who has to read the file again?")
-        remedy = tr("Patroni does: reload its service.")
+        hint = tr("A tag in the file is not yet in effect. Which program has to reload the file?")
+        remedy = tr("Reload Patroni's service.")
         yield Finding("tag-not-in-use", node, observed, f"tags: {TAG}: true", hint, remedy, on_cell(node, reload))
         return
     observed = tr("this member may still be promoted")
-    hint = tr("Which section of the node's own file says what is special about it?")
+    hint = tr("Which section of the node's own Patroni file holds options for this member only?")
     remedy = tr("Set {tag} to true below tags in {path}, then reload Patroni.", path=path, tag=TAG)
     command = on_cell(
         node,

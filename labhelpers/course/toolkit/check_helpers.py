@@ -237,7 +237,7 @@ def hanging(problem: Problem) -> Finding:
     node = problem.node or ""
     expected = tr("{service} answers", service="PostgreSQL")
     hint = tr("In which state are its processes? ps -C postgres -o pid,stat,args")
-    remedy = tr("Let the process go on, or find out what it waits for.")
+    remedy = tr("Resume the process, or find out what it is waiting for.")
     return Finding(problem.kind, node, problem.text, expected, hint, remedy, on_cell(node, problem.remedy))
 
 

@@ -227,7 +227,9 @@ class LookupTask:
             values = evaluate(self.source, lab, self.node) or ()
         answers = [str(value) for value in values if value is not None]
         if not answers:
-            raise LabError(tr("The lab has no answer to this question now. Do the steps above it first."))
+            raise LabError(
+                tr("This question can't be answered in the lab's current state. Do the steps above it first.")
+            )
         return answers
 
 

@@ -108,9 +108,7 @@ _IS_PAUSED = (
 KINDS: Mapping[str, LeftoverKind] = {
     "journal": LeftoverKind(LazyText("incident in the journal")),
     "rules": LeftoverKind(LazyText("nftables rules"), lambda driver, _: driver.network.drop_table()),
-    "namespace": LeftoverKind(
-        LazyText("network namespace that nobody uses"), lambda driver, _: driver.client_network.remove()
-    ),
+    "namespace": LeftoverKind(LazyText("unused network namespace"), lambda driver, _: driver.client_network.remove()),
     "frozen": LeftoverKind(LazyText("frozen")),
     "stopped": LeftoverKind(LazyText("stopped")),
     "link-down": LeftoverKind(LazyText("network link down")),
@@ -137,11 +135,11 @@ KINDS: Mapping[str, LeftoverKind] = {
         watchdog_device.IS_LEFT,
     ),
     "etcd-removed": LeftoverKind(
-        LazyText("etcd outside the cluster of the others"),
+        LazyText("etcd member outside the cluster"),
         lambda driver, leftover: driver.cluster.rejoin_etcd(leftover.place),
     ),
     "etcd-full": LeftoverKind(
-        LazyText("etcd without room, so that nothing can be written"),
+        LazyText("etcd over its space quota, refusing writes"),
         lambda driver, _: driver.cluster.make_room_in_etcd(),
     ),
 }
@@ -508,7 +506,7 @@ def _add_repairs(report: HealReport, repairs: Mapping[Leftover, str], latest: Su
         if leftover.kind == "service-down" and (outcome is None or is_silent or leftover.node in failing_nodes):
             report.notes.append(
                 tr(
-                    "{node}: {unit} was started, but has not been seen to work",
+                    "{node}: {unit} was started, but it is not confirmed that it works",
                     node=leftover.node,
                     unit=leftover.detail,
                 )

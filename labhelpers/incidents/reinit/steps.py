@@ -98,7 +98,7 @@ def check_new_copy(lab: Lab, nodes: Nodes, node: str, *, with_backup: bool) -> N
             raise CopyImpossibleError(details, connection_remedy(details, source.name, topology))
         if kind == "space":
             reason = tr("{size} of disk space are missing", size=bytes_text(int(details)))
-            raise CopyImpossibleError(reason, tr("free some room (df -h)"))
+            raise CopyImpossibleError(reason, tr("free disk space (df -h)"))
         if kind == "method":
             reason = tr("none of its replica creation methods is known to work ({methods})", methods=details)
             remedy = tr(

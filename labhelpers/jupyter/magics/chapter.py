@@ -217,7 +217,7 @@ class CourseMagics(WorkshopMagics):
         if challenge := current_challenge(lab):
             canvas.draw(card(f"<b>{escape(name)}</b>{_prepare_button(number)}", WARN), name)
             message = tr(
-                "The challenge {name!r} is in this lab. Solve it or give it up ({end}), then try again.",
+                "The challenge {name!r} is in progress. Solve it or give it up ({end}), then try again.",
                 name=challenge.name,
                 end=command_hint("challenge --give-up", lab.name),
             )
@@ -236,9 +236,7 @@ class CourseMagics(WorkshopMagics):
         node_states = list(lab.containers.states().values())
         running, total = node_states.count("running"), len(node_states)
         nodes = tr("lab {lab}, {running} of {total} nodes running", lab=lab.topology.lab, running=running, total=total)
-        start = (
-            tr("continues where you stopped") if is_resumed else start_text(number, results, wrong=error is not None)
-        )
+        start = tr("resumed where you stopped") if is_resumed else start_text(number, results, wrong=error is not None)
         colour = WARN if error or warning or running < total else GOOD
         body = f'<b>{escape(name)}</b> <span style="{MUTED}">· {escape(nodes)}</span> · {escape(start)}'
         plain = f"{name} · {nodes} · {start}"
@@ -384,8 +382,8 @@ def start_text(chapter: str, results: Sequence[CheckResult], *, wrong: bool) -> 
         The text for the card of ``%chapter``.
     """
     if not load_chapter(chapter).requires:
-        return tr("starts from any state")
+        return tr("no prerequisites")
     titles = ", ".join(str(result.check.title) for result in results[1:] or results)
     if wrong:
-        return tr("not the state it starts from")
-    return tr("starts from: {titles} ✓", titles=titles)
+        return tr("the lab is not ready for this chapter")
+    return tr("prerequisites: {titles} ✓", titles=titles)

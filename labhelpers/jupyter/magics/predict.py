@@ -103,8 +103,8 @@ def _report_unplanned_run(args: OutcomeLine, measured: Any) -> None:
     if in_batch():
         raise LabError(
             tr(
-                "%outcome {key}: measured {measured}, and after the cells above it must be {must}. Did they all"
-                " run, in order? From the start of the chapter: %goto and its number.",
+                "%outcome {key}: measured {measured}, but the cells above should give {must}. Did they all run, in "
+                "order? To start the chapter again, run %goto with its number.",
                 key=args.key,
                 measured=value,
                 must=args.must,

@@ -118,7 +118,7 @@ class ExerciseMagics(WorkshopMagics):
             view = shown.card.view if shown else self._inspect(check, task, 0.0)
         elif is_attended:
             timeout = TRAINEE_TIMEOUT_SECONDS if may_solve else PROPAGATION_TIMEOUT_SECONDS
-            _show_note(canvas, tr("Looking for up to {seconds:g} s whether it is done …", seconds=timeout))
+            _show_note(canvas, tr("Checking whether the task is done, for up to {seconds:g} s …", seconds=timeout))
             view = self._inspect(check, task, timeout)
         else:
             view = self._inspect(check, task, 0.0)

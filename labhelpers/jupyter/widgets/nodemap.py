@@ -28,9 +28,9 @@ FOLLOW_FOR_SECONDS = 3 * 3600.0
 def group_titles() -> dict[str, tuple[str, str]]:
     """Return the translated title and purpose of each group of nodes, by role."""
     return {
-        "etcd": (tr("etcd members"), tr("etcd: who is leader?")),
+        "etcd": (tr("etcd members"), tr("etcd: stores the leader key")),
         "postgres": (tr("PostgreSQL nodes"), tr("PostgreSQL and Patroni")),
-        "backup": (tr("Backups"), tr("pgBackRest: copies")),
+        "backup": (tr("Backups"), tr("pgBackRest: backups")),
     }
 
 

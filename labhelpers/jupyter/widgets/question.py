@@ -188,7 +188,7 @@ def parse_question(key: str, body: str) -> Quiz:
     if not isinstance(question, str) or not question.strip():
         raise _usage_error(where, tr("question: is missing"))
     if not isinstance(items, list) or len(items) < 2:
-        raise _usage_error(where, tr("answers: needs at least two"))
+        raise _usage_error(where, tr("answers: needs at least two entries"))
     answers = tuple(_answer(where, item) for item in items)
     labels = [answer.label for answer in answers]
     default = str(document.get("default", labels[0])).strip()
@@ -305,7 +305,7 @@ def outcome_html(quiz: Quiz | None, measured: Any, unit: str = "", *, known: boo
     """
     prediction = escape(quiz.label) if quiz and not quiz.skipped else tr("no prediction was made")
     if quiz and not quiz.touched and not quiz.skipped:
-        prediction = f'<span style="{MUTED}">{prediction} ({tr("the default; nobody chose")})</span>'
+        prediction = f'<span style="{MUTED}">{prediction} ({tr("the default, since no answer was chosen")})</span>'
     verdict, colour = verdict_of(quiz, measured)
     heading = tr("answer") if known else tr("measured")
     cell = "padding:2px 22px 2px 0;text-align:left;vertical-align:top;border:none;background-color:transparent"

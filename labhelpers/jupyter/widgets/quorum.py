@@ -64,10 +64,10 @@ class Quorum:
         alive, members, needed = self.alive, self.members, self.needed
         counts = tr("{alive} of {members} answer, {needed} must agree", alive=alive, members=members, needed=needed)
         if not self.decides:
-            return counts + tr(": no decision is possible. The PostgreSQL nodes become read-only.")
+            return counts + tr(": there is no quorum. The PostgreSQL nodes become read-only.")
         if alive == needed:
-            return counts + tr(": the group decides. None may fail now.")
-        return counts + tr(": the group decides. {left} more may fail.", left=alive - needed)
+            return counts + tr(": the quorum holds, but no other member may fail.")
+        return counts + tr(": the quorum holds. {left} more may fail.", left=alive - needed)
 
     def comparison(self) -> str:
         """Return a sentence that compares an even size with one member fewer; "" for an odd size."""
@@ -75,8 +75,8 @@ class Quorum:
             return ""
 
         return tr(
-            "{members} members tolerate {tolerated}, as {fewer} do: one more machine that can fail, and one more "
-            "answer to wait for at each write.",
+            "{members} members tolerate no more failures than {fewer} do ({tolerated}). They only add a machine that "
+            "can fail, and an answer to wait for at each write.",
             members=self.members,
             tolerated=self.tolerated,
             fewer=self.members - 1,
@@ -146,7 +146,11 @@ def table_html(chosen: Quorum) -> str:
     body = ""
     for members in STATIC_SIZES:
         quorum = Quorum(members)
-        words = tr("worse than 1: any loss stops it") if members == 2 else tr("as safe as") + f" {members - 1}"
+        words = (
+            tr("worse than 1: losing either member loses the quorum")
+            if members == 2
+            else tr("as safe as") + f" {members - 1}"
+        )
         remark = "" if members % 2 else words
         weight = "font-weight:600" if chosen.members == members else ""
         dots = "●" * quorum.needed + "○" * quorum.tolerated
@@ -182,14 +186,14 @@ def explorer(members: int = 3, failed: int = 0) -> None:
     if not isinstance(members, int) or members not in SIZES:
         lowest, highest = SIZES[0], SIZES[-1]
         message = tr(
-            "A group of {members!r} members can't be shown: {lowest} to {highest}.",
+            "A group of {members!r} members can't be shown: choose from {lowest} to {highest}.",
             members=members,
             lowest=lowest,
             highest=highest,
         )
         raise UsageError(message)
     if not isinstance(failed, int) or failed < 0:
-        raise UsageError(tr("{failed!r} is not a number of failed members: 0 or more.", failed=failed))
+        raise UsageError(tr("The number of failed members must be 0 or more, not {failed!r}.", failed=failed))
     canvas = NotebookCanvas()
     start = Quorum(members, min(failed, members))
     import ipywidgets as w

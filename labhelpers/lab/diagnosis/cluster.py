@@ -229,7 +229,7 @@ def _misnamed_members(cluster: Cluster, topology: Topology) -> list[Problem]:
         Problem(
             "member-name",
             member.node,
-            tr("its Patroni calls itself {member!r}", member=member.name),
+            tr("its Patroni has the member name {member!r}", member=member.name),
             remedy=tr(
                 "set name: {node} in /etc/patroni/{instance}.yml, then restart Patroni",
                 node=member.node,
@@ -254,7 +254,7 @@ def _rest_refusals(patroni: Patroni, running: list[str]) -> list[Problem]:
         Problem(
             "rest-protected",
             node,
-            tr("the REST API refuses what the other nodes send ({why})", why=reason),
+            tr("the REST API refuses the requests of the other nodes ({why})", why=reason),
             remedy=rest_api_access_hint(reason),
             is_permanent=True,
         )

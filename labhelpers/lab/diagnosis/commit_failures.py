@@ -26,13 +26,13 @@ _REFUSALS = {
         "of the role or database"
     ),
     "password authentication failed": LazyText("give the role app the lab's password again; this shows how: {check}"),
-    "No space left": LazyText("free some room (df -h)"),
+    "No space left": LazyText("free disk space (df -h)"),
     '(role|database) "': LazyText(
         "in psql, see whether the role app may log in to the database app: \\du app, \\l app"
     ),
 }
 """The remedy for each of PostgreSQL's reasons to refuse a connection."""
-_OTHER_REFUSAL = LazyText("correct what this error names")
+_OTHER_REFUSAL = LazyText("correct the cause of this error")
 _EVERY_ADDRESS = {"*", "0.0.0.0"}
 
 

@@ -235,8 +235,8 @@ def _cluster_problems(etcd: Etcd, leading: Sequence[EtcdStatus], topology: Topol
                 "etcd-full",
                 None,
                 tr(
-                    "etcd has no room left and accepts no writes (alarm NOSPACE). Patroni's leader can stay, but no "
-                    "other member can take its place"
+                    "etcd is over its space quota and accepts no writes (alarm NOSPACE). Patroni's leader can stay, "
+                    "but no other member can take its place"
                 ),
                 remedy=command_hint("heal", topology.lab),
                 endangers_failover=True,
@@ -300,14 +300,14 @@ def _unreachable_problem(
     if report.active in ("active", "reloading"):
         text = tr("etcd runs but does not answer")
     elif report.active == "activating":
-        text = tr("etcd starts again and again, or waits for the other members")
+        text = tr("etcd keeps restarting, or waits for the other members")
     else:
         text = tr("etcd does not run ({active})", active=report.active or "?")
     remedy = "systemctl restart etcd"
     if report.active == "active":
         remedy = tr("check ETCD_LISTEN_CLIENT_URLS in /etc/default/etcd and the firewall, then: systemctl restart etcd")
     elif report.active == "failed" and report.line:
-        remedy = tr("correct what this line names, then: systemctl restart {unit}", unit="etcd")
+        remedy = tr("correct the error in this log line, then: systemctl restart {unit}", unit="etcd")
     return Problem("etcd-down", node, text, log, report.line, remedy, endangers_failover=True)
 
 
@@ -315,7 +315,7 @@ def _separate_cluster_problem(node: str, topology: Topology) -> Problem:
     return Problem(
         "etcd-removed",
         node,
-        tr("etcd is a cluster of its own, apart from the others"),
+        tr("this etcd member forms a separate cluster"),
         remedy=command_hint("heal", topology.lab),
         endangers_failover=True,
         is_permanent=True,

@@ -142,7 +142,7 @@ def _timed_out(lab: Lab, node: Node) -> CommitResult:
 
 def _failed(lab: Lab, node: str, reason: str) -> CommitResult:
     text = tr("a test commit on the leader fails ({reason})", reason=reason)
-    remedy = tr("free some room (df -h)") if "No space left" in reason else _log_command(lab)
+    remedy = tr("free disk space (df -h)") if "No space left" in reason else _log_command(lab)
     return CommitResult([commit_failures.client_problem("commit-fails", node, text, remedy)])
 
 

@@ -42,18 +42,20 @@ LOG_PATTERNS = (
     LogPattern(
         "disk-full", re.compile("No space left on device"),
         LazyText("its disk is full"),
-        LazyText("free some room (df -h), then: systemctl restart {unit}"),
+        LazyText("free disk space (df -h), then: systemctl restart {unit}"),
     ),
     LogPattern(
         "file-closed", re.compile("PermissionError: .*Permission denied: '"),
         LazyText("Patroni runs as postgres and may not access a file"),
-        LazyText("give the file back (chown postgres), then: systemctl restart {unit}"),
+        LazyText("make postgres the file's owner (chown postgres), then: systemctl restart {unit}"),
     ),
     LogPattern(
         "port-taken", re.compile("Address already in use|Port .* already in use|another postmaster .* running"),
-        LazyText("another program has its port"),
-        LazyText("ss -ltnp shows which one; end that, or choose another port in {file}, then: "
-                 "systemctl restart {unit}"),
+        LazyText("another program uses its port"),
+        LazyText(
+            "find that program with ss -ltnp and stop it, or choose another port in {file}, then: "
+            "systemctl restart {unit}"
+        ),
     ),
     LogPattern(
         "certificate",
@@ -78,7 +80,7 @@ LOG_PATTERNS = (
         re.compile(
             r'no pg_hba\.conf entry for (host "\[local\]", user "postgres"|replication connection from host "127\.)'
         ),
-        LazyText("PostgreSQL lets its own Patroni in no more, because a line is missing in pg_hba"),
+        LazyText("PostgreSQL refuses the connections of its own Patroni, because a line is missing in pg_hba"),
         LazyText(
             "put the lines for local and for replication back below postgresql.pg_hba (patronictl edit-config "
             "{scope}), then on each node: systemctl restart {unit}"
@@ -86,7 +88,7 @@ LOG_PATTERNS = (
     ),
     LogPattern(
         "password", re.compile("psycopg.*(password authentication failed for user|no password supplied)"),
-        LazyText("PostgreSQL refuses a password of Patroni's"),
+        LazyText("PostgreSQL refuses one of the passwords in Patroni's configuration"),
         LazyText("compare postgresql.authentication in {file} with the roles, then: systemctl restart {unit}"),
     ),
     LogPattern(
@@ -192,7 +194,7 @@ def patroni_stopped(report: NodeReport, topology: Topology) -> Problem:
     if problem := known_problem(report, topology, WHILE_RUNNING):
         return problem
     if line := report.find(_FATAL, last_moment) or report.find(_EXIT_MESSAGE, last_moment):
-        remedy = tr("correct what this line names, then: systemctl restart {unit}", unit=unit)
+        remedy = tr("correct the error in this log line, then: systemctl restart {unit}", unit=unit)
         return replace(stopped, log=line.log, line=_message_of(line), remedy=remedy)
     return with_unreadable_logs(stopped, report)
 

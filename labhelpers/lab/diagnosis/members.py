@@ -175,8 +175,10 @@ def _why_not_streaming(
     """Return the problem that the tags or the logs show, for a replica that is not proved to have diverged."""
     node, unit = report.node, topology.patroni_unit
     if line := report.find_current(NO_SPACE):
-        text = tr("its disk is full, so that it can take nothing more from the leader")
-        return _permanent("disk-full", node, text, line, tr("free some room (df -h); it then goes on by itself"))
+        text = tr("its disk is full, so it can't receive WAL from the leader")
+        return _permanent(
+            "disk-full", node, text, line, tr("free disk space (df -h); replication then resumes by itself")
+        )
     if not member.may_stream:
         text = tr("it does not stream because it has the tag nostream; its data is intact")
         remedy = tr(
@@ -243,8 +245,8 @@ def failed_start_line(report: NodeReport) -> LogLine | None:
 def _start_remedy(scope: str) -> str:
     """Return the remedy for a failed start, which Patroni retries by itself in each HA loop cycle."""
     return tr(
-        "correct what this line names (a setting: in the node's file that has it, or with patronictl edit-config "
-        "{scope}); Patroni then starts it by itself",
+        "correct the error in this log line (for a setting: in the node's file that has it, or with patronictl "
+        "edit-config {scope}); Patroni then starts PostgreSQL by itself",
         scope=scope,
     )
 
@@ -336,5 +338,5 @@ def _timelines(
     if end is not None and timeline == leader.timeline:
         leader_part += tr(" too, at {end}", end=lsn_text(end))
     elif end is not None:
-        leader_part += tr(", which left {timeline} at {end}", timeline=timeline, end=lsn_text(end))
+        leader_part += tr(", and timeline {timeline} ended at {end}", timeline=timeline, end=lsn_text(end))
     return tr("{own_part}; {lead}", own_part=own_part, lead=leader_part)

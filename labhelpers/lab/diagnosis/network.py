@@ -32,9 +32,13 @@ def network_problems(topology: Topology, states: Mapping[str, str]) -> list[Prob
     problems, heal = [], command_hint("heal", topology.lab)
     for node in running:
         if network.link_is_up(node.interface) is False:
-            text = tr("its link {link} on this machine is down", link=node.interface)
+            text = tr("its network interface {link} on this machine is down", link=node.interface)
             problems.append(Problem("link-down", node.name, text, remedy=heal, is_permanent=True))
         elif network.link_is_detached(node.interface, topology.bridge):
-            text = tr("its link {link} is not in the bridge {bridge}", link=node.interface, bridge=topology.bridge)
+            text = tr(
+                "its network interface {link} is not attached to the bridge {bridge}",
+                link=node.interface,
+                bridge=topology.bridge,
+            )
             problems.append(Problem("link-detached", node.name, text, remedy=heal, is_permanent=True))
     return problems

@@ -296,7 +296,7 @@ def _hiding_settings(settings: Mapping[str, str]) -> Iterator[str]:
         yield tr("only English messages are understood, and lc_messages is {value}", value=language)
     for name, levels in (("log_min_messages", ("PANIC",)), ("log.level", ("WARNING", "ERROR", "CRITICAL"))):
         if settings.get(name, "").upper() in levels:
-            yield tr("{name} is {value}, which leaves messages out", name=name, value=settings[name])
+            yield tr("{name} is {value}, so some messages are not logged", name=name, value=settings[name])
 
 
 def reports(nodes: Runs, names: Sequence[str], topology: Topology) -> dict[str, NodeReport]:

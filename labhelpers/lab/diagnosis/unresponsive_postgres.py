@@ -101,7 +101,7 @@ def _problem(node: str, process: str) -> Problem:
     return Problem(
         "postgres-hangs",
         node,
-        tr("its PostgreSQL does not answer new connections, though Patroni's old one may still work"),
+        tr("its PostgreSQL does not answer new connections, though Patroni's existing connection may still work"),
         remedy="systemctl status 'patroni@*'; uptime; df -h",
         endangers_failover=True,
     )

@@ -221,7 +221,7 @@ def test_hints_go_from_where_to_look_to_what_to_type_and_are_counted(lab: Lab) -
 def test_status_reminds_of_the_running_challenge(lab: Lab) -> None:
     assert reminder(lab) is None
     write_challenge(lab.paths, RECORD)
-    assert "'noon-reboot' is in this lab" in (reminder(lab) or "")
+    assert "'noon-reboot' is in progress" in (reminder(lab) or "")
 
 
 def test_check_and_hint_magics_are_refused_during_a_challenge(lab: Lab) -> None:

@@ -72,7 +72,7 @@ def test_table_shows_each_routes_outage_beside_the_published_one(monkeypatch: py
     table = compare(freeze)
     assert list(table["no commit for"]) == ["20.0 s", "24.0 s", "23.0 s", "22.0 s"]
     assert list(table["idle connection"]) == ["hangs", "hangs", "error", "writes"]
-    assert list(table["public bench"]) == ["21.2 s", "—", "29.1 s", "—"]
+    assert list(table["public benchmark"]) == ["21.2 s", "—", "29.1 s", "—"]
     assert "recording" not in table
     assert (freeze.count("hangs"), freeze.count("writes")) == (2, 1)
 

@@ -310,7 +310,7 @@ def test_small_disk_refuses_an_existing_pg_wal_mount(driver: ScriptedDriver, tmp
     kept_segment.parent.mkdir()
     kept_segment.write_text("theirs")
     inject, undo = (run_on_a_stage(script, tmp_path, mounted="tmpfs") for script in driver.nodes.scripts_on("pg-1"))
-    assert inject.returncode == 1 and "pg_wal has a disk of its own" in inject.stderr
+    assert inject.returncode == 1 and "pg_wal is already on a separate disk" in inject.stderr
     assert undo.returncode == 0 and inject.stdout == undo.stdout == "", "Patroni was touched"
     assert kept_segment.read_text() == "theirs"
 

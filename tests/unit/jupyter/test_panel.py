@@ -145,11 +145,11 @@ def test_side_panel_leaves_no_summary_in_the_notebook(panel: Panel, capsys: pyte
 
 def test_button_that_makes_no_sense_is_disabled_with_the_reason(engine: Engine) -> None:
     engine.inject("primary-frozen")
-    assert button(engine, "primary-power-cut").obstacle.startswith("Not now: pg-1 is in")
+    assert button(engine, "primary-power-cut").obstacle.startswith("Not possible now: pg-1 has had")
 
 
 def test_nothing_can_be_pressed_while_healing(engine: Engine) -> None:
-    assert all(button.obstacle for button in state_of(engine, busy="Healing goes on.").buttons)
+    assert all(button.obstacle for button in state_of(engine, busy="Healing is in progress.").buttons)
 
 
 def test_node_frozen_by_hand_gets_a_button(engine: Engine, driver: ScriptedDriver) -> None:
@@ -178,7 +178,7 @@ def test_pressed_button_keeps_the_focus_and_others_do_not_act(engine: Engine, dr
     view = PanelView(driver.topology, ["primary-frozen", "postgres-crash"], on_incident=presses.append, on_heal=print)
     view.show(state_of(engine), "", busy=set())
     view.buttons["primary-frozen"].click()
-    view.show(state_of(engine, busy="Healing goes on."), "", busy={"primary-frozen"})
+    view.show(state_of(engine, busy="Healing is in progress."), "", busy={"primary-frozen"})
     assert presses == ["primary-frozen"]
     assert not view.buttons["primary-frozen"].disabled and view.buttons["postgres-crash"].disabled
 

@@ -81,7 +81,7 @@ def test_a_malformed_prediction_says_why(body: str, why: str) -> None:
 def test_unchosen_default_answer_is_not_graded() -> None:
     question = parse_question("k", BODY)
     html = outcome_html(question, 31.8, "s")
-    assert "nobody chose" in html
+    assert "no answer was chosen" in html
     assert "as predicted" not in html
     assert "the answer: longer" in html
 
@@ -191,7 +191,7 @@ def test_quorum_is_more_than_half_of_all(members: int, needed: int, tolerated: i
 
 
 def test_quorum_widget_says_four_members_tolerate_no_more_than_three() -> None:
-    assert "4 members tolerate 1, as 3 do" in Quorum(4).comparison()
+    assert "4 members tolerate no more failures than 3 do (1)" in Quorum(4).comparison()
     assert Quorum(5).comparison() == ""
 
 

@@ -80,7 +80,7 @@ def test_old_log_lines_are_ignored() -> None:
 def test_a_position_beyond_the_fork_is_reported_with_both_timelines(replayed: int, diverged: bool) -> None:
     problem = why(report(), own={"timeline": 2, "xlog": {"replayed_location": replayed}})
     assert problem.diverged is diverged
-    assert f"timeline 2 at 0/{replayed:X}" in problem.text and "which left 2 at 0/5000000" in problem.text
+    assert f"timeline 2 at 0/{replayed:X}" in problem.text and "timeline 2 ended at 0/5000000" in problem.text
     assert "pg-2 leads on timeline 3" in problem.text
 
 

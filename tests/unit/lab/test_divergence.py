@@ -65,14 +65,14 @@ def replayed(timeline: int | None, position: int) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("status", "has_diverged", "positions"),
     [
-        (replayed(2, 0x5000000), False, "timeline 2 at 0/5000000; {leader}, which left 2 at 0/5000000"),
-        (replayed(2, 0x5000001), True, "timeline 2 at 0/5000001; {leader}, which left 2 at 0/5000000"),
-        (replayed(1, 0x2000000), True, "timeline 1 at 0/2000000; {leader}, which left 1 at 0/1000000"),
+        (replayed(2, 0x5000000), False, "timeline 2 at 0/5000000; {leader}, and timeline 2 ended at 0/5000000"),
+        (replayed(2, 0x5000001), True, "timeline 2 at 0/5000001; {leader}, and timeline 2 ended at 0/5000000"),
+        (replayed(1, 0x2000000), True, "timeline 1 at 0/2000000; {leader}, and timeline 1 ended at 0/1000000"),
         (replayed(3, 0x7000000), False, "timeline 3 at 0/7000000; {leader} too, at 0/7000000"),
         (replayed(3, 0x7000001), True, "timeline 3 at 0/7000001; {leader} too, at 0/7000000"),
         (replayed(4, 0x9000000), True, "timeline 4 at 0/9000000; {leader}"),
-        (replayed(None, 0x9000000), False, "timeline 2; {leader}, which left 2 at 0/5000000"),
-        ({}, False, "timeline 2; {leader}, which left 2 at 0/5000000"),
+        (replayed(None, 0x9000000), False, "timeline 2; {leader}, and timeline 2 ended at 0/5000000"),
+        ({}, False, "timeline 2; {leader}, and timeline 2 ended at 0/5000000"),
     ],
 )
 def test_member_beyond_the_end_of_its_timeline_has_diverged(
@@ -105,7 +105,7 @@ def test_each_proof_of_divergence_leads_to_a_reinit(line: str, position: int, ha
     difference = ", where the leader's WAL differs" if has_foreign_wal else ""
     text = (
         f"it has diverged from the leader: timeline 2 at 0/{position:X}{difference}; "
-        "pg-2 leads on timeline 3, which left 2 at 0/5000000"
+        "pg-2 leads on timeline 3, and timeline 2 ended at 0/5000000"
     )
     remedy = f"{program()} heal --lab test-unit keeps its old data and copies the leader; "
     remedy += "patronictl reinit 17-main alpha deletes the old data"
@@ -153,7 +153,7 @@ def assert_problem(problem: Problem | None, kind: str, line: str, lasts: bool, t
     ("kind", "line", "state", "lasts", "text", "remedy"),
     [
         ("wal-removed", WAL_REMOVED, "running", True, "it lacks WAL *It has not diverged*", "*reinit 17-main alpha"),
-        ("disk-full", DISK_FULL, "running", True, "its disk is full*", "free some room (df -h)*"),
+        ("disk-full", DISK_FULL, "running", True, "its disk is full*", "free disk space (df -h)*"),
         ("start-failed", NO_MEMORY, "stopped", True, "its PostgreSQL does not start*", "correct *config 17-main)*"),
         ("busy", "", "creating replica", False, "it is being copied*", ""),
         ("not-following", NO_SLOT, "running", False, "running, not streaming from pg-2; timeline 2*", ""),

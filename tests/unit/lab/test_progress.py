@@ -187,7 +187,7 @@ def test_checks_hints_and_answers_in_a_notebook_are_written_down(paths: LabPaths
     session.predictions["key"] = predicted(DURATION, 0)
     predictions: Any = PredictionMagics(None, session)
     with pytest.raises(
-        LabError, match="and after the cells above"
+        LabError, match="but the cells above should give"
     ):  # the cells above did not run, so this is not an outcome
         predictions.outcome("key --unit s --must 32 31.5")
     predictions.outcome("key --unit s 31.5")

@@ -118,11 +118,11 @@ _HINTS = {
         ),
     ),
     "config-name": lambda: (
-        tr("How does this node find itself in the list of members?"),
+        tr("Which setting tells this node which entry of the member list is its own?"),
         tr("ETCD_NAME is the name that ETCD_INITIAL_CLUSTER gives to this node's address."),
     ),
     "config-token": lambda: (
-        tr("Something must be the same on the three nodes, but is not."),
+        tr("One setting must be the same on the three nodes, but is not."),
         tr(
             "The token is part of the cluster's identity from the start: another token means another cluster. "
             "Use the same token everywhere, then run %check."
@@ -146,12 +146,14 @@ _HINTS = {
     ),
     "config-compaction": lambda: (
         tr("For how long does etcd keep a key's former values, unless you say so?"),
-        tr("For ever, until it has no room left. Let it keep them for an hour."),
+        tr(
+            "By default etcd keeps them until its database reaches the quota. Set the automatic compaction to one hour."
+        ),
     ),
 }
 
 
-@check("03.compaction", title=LazyText("etcd forgets old values, so that it does not run full"))
+@check("03.compaction", title=LazyText("etcd compacts old revisions, so that its database does not fill up"))
 def compaction(lab: Lab) -> Findings:
     """Check that automatic compaction is configured on every etcd member."""
     facts = yield from probe(lab, lab.topology.etcd, file=f"cat {FILE}")
@@ -180,7 +182,7 @@ def cluster(lab: Lab) -> Findings:
     if len(statuses) == len(lab.topology.etcd) and not any(status.leader_id for status in statuses.values()):
         node = lab.topology.etcd[0]
         hint = tr("Is a majority running?")
-        remedy = tr("Start the three together.")
+        remedy = tr("Start the three etcd members together.")
         command = on_cell("etcd", "systemctl restart --no-block etcd")
         yield Finding("cluster-no-leader", node, tr("no member is the leader"), tr("one leader"), hint, remedy, command)
 
@@ -188,7 +190,7 @@ def cluster(lab: Lab) -> Findings:
 def _unreachable(node: str, error: EtcdUnreachableError) -> Finding:
     observed = tr("etcd runs but does not answer on port 2379 ({reason})", reason=error.reason)
     hint = tr("Is there a majority? On which addresses does it listen?")
-    remedy = tr("Compare what runs with what is configured, then restart.")
+    remedy = tr("Compare the settings of the running etcd with its file, then restart etcd.")
     command = on_cell(node, "ss -ltn | grep 23; journalctl -u etcd -n 20 --no-pager")
     return Finding("etcd-unreachable", node, observed, tr("it answers on the node's address"), hint, remedy, command)
 
@@ -204,7 +206,7 @@ def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) ->
     if OUTSIDE.search(log):
         return _old_data(lab, node, f"etcd: {state}")
     if state == "activating":
-        hint = tr("It starts, then waits. For what?")
+        hint = tr("etcd starts, then waits. What does it need from the other members?")
         remedy = tr("A single member waits for a majority: start all three together.")
     else:
         hint = tr("Why did it stop? Its log says so.")
@@ -239,7 +241,7 @@ def _membership_findings(lab: Lab, statuses: dict[str, EtcdStatus]) -> Findings:
             member_list = ", ".join(f"{member.name or '?'} ({' '.join(member.peer_urls)})" for member in extra_members)
             observed = tr("a member that is not one of the three etcd nodes: {listed}", listed=member_list)
             hint = tr("Which member does not belong there? etcdctl member list -w table")
-            remedy = tr("Remove it: it counts towards the majority but never votes.")
+            remedy = tr("Remove that member: it counts towards the majority but never votes.")
             command = on_cell(node, "\n".join(f"etcdctl member remove {member.id}" for member in extra_members))
             yield Finding("cluster-members", node, observed, ", ".join(lab.topology.etcd), hint, remedy, command)
 
@@ -314,7 +316,7 @@ def _each_etcd_member_restarts(lab: Lab) -> None:
     for node in lab.topology.etcd:
         lab.nodes[node].run("systemctl restart etcd", timeout=HEALTHY_TIMEOUT_SECONDS)
         wait_until(
-            one_cluster, goal=tr("{node} back in the cluster", node=node), timeout=HEALTHY_TIMEOUT_SECONDS, every=1.0
+            one_cluster, goal=tr("{node} to rejoin the cluster", node=node), timeout=HEALTHY_TIMEOUT_SECONDS, every=1.0
         )
 
 

@@ -82,7 +82,7 @@ def disabled(lab: Lab) -> Findings:
         by_instance = fact["instance"] == "enabled"
         if by_service or by_instance:
             observed = tr("a systemd unit of PostgreSQL is enabled at boot")
-            remedy = tr("Two units can do it: postgresql and {unit}. Disable both.", unit=unit)
+            remedy = tr("Two units can start PostgreSQL: postgresql and {unit}. Disable both.", unit=unit)
             command = on_cell(node, f"systemctl disable postgresql {unit}")
             yield Finding("postgresql-enabled", node, observed, "disabled", hint, remedy, command)
         if fact["active"] in ("active", "activating"):

@@ -69,9 +69,9 @@ def _cluster_wide_findings(lab: Lab, problems: Sequence[Problem]) -> Findings:
     yield from etcd_wide_findings(lab, problems)
     for problem in problems:
         if problem.kind == "paused":
-            expected = tr("Patroni watches over the cluster")
+            expected = tr("the cluster is not paused")
             hint = tr("What does patronictl list say below the table?")
-            remedy = tr("End the pause: while it lasts, nobody is promoted.")
+            remedy = tr("Resume the cluster: while it is paused, Patroni promotes no replica.")
             command = postgres_cell("leader" if lab.patroni.leader() else lab.topology.postgres[0], problem.remedy)
             yield Finding("paused", lab.topology.postgres[0], problem.text, expected, hint, remedy, command)
         elif problem.kind == "member-name":
@@ -86,7 +86,7 @@ def _cluster_wide_findings(lab: Lab, problems: Sequence[Problem]) -> Findings:
             yield check_helpers.hanging(problem)
         elif problem.kind == "rest-protected":
             node = problem.node or ""
-            expected = tr("Patroni accepts what the other nodes send")
+            expected = tr("Patroni accepts the requests of the other nodes")
             hint = tr("What does its file say below restapi?")
             remedy = problem.remedy
             command = on_cell(node, f"grep -A12 '^restapi:' {lab.topology.patroni_config}")
@@ -116,7 +116,7 @@ def _member_findings(lab: Lab, cluster: Cluster, facts: dict[str, Facts], proble
         node = lab.topology.postgres[0]
         blockers = [problem for problem in problems if problem.prevents_leader]
         observed = "; ".join(problem.text_with_proof for problem in blockers) or tr("there is no leader")
-        hint = tr("What are they waiting for? Their logs say so.")
+        hint = tr("What are the members waiting for? Read their logs.")
         advice = next((problem.remedy for problem in blockers if problem.remedy), "") or tr(
             "A leader that can't read its own timeline waits forever: does the replication role exist?"
         )
@@ -137,7 +137,7 @@ def _member_findings(lab: Lab, cluster: Cluster, facts: dict[str, Facts], proble
         elif member.timeline != leader.timeline:
             observed = f"timeline {member.timeline}" + (f" — {problem.text_with_proof}" if problem else "")
             expected = f"timeline {leader.timeline} ({leader_node})"
-            hint = tr("It is in the same list, but its history differs: what does its PostgreSQL log say?")
+            hint = tr("The member is listed, but its timeline history differs: what does its PostgreSQL log say?")
             advice = divergence_remedy()
             command = command_hint("heal", lab.topology.lab)
             yield Finding("timeline-differs", node, observed, expected, hint, advice, command)
@@ -179,7 +179,7 @@ def _patroni_stopped(lab: Lab, node: str, fact: Facts) -> Finding:
 def _not_wiped(lab: Lab, node: str) -> Finding:
     unit, version = lab.topology.patroni_unit, lab.topology.postgres_version
     observed = tr("its data belongs to another PostgreSQL instance: the one that the package created")
-    hint = tr("Patroni does not overwrite this data. Whose is it?")
+    hint = tr("Patroni does not overwrite this data directory. Which instance created it?")
     remedy = tr("Move the directory away; Patroni then copies the leader by itself.")
     command = on_cell(
         node,
@@ -266,7 +266,7 @@ def _refused(lab: Lab, node: str, error: PostgresUnreachableError) -> Finding:
     if "password authentication failed" in reason:
         observed = tr("app's password is refused, or there is no role app")
         expected = tr("role app with the lab's secret as password")
-        hint = tr("PostgreSQL does not say which of the two. What does \\du say?")
+        hint = tr("PostgreSQL gives the same error for a wrong password and a missing role. What does \\du say?")
         remedy = tr("Create the role, or give it the lab's secret.")
         return Finding("client-password", node, observed, expected, hint, remedy, set_password)
     if re.search(r'database "app" does not exist', reason):

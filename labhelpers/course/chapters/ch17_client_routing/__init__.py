@@ -45,7 +45,7 @@ _LOADED = f"test $(($(date +%s) - $(ps -o etimes= -C haproxy | sort -n | head -n
 """A command that fails if HAProxy's newest process is older than its file. A reload starts a new process."""
 
 
-@check("17.haproxy", title=LazyText("HAProxy leads to the leader, and to no other node"))
+@check("17.haproxy", title=LazyText("HAProxy routes to the leader, and to no other node"))
 def haproxy(lab: Lab) -> Findings:
     """Check that each proxy of HAProxy routes to the leader and to no other PostgreSQL node."""
     leader = leader_or_first(lab)
@@ -87,7 +87,7 @@ def pooler(lab: Lab) -> Findings:
         if any(re.search(rf"host=\S*{name}\b", target) for name in lab.topology.postgres):
             expected = "app = host=127.0.0.1 port=5001"
             hint = tr("Where does PgBouncer send the application when the leader changes?")
-            remedy = tr("It knows only one address, and that should be HAProxy's.")
+            remedy = tr("PgBouncer connects to one address only, which should be HAProxy's.")
             command = on_cell(
                 node, f"sed -i 's/^app *=.*/app = host=127.0.0.1 port=5001/' {PGBOUNCER}\nsystemctl restart pgbouncer"
             )
@@ -102,14 +102,14 @@ def quick(lab: Lab) -> Findings:
         delay_seconds = seconds_until_up(fact["file"])
         if delay_seconds > QUICK_SECONDS:
             observed = tr("a new leader counts as up after {needed} s", needed=f"{delay_seconds:g}")
-            hint = tr("How often does HAProxy ask, and how many good answers does it want?")
+            hint = tr("How often does HAProxy run its health check, and how many successes does it require?")
             remedy = tr("Lower inter or rise: their product counts.")
             edit = f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}"
             command = on_cell(node, f"{edit}\nsystemctl reload haproxy")
             yield Finding("slow-checks", node, observed, tr("after two seconds at most"), hint, remedy, command)
         elif not fact.ok("loaded"):
             observed = tr("HAProxy has not read its file since it was changed")
-            hint = tr("Who has to read the file again?")
+            hint = tr("Which program has to reload a unit file after a change?")
             remedy = tr("Reload HAProxy. It keeps the open connections.")
             command = on_cell(node, "systemctl reload haproxy")
             yield Finding("not-reloaded", node, observed, tr("the file is in use"), hint, remedy, command)

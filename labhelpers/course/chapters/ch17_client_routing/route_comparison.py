@@ -169,7 +169,7 @@ class RoutingExperiment:
             tr("route"): str(route.title),
             tr("no commit for"): (outage.waited_words if outage else None) or NOTHING,
             tr("idle connection"): self._idle_result(route),
-            tr("public bench"): NOTHING if published is None else seconds(published),
+            tr("public benchmark"): NOTHING if published is None else seconds(published),
         }
 
     def _idle_result(self, route: Route) -> str:
@@ -248,7 +248,7 @@ def start(lab: Lab, name: str) -> RoutingExperiment:
 
 def _wait_for_haproxy(lab: Lab) -> None:
     """Wait until HAProxy routes only to the leader. Until then, it also connects to the former leader."""
-    description = tr("HAProxy to lead to the leader only (%check shows the cause)")
+    description = tr("HAProxy to route only to the leader (%check shows the cause)")
     wait_until(lambda: haproxy.run(lab).passed, goal=description, timeout=HAPROXY_TIMEOUT_SECONDS, every=1.0)
 
 

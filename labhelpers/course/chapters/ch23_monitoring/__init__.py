@@ -32,7 +32,7 @@ def candidates(lab: Lab) -> Findings:
     for member in lab.patroni.cluster().members:
         if not member.may_lead:
             observed = tr("a tag keeps it from taking over")
-            hint = tr("Read every column of the list.")
+            hint = tr("Read every column of patronictl list.")
             remedy = tr("Remove the tag from the node's own file, and reload Patroni.")
             command = on_cell(member.node, f"grep -A3 ^tags: {lab.topology.patroni_config}")
             yield Finding("never-leads", member.node, observed, "nofailover: false", hint, remedy, command)

@@ -140,7 +140,7 @@ CHAPTER = ChapterSpec(
         ),
         task(
             "slots-synchronised",
-            LazyText("PostgreSQL copies slots, and Patroni leaves this one alone"),
+            LazyText("PostgreSQL synchronises the slots, and Patroni ignores this one"),
             on(
                 "postgres",
                 "shows sync_replication_slots on && shows hot_standby_feedback on",

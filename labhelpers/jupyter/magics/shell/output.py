@@ -184,7 +184,7 @@ class Block:
         elif count := self.hidden_lines(most):
             fold_index = count - self.dropped
             folded_lines, texts = texts[:fold_index], texts[fold_index:]
-            summary = tr("{count} lines before these", count=count)
+            summary = tr("{count} earlier lines", count=count)
             summary += tr(" (the first {dropped} are not kept)", dropped=self.dropped) if self.dropped else ""
             folded = _lines_html(folded_lines, is_error, size)
             parts.append(f'<details><summary style="{MUTED};cursor:pointer">{summary}</summary>{folded}</details>')
@@ -218,7 +218,7 @@ class Block:
         texts = [text for text, _ in self.lines]
         if hidden := self.hidden_lines(most):
             texts = texts[hidden - self.dropped :]
-            texts.insert(0, tr("… {hidden} lines before these", hidden=hidden))
+            texts.insert(0, tr("… {hidden} earlier lines", hidden=hidden))
         remark, _ = self.remark()
         if remark:
             texts.append(f"[{remark}]")

@@ -33,7 +33,7 @@ class NodeFrame(pd.DataFrame):
         values = self.head(SHOWN_ROWS).itertuples(index=False, name=None)
         rows = [[_text(value) for value in row] for row in values]
         is_numeric = [all(_NUMBER.fullmatch(row[index]) for row in rows) for index in range(len(self.columns))]
-        note = tr("… {more} rows more", more=len(self) - len(rows)) if len(self) > len(rows) else ""
+        note = tr("… {more} more rows", more=len(self) - len(rows)) if len(self) > len(rows) else ""
         return [[str(name) for name in self.columns], *rows], is_numeric, note
 
     def _repr_html_(self) -> str:

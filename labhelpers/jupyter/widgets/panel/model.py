@@ -121,7 +121,7 @@ def _button(kind: IncidentSpec, lab_state: LabState, busy: str) -> IncidentButto
     try:
         groups = choose(kind.id, kind.target, lab_state)
     except IncidentNotPossibleError as error:
-        return IncidentButton(kind.id, title, title, tr("Not now: {why}.", why=error.why))
+        return IncidentButton(kind.id, title, title, tr("Not possible now: {why}.", why=error.why))
     return IncidentButton(kind.id, title, kind.button.translate(nodes=named(*groups)), busy)
 
 

@@ -211,7 +211,7 @@ class Panel:
         except TimeoutError:
             if work.done():
                 raise  # raised by this panel itself
-            description = tr("{key} to be done", key=key)
+            description = tr("{key} to finish", key=key)
             raise WaitTimeoutError(description, timeout, unescape(self._message.replace("<br>", " "))) from None
 
     # Polling.
@@ -224,7 +224,7 @@ class Panel:
     def _refresh(self) -> None:
         lab_state = self._engine.lab_state(details_age_seconds=math.inf)  # only predictions need the details
         previous_ids = {button.key: button.incident_id for button in self._state.buttons} if self._state else {}
-        self._state = panel_state(lab_state, busy=tr("Healing goes on.") if self._healing else "")
+        self._state = panel_state(lab_state, busy=tr("Healing is in progress.") if self._healing else "")
         if (healed := self._healed_state) and lab_state.cluster is not None and self._has_changed(healed, self._state):
             self._message, self._healed_state = "", None
         for button in self._state.buttons:
@@ -255,7 +255,7 @@ class Panel:
                 return
             try:
                 if not self.lab.paths.exists:
-                    self.view.show_message(tr("The lab is gone."))
+                    self.view.show_message(tr("The lab no longer exists."))
                     if self._chart is not None:
                         self._chart.stop()
                     return

@@ -68,7 +68,7 @@ _FOREIGN_CONTAINER = LazyText(
 )
 _KERNEL_LACKS = LazyText("the kernel lacks {feature}, and no lab runs without it ({reason}); try: {remedy}")
 _DISK_TOO_FULL = LazyText(
-    "{directory} has {free} MB free and the lab needs {needed} MB; free some room, then try again"
+    "{directory} has {free} MB free and the lab needs {needed} MB; free disk space, then try again"
 )
 
 
