@@ -26,7 +26,7 @@ from labhelpers.recording.records import Attempt, ClientInfo, Mark
 from labhelpers.recording.storage import Recording
 from tests.support.scripted_lab import topology
 
-NAMES = {"libpq": "app-1", **{way.name: f"{way.name}-at-1" for way in ROUTES if way.port}}
+NAMES = {"libpq": "app-1", **{way.name: f"{way.client_name}-1" for way in ROUTES if way.port}}
 
 
 def idle(outcome: Any, seconds: float = 0.0) -> Attempt:

@@ -56,28 +56,36 @@ class Route:
     """One route from an application to the leader.
 
     Attributes:
-        name: The identifier, which is also part of the names of the route's clients.
+        name: The identifier.
         title: The label in tables.
-        port: The proxy's port on the backup server, or None if libpq is given all PostgreSQL nodes and needs no proxy.
+        proxy: The program to which clients connect on the backup server, or None if libpq needs no proxy.
+        port: That program's port.
         published: The median outages of the public benchmark in seconds, by the most similar incident of this lab.
     """
 
     name: str
     title: LazyText
+    proxy: str | None = None
     port: int | None = None
     published: Mapping[str, float] = field(default_factory=dict)
+
+    @property
+    def client_name(self) -> str:
+        """The name of a proxied route's client, such as ``HAProxy:5000``. It labels the client's lane in the chart."""
+        return f"{self.proxy}:{self.port}"
 
 
 ROUTES = (
     Route("libpq", LazyText("libpq, three hosts"), published={SWITCHOVER: 1.2, "primary-frozen": 21.2}),
-    Route("haproxy", LazyText("HAProxy"), 5000),
+    Route("haproxy", LazyText("HAProxy"), "HAProxy", 5000),
     Route(
         "haproxy-closes",
         LazyText("HAProxy, closes sessions"),
+        "HAProxy",
         5001,
         published={SWITCHOVER: 6.2, "primary-frozen": 29.1},
     ),
-    Route("pgbouncer", LazyText("PgBouncer, then HAProxy"), 6432),
+    Route("pgbouncer", LazyText("PgBouncer, then HAProxy"), "PgBouncer", 6432),
 )
 """The routes that are compared.
 
@@ -111,7 +119,7 @@ class RoutingExperiment:
             The name. For the route without a proxy it is that of the recording's first client, which uses libpq.
         """
         clients = self.session.clients
-        return next((client.name for client in clients if client.name.startswith(f"{route.name}-at-")), clients[0].name)
+        return next((client.name for client in clients if client.name.startswith(route.client_name)), clients[0].name)
 
     def write_again(self) -> Comparison:
         """Wait until every client commits again, then write one row over each idle connection and close it.
@@ -234,7 +242,7 @@ def start(lab: Lab, name: str) -> RoutingExperiment:
             idle[route.name] = Writer(client.settings, lambda attempt: None, threading.Event())
             on_failure.callback(idle[route.name].drop)
             if endpoint:
-                specs.append(ClientSpec(name=f"{route.name}-at", rate=RATE, proxy=endpoint))
+                specs.append(ClientSpec(name=route.client_name, rate=RATE, proxy=endpoint))
             try:
                 idle[route.name].connect()
             except psycopg.Error as error:
