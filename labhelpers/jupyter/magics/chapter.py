@@ -106,10 +106,8 @@ def wrong_state(
         )
     elif has_experiment and results[-1].check.name in ("start.nodes", "start.healthy"):
         message = tr(
-            "Another chapter is running an experiment on this lab. {node}: {found}. Finish that chapter first, or "
-            "prepare the lab ({goto} in a terminal), which ends the experiment.",
-            node=node,
-            found=problem,
+            "Another chapter is running an experiment on this lab. Finish that chapter first, or prepare the lab "
+            "({goto} in a terminal), which ends the experiment.",
             goto=goto,
         )
     elif first.key in PERSISTENT_FINDINGS:
@@ -130,13 +128,14 @@ def wrong_state(
         )
     else:
         message = tr(
-            "The lab is not in the state that chapter {chapter} starts from. {node}: {found}. Prepare the lab "
+            "The lab is not in the state that chapter {chapter} starts from: it needs {prerequisite}. Prepare the lab "
             "({goto} in a terminal), or do the chapters before it.",
             goto=goto,
             chapter=chapter,
-            node=node,
-            found=problem,
+            prerequisite=results[-1].check.title,
         )
+        if in_batch():  # no button prepares the lab there, and the report is all that is left of the cause
+            message += f" ({first.summary})"
     return WrongStateError(message)
 
 
@@ -153,9 +152,9 @@ def start_warning(results: Sequence[CheckResult], *, has_experiment: bool) -> st
     if first is None or first.key == ALREADY_DONE:
         return None
     return tr(
-        "{node}: {found}. Unless this chapter caused that, start the chapter again: it then offers to prepare the lab.",
-        node=first.node,
-        found=first.observed,
+        "A prerequisite is not met: {prerequisite}. Unless this chapter caused that, start the chapter again: it then "
+        "offers to prepare the lab.",
+        prerequisite=results[-1].check.title,
     )
 
 

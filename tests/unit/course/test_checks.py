@@ -177,6 +177,16 @@ def test_paused_cluster_is_reported_with_the_resume_command() -> None:
     assert error and "patronictl resume 17-main" in str(error) and "goto" not in str(error)
 
 
+def test_wrong_state_names_the_prerequisite_and_the_diagnosis_only_in_a_batch(monkeypatch: pytest.MonkeyPatch) -> None:
+    finding = Finding("diverged", "pg-1", "timeline 2 at 0/5000001", "", "")
+    results = [CheckResult(find_check("start.healthy"), (finding,))]
+    monkeypatch.setenv("WORKSHOP_BATCH", "0")
+    for message in (str(wrong_state("06", results)), str(start_warning(results, has_experiment=False))):
+        assert "a leader and two streaming replicas" in message and "0/5000001" not in message
+    monkeypatch.setenv("WORKSHOP_BATCH", "1")
+    assert "pg-1: timeline 2 at 0/5000001" in str(wrong_state("06", results))
+
+
 def test_chapters_without_start_conditions_accept_any_state() -> None:
     assert start_results(lab(), "01") == []
 
