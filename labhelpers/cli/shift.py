@@ -108,7 +108,7 @@ def shift(
             result = commands.give_up(opened_lab, progress=progress)
         click.echo(result.describe())
     elif action:
-        (commands.hurry if action == "next" else commands.acknowledge)(paths)
+        (commands.skip if action == "next" else commands.acknowledge)(paths)
         click.echo(tr("Noted."))
     elif cause is None:
         if minutes or chapters or exam or real_time or seed is not None or not (no_wait or commands.has_news(paths)):

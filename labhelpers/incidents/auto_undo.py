@@ -43,7 +43,7 @@ from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
 from labhelpers.simulation.settings import dynamic_configuration
 
-LOOK_EVERY_SECONDS = 1.0
+POLL_SECONDS = 1.0
 RETRY_SECONDS = 5.0
 """The pause before a failed step is tried again."""
 ORPHAN_GRACE_SECONDS = 3.0
@@ -56,9 +56,9 @@ START_SECONDS = 30.0
 """The time that the process may take to start and hold its lock. It needs a few seconds on a busy machine."""
 LOCK_PURPOSE = "auto_undo"
 """The name of the automatic undo in its lock."""
-SECOND_ONE_SECONDS = 2.0
+LOCK_TIMEOUT_SECONDS = 2.0
 """The time to wait for the lock. A check takes it for a moment: only a longer holder is another automatic undo."""
-SETTLED_SECONDS = 3.0
+MIN_AGE_SECONDS = 3.0
 """A younger incident never counts as repaired by hand."""
 LOG = "auto_undo.log"
 
@@ -137,7 +137,7 @@ class AutoUndo:
             self._try(f"undo {entry.id}", lambda: self._undo(entry, tr("its notebook's kernel has stopped")))
         elif entry.remaining_seconds <= 0:
             self._try(f"undo {entry.id}", lambda: self._undo(entry, tr("its duration has expired")))
-        elif entry.age_seconds > SETTLED_SECONDS:
+        elif entry.age_seconds > MIN_AGE_SECONDS:
             self._try(f"close {entry.id}", lambda: self.engine.close_if_gone(entry))
 
     def _undo(self, entry: Incident, reason: str) -> None:
@@ -240,7 +240,7 @@ def watch(auto_undo: AutoUndo, journal: Journal) -> None:
                     if not journal.entries() and not journal.notebooks():
                         lock.close()
                         return
-            time.sleep(max(0.05, LOOK_EVERY_SECONDS - (time.monotonic() - started_at)))
+            time.sleep(max(0.05, POLL_SECONDS - (time.monotonic() - started_at)))
 
 
 def _take_lock(path: Path) -> IO[bytes] | None:
@@ -256,7 +256,7 @@ def _take_lock(path: Path) -> IO[bytes] | None:
         return (lock,) if lock is not None or is_other_running else None
 
     try:
-        [lock] = wait_until(try_lock, goal=str(path), timeout=SECOND_ONE_SECONDS, every=0.05)
+        [lock] = wait_until(try_lock, goal=str(path), timeout=LOCK_TIMEOUT_SECONDS, every=0.05)
     except WaitTimeoutError:
         return None
     return lock

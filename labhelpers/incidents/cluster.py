@@ -26,7 +26,7 @@ SETTINGS_EVERY_SECONDS = 2.0
 """The time for which settings are cached: a panel asks every second, and a member applies changes once per cycle."""
 REJOIN_SECONDS = 40.0
 """Enough for an empty etcd to start and to copy the others' data."""
-SWITCH_SECONDS = 10.0
+WAL_SWITCH_TIMEOUT_SECONDS = 10.0
 
 
 class LiveCluster:
@@ -182,7 +182,9 @@ class LiveCluster:
         Raises:
             CommandFailedError: The call failed.
         """
-        self._nodes.run([leader], "runuser -u postgres -- psql -qXAtc 'select pg_switch_wal()'", timeout=SWITCH_SECONDS)
+        self._nodes.run(
+            [leader], "runuser -u postgres -- psql -qXAtc 'select pg_switch_wal()'", timeout=WAL_SWITCH_TIMEOUT_SECONDS
+        )
 
     def refused(self) -> str:
         """Return the reason why Patroni refuses requests; empty if it accepts them or does not answer."""

@@ -4,7 +4,7 @@
 runs another cluster on ``pg-3`` expects two nodes in the first one.
 
 >>> cluster = Cluster("main", (Member("pg-1", "leader", "running", timeline=1),))
->>> health(cluster, ["pg-1", "pg-2"]).ailing
+>>> health(cluster, ["pg-1", "pg-2"]).unhealthy_nodes
 ('pg-2',)
 """
 
@@ -159,17 +159,17 @@ class Health:
     Attributes:
         leader: The leader, if it works and its timeline is known; otherwise None.
         streaming: The replicas that stream on the leader's timeline, expected or not.
-        ailing: The expected nodes that have neither the leader nor such a replica.
+        unhealthy_nodes: The expected nodes that have neither the leader nor such a replica.
     """
 
     leader: Member | None
     streaming: tuple[Member, ...]
-    ailing: tuple[str, ...]
+    unhealthy_nodes: tuple[str, ...]
 
     @property
     def ok(self) -> bool:
-        """Whether there is a working leader and no expected node is ailing."""
-        return self.leader is not None and not self.ailing
+        """Whether there is a working leader and no expected node is unhealthy."""
+        return self.leader is not None and not self.unhealthy_nodes
 
 
 def health(cluster: Cluster, expected: Collection[str]) -> Health:

@@ -14,7 +14,7 @@ from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.topology import load_topology
 
 LabState = Literal["running", "partly running", "stopped", "only snapshots"]
-SIZE_SECONDS = 120.0
+SIZE_TIMEOUT_SECONDS = 120.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +85,6 @@ def _sizes(names: list[str]) -> dict[str, int]:
         return {}
     directories = [str(LabPaths(name).root) for name in names]
     # Files may disappear while du runs, so its errors and exit status are ignored.
-    result = as_root(["du", "-sx", "--block-size=1", "--", *directories], check=False, timeout=SIZE_SECONDS)
+    result = as_root(["du", "-sx", "--block-size=1", "--", *directories], check=False, timeout=SIZE_TIMEOUT_SECONDS)
     sizes = {path: int(size) for size, _, path in (line.partition("\t") for line in result.stdout.splitlines())}
     return {name: sizes.get(directory, 0) for name, directory in zip(names, directories, strict=True)}

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 PACE_SECONDS = 0.5
 """Shorter pauses are normal at the client's rate; a column with only such pauses is left out."""
-LAST_SECONDS = 2.0
+RECENT_COMMIT_SECONDS = 2.0
 """A node that acknowledged a commit within this time counts as writable. The slowest client makes five a second."""
 NOTHING = "—"
 AND = " + "
@@ -152,7 +152,7 @@ def _stages(recording: Recording) -> Iterator[Stage]:
 
 
 def _writers_at(recording: Recording, at: float) -> tuple[str, ...]:
-    attempts = [attempt for attempt in recording.attempts if at - LAST_SECONDS <= attempt.finished <= at]
+    attempts = [attempt for attempt in recording.attempts if at - RECENT_COMMIT_SECONDS <= attempt.finished <= at]
     commits = [attempt for attempt in attempts if attempt.outcome == "acknowledged" and attempt.node]
     if commits and not dual_acknowledgement(commits) and len({commit.client for commit in commits}) == 1:
         commits = [max(commits, key=lambda commit: commit.finished)]  # a client that has moved to the new leader

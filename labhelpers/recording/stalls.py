@@ -26,7 +26,7 @@ LATE_SECONDS = 0.2
 RECORD_EVERY_SECONDS = 1.0
 NOTABLE_SECONDS = 1.0
 """Only a longer stall may hide an outage or the time of a leader change. Busy machines cause shorter ones."""
-HOLE_SECONDS = 3.0
+UNOBSERVED_AFTER_SECONDS = 3.0
 """The nodes count as unobserved during a longer stall of the sampler. Imports alone may take the kernel 1-2 s."""
 CATCH_UP_SECONDS = 0.5
 """After a stall, the sampler reports the changes that it missed within this time."""
@@ -221,9 +221,9 @@ class Stalls:
             until: The current time, in monotonic seconds.
 
         Returns:
-            The sampler's stalls that are longer than ``HOLE_SECONDS``.
+            The sampler's stalls that are longer than ``UNOBSERVED_AFTER_SECONDS``.
         """
-        return notable(self.of(SAMPLER, until), HOLE_SECONDS)
+        return notable(self.of(SAMPLER, until), UNOBSERVED_AFTER_SECONDS)
 
     def hides(self, at: float) -> Stall | None:
         """Find the stall of the sampler that delayed an observation.

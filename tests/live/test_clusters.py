@@ -105,7 +105,7 @@ def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) ->
     assert standby.patroni.wait_for_leader() == last
     key = standby.leader_key()
     assert key is not None and key.holder == last
-    assert standby.health().ok and standby.health(first).ailing == (first,)
+    assert standby.health().ok and standby.health(first).unhealthy_nodes == (first,)
 
     with recording.Session(lab, "standby", clients=(), cluster=STANDBY).start() as session:
         assert session.header.scope == STANDBY
@@ -115,7 +115,7 @@ def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) ->
     key = main.leader_key()
     assert key is not None and key.holder == first
     assert [member.node for member in main.health().streaming] == [second]
-    assert main.health(*lab.topology.postgres).ailing == (last,)
+    assert main.health(*lab.topology.postgres).unhealthy_nodes == (last,)
 
     assert survey(incidents.engine(lab).driver).members == (first, second)
 

@@ -51,6 +51,6 @@ def test_challenge_shows_its_symptom_and_only_the_solution_ends_it(lab: Lab, nam
         challenge_terminal.close(force=True)
         shell.close(force=True)
         if attempt is not None:  # the next one begins from there at once, and what was tried in vain is gone
-            operations.goto(lab, attempt.back, keep=False)
+            operations.goto(lab, attempt.snapshot_id, keep=False)
         for step in prerequisites:
             step.undo(lab)

@@ -74,10 +74,10 @@ def answer(
         say(reset_settings(lab))
         return True
     if chapter is None:
-        say("\n".join(f"{number}  {study.wish}" for number, study in CASE_STUDIES.items()))
+        say("\n".join(f"{number}  {study.requirement}" for number, study in CASE_STUDIES.items()))
         return True
     case_study = find(chapter)
-    say(tr("The customer: “{wish}”", wish=case_study.wish))
+    say(tr("The customer: “{wish}”", wish=case_study.requirement))
     number = f"{chapter:0>2}"
     try:
         lab = open_lab()

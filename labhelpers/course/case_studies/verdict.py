@@ -13,7 +13,7 @@ from labhelpers.common.i18n import decimal, seconds, tr
 from labhelpers.course.toolkit.case_study import AcceptanceTest
 from labhelpers.recording.records import Attempt
 
-CALM_SECONDS = 3.0
+MIN_OUTAGE_SECONDS = 3.0
 """A longer pause between commits is an outage, which is over once the client has written for this many seconds."""
 
 
@@ -91,8 +91,8 @@ def is_trial_over(trial: AcceptanceTest, pauses: Mapping[float, float], fault_at
         True if the outage has ended, has lasted too long, or has not begun in time.
     """
     longest = longest_pause(pauses, fault_at)
-    is_calm = now - max(_pauses_by_end(pauses, fault_at), default=fault_at) > CALM_SECONDS
-    has_shown = longest > CALM_SECONDS or now - fault_at > trial.shows_within
+    is_calm = now - max(_pauses_by_end(pauses, fault_at), default=fault_at) > MIN_OUTAGE_SECONDS
+    has_shown = longest > MIN_OUTAGE_SECONDS or now - fault_at > trial.shows_within
     return longest > trial.longest_seconds or (is_calm and has_shown)
 
 

@@ -131,9 +131,9 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
         name=name,
         seed=seed,
         values=challenge.draw(seed, lab.topology, leader),
-        back=snapshot.id,
-        kept_as=snapshot.name,
-        application=leader is not None and run_check(lab, "04.client").passed,
+        snapshot_id=snapshot.id,
+        snapshot_name=snapshot.name,
+        can_write=leader is not None and run_check(lab, "04.client").passed,
     )
     write_challenge(lab.paths, record)
     progress(tr("Preparing the challenge"), lab.containers.states())
@@ -283,7 +283,7 @@ def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreRes
     record = current(lab)
     if record is None:
         raise _no_challenge_error(lab.name)
-    result = operations.goto(lab, record.back, progress=progress, keep=False)
+    result = operations.goto(lab, record.snapshot_id, progress=progress, keep=False)
     delete_challenge(lab.paths)
     if record.began_at is not None and record.name in CHALLENGES:  # another version of the workshop may have begun it
         lab_progress.write(lab.paths, _log_entry(record, time.time(), solved=False))
@@ -292,7 +292,7 @@ def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreRes
 
 def _log_entry(record: ChallengeRecord, until: float, *, solved: bool) -> lab_progress.ChallengeEntry:
     """Return the entry for the trainee's progress log."""
-    cost = record.cost if record.application else None
+    cost = record.cost if record.can_write else None
     return lab_progress.ChallengeEntry(
         record.name,
         solved,
@@ -350,10 +350,10 @@ class Solved:
     lab: str
 
     def __str__(self) -> str:
-        goto_command = command_hint(f"goto {self.record.kept_as}", self.lab)
+        goto_command = command_hint(f"goto {self.record.snapshot_name}", self.lab)
         summary = self.record.summary(self.at)
         lines = [tr("Solved in {took}, and the repair holds.", took=summary)]
-        if self.record.application:
+        if self.record.can_write:
             lines.append(str(self.record.cost))
         lines.append(explanation(self.record, self.lab))
         lines.append(tr("Return the lab to its state before the challenge: {back}", back=goto_command))
@@ -430,7 +430,7 @@ def await_solution(lab: Lab, record: ChallengeRecord, say: Say) -> Solved | None
         )
         raise BusyError(message)
     with lock:
-        with metered(lab, record.application, say) as meter:
+        with metered(lab, record.can_write, say) as meter:
             try:
                 solved_at = _solved_at(lab, record, say, meter)
             finally:
@@ -530,18 +530,18 @@ class Meter:
 
 
 @contextmanager
-def metered(lab: Lab, application: bool, say: Callable[[str], None]) -> Iterator[Meter]:
+def metered(lab: Lab, can_write: bool, say: Callable[[str], None]) -> Iterator[Meter]:
     """Record a client during the block, unless the lab has no application or is already being recorded.
 
     Args:
-        application: True if a client can write to the lab.
+        can_write: True if a client can write to the lab.
         say: Shows the message that another recording prevents the measurement.
 
     Yields:
         The meter, which has no recording if nothing is measured.
     """
     session = None
-    if application:
+    if can_write:
         try:
             session = Session(lab, "challenge").start()
         except BusyError:

@@ -32,9 +32,9 @@ class ChallengeRecord:
         name: The challenge's name.
         seed: The seed from which ``values`` were drawn.
         values: The drawn values, by name.
-        back: The id of the snapshot with the lab's former state.
-        kept_as: The name of that snapshot.
-        application: True if a client could write at the beginning, so that an outage can be measured.
+        snapshot_id: The id of the snapshot with the lab's former state.
+        snapshot_name: The name of that snapshot.
+        can_write: True if a client could write at the beginning, so that an outage can be measured.
         began_at: The start, in seconds since 1970; None while the fault is not completely injected.
         hints: The number of hints given, by the key of the finding.
         cost: The cost to the client so far.
@@ -44,9 +44,9 @@ class ChallengeRecord:
     name: str
     seed: int
     values: dict[str, str]
-    back: str
-    kept_as: str
-    application: bool
+    snapshot_id: str
+    snapshot_name: str
+    can_write: bool
     began_at: float | None = None
     hints: dict[str, int] = field(default_factory=dict)
     cost: Cost = field(default_factory=Cost)

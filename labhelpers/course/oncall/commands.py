@@ -264,14 +264,14 @@ def name_cause(paths: LabPaths, cause: str) -> str:
     return tr("Noted.")
 
 
-def hurry(paths: LabPaths) -> None:
+def skip(paths: LabPaths) -> None:
     """Close the open call as it is, and have the next fault injected at once.
 
     Raises:
         LabError: No shift is running.
     """
     with _running(paths) as shift:
-        shift.hurry = True
+        shift.skip_requested = True
 
 
 def hint(paths: LabPaths) -> str:
@@ -316,6 +316,6 @@ def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreRes
             timeout=2 * ANSWER_TIMEOUT_SECONDS,
         )
     # Without its process the shift may be long over, and the lab may hold newer work.
-    result = operations.goto(lab, shift.back, progress=progress, keep=holder is None)
+    result = operations.goto(lab, shift.snapshot_id, progress=progress, keep=holder is None)
     state.path_of(lab.paths).unlink(missing_ok=True)
     return result

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from labhelpers.recording.analysis.audit import Account
     from labhelpers.recording.storage import Recording
 
-AROUND_SECONDS = 15.0
+CHART_MARGIN_SECONDS = 15.0
 """Seconds that a chart shows before the fault and after the call."""
 UNLISTED_COMMANDS = ("clear", "exit", "logout", "reset")
 """Commands that only concern the terminal."""
@@ -96,7 +96,7 @@ def text(paths: LabPaths, shift: ShiftState) -> str:
         ]
     page = tr("The report: {page}", page=page_of(paths, shift))
     restore_hint = tr(
-        "Return the lab to its state before the shift: {back}", back=command_hint(f"goto {shift.kept_as}")
+        "Return the lab to its state before the shift: {back}", back=command_hint(f"goto {shift.snapshot_name}")
     )
     return "\n".join([*lines, "", *filter(None, (shift.problem, verdict(shift), page, restore_hint))])
 
@@ -161,8 +161,8 @@ def _picture(recording: Recording, accounts: Sequence[Account], call: Call, late
     from labhelpers.recording.charts.incident import incident_figure
     from labhelpers.recording.charts.svg import picture
 
-    end = min(latest, (call.closed_at or latest) + AROUND_SECONDS)
+    end = min(latest, (call.closed_at or latest) + CHART_MARGIN_SECONDS)
     figure = incident_figure(
-        recording, None, accounts, title="", begin=max(0.0, call.fault_at - AROUND_SECONDS), end=end
+        recording, None, accounts, title="", begin=max(0.0, call.fault_at - CHART_MARGIN_SECONDS), end=end
     )
     return picture(json.loads(figure.to_json()), f"call-{call.paged_at:.0f}")

@@ -36,7 +36,7 @@ from labhelpers.recording.session import Session
 
 QUIET_SHARE = (0.02, 0.15)
 """The part of a call's time that passes before its fault, in real time."""
-BREAK_SECONDS = 5.0
+SHORT_QUIET_SECONDS = 5.0
 """The quiet period otherwise."""
 BLOCKED_SECONDS = 12.0
 """Seconds without a commit after which the pager reports an outage: more than one HA loop cycle."""
@@ -99,12 +99,12 @@ class ShiftRunner:
         rng, share_seconds = random.Random(shift.seed), 60 * shift.minutes / shift.planned
         due_at = 0.0
         for candidates in draw(shift.seed, shift.planned, shift.chapters):
-            quiet_seconds = share_seconds * rng.uniform(*QUIET_SHARE) if shift.real_time else BREAK_SECONDS
+            quiet_seconds = share_seconds * rng.uniform(*QUIET_SHARE) if shift.real_time else SHORT_QUIET_SECONDS
             self._wait_quietly(max(due_at if shift.real_time else 0.0, shift.now) + quiet_seconds)
             due_at = self._run_call(self._choose(candidates), share_seconds - quiet_seconds)
 
     def _wait_quietly(self, until: float) -> None:
-        while (shift := self._shift).now < until and not shift.hurry:
+        while (shift := self._shift).now < until and not shift.skip_requested:
             self._session.check()
             time.sleep(1.0)
 
@@ -137,7 +137,7 @@ class ShiftRunner:
         with changing(self._lab.paths) as shift:
             due_at = max(fault_at + seconds, shift.now + seconds / 2)
             shift.calls.append(Call(scenario.page.translate(**values), fault_at, shift.now, due_at))
-            shift.hurry = False
+            shift.skip_requested = False
         while not self._update_call(scenario, values, feedback):
             time.sleep(POLL_SECONDS)
         try:
@@ -186,7 +186,11 @@ class ShiftRunner:
             call.noticed_at = min(filter(None, (call.noticed_at, *command_times)), default=None)
             call.repaired_at = None if findings else call.repaired_at or shift.now
             feedback.update(call, findings, config)
-            if earlier_shift.hurry or shift.now > call.due_at or (earlier_shift.calls[-1].answer and not findings):
+            if (
+                earlier_shift.skip_requested
+                or shift.now > call.due_at
+                or (earlier_shift.calls[-1].answer and not findings)
+            ):
                 call.closed_at, call.case, call.causes = shift.now, scenario.name, scenario.causes
                 _, call.found, call.good_repair = scenario.guidance.texts(values, self._lab.topology)
                 call.missing = describe(findings[0]) if findings else ""

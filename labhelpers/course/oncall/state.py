@@ -155,11 +155,11 @@ class ShiftState:
         minutes: The planned duration.
         chapters: The numbers of the chapters whose scenarios may occur.
         exam: True if hints, heal and goto are refused.
-        back: The id of the snapshot from before the shift.
-        kept_as: The name of that snapshot.
+        snapshot_id: The id of the snapshot from before the shift.
+        snapshot_name: The name of that snapshot.
         planned: The planned number of calls.
         began: The start, in seconds since 1970; 0 until the shift has begun.
-        hurry: True if the trainee wants the next page now.
+        skip_requested: True if the trainee wants the next page now.
         is_over: True once the shift has ended.
         was_reported: True once the result was shown to the trainee.
         problem: Why the shift ended early; otherwise empty.
@@ -173,11 +173,11 @@ class ShiftState:
     minutes: int
     chapters: tuple[str, ...]
     exam: bool
-    back: str
-    kept_as: str
+    snapshot_id: str
+    snapshot_name: str
     planned: int
     began: float = 0.0
-    hurry: bool = False
+    skip_requested: bool = False
     is_over: bool = False
     was_reported: bool = False
     problem: str = ""

@@ -33,7 +33,7 @@ class CaseStudy:
     """A customer's requirement, with its acceptance tests.
 
     Attributes:
-        wish: The requirement, in the customer's words.
+        requirement: The requirement, in the customer's words.
         may_lose: True if the customer accepts lost commits.
         always: The tests that are always run, because the usual mistakes fail them.
         drawn: The tests from which the others are drawn.
@@ -41,7 +41,7 @@ class CaseStudy:
         proxy_port: If set, the application connects to this port of the backup server, and has no timeout.
     """
 
-    wish: LazyText
+    requirement: LazyText
     may_lose: bool
     always: tuple[AcceptanceTest, ...]
     drawn: tuple[AcceptanceTest, ...]

@@ -25,7 +25,7 @@ DIVERGED_AFTER_SECONDS = 12.0
 """The time that a running, diverged member may take for its rewind."""
 STOPPED_AFTER_SECONDS = 35.0
 """The time for a diverged member whose PostgreSQL is down: it may be rewinding, or waiting for the HA loop."""
-STARTS_OF_A_REPAIR = 2
+STARTS_PER_REWIND = 2
 """PostgreSQL starts, Patroni finds that it has diverged and stops it for the rewind, and it starts again."""
 RETRY_SECONDS = 10.0
 """The pause after a failed check."""
@@ -47,7 +47,7 @@ class _Clock:
         """Return the clock after an observation of whether PostgreSQL ``runs`` at the monotonic time ``now``."""
         if runs == self.runs:
             return self
-        if self.starts == STARTS_OF_A_REPAIR:
+        if self.starts == STARTS_PER_REWIND:
             return replace(self, runs=runs)
         return _Clock(runs, now, self.starts + runs)
 

@@ -17,11 +17,11 @@ from labhelpers.lab.diagnosis import Problem
 
 GIVEN_UP_AFTER_SECONDS = 40.0
 """After this time, longer than a lease and an HA loop cycle, problems that waiting does not repair end the wait."""
-MOMENT_SECONDS = 10.0
+HA_LOOP_SECONDS = 10.0
 """One HA loop cycle, during which a lasting problem may look different."""
-BEHIND_SECONDS = 15.0
+TIMELINE_CATCH_UP_SECONDS = 15.0
 """The time that a running replica may take to follow the leader onto its timeline."""
-LOOK_SECONDS = 2.0
+LOG_POLL_SECONDS = 2.0
 """The pause between two readings of the nodes' logs."""
 
 
@@ -123,17 +123,17 @@ class _Wait:
                 dangers = [problem for problem in self._problems if problem.endangers_failover]
                 if any(problem.affects_clients for problem in self._problems):
                     outcome.healthy = False
-                    return self._is_hopeless(time.monotonic(), MOMENT_SECONDS)  # no lease has to expire
+                    return self._is_hopeless(time.monotonic(), HA_LOOP_SECONDS)  # no lease has to expire
                 outcome.healthy = healthy and not dangers
                 return healthy and all(problem.is_permanent for problem in dangers)
         now = time.monotonic()
         if cluster is not None:
             self._help_onto_the_timeline(cluster, now)
         self._rebuilder.observe(cluster, self._problems)
-        if now - self._diagnosed_at >= LOOK_SECONDS:
+        if now - self._diagnosed_at >= LOG_POLL_SECONDS:
             self._diagnose_and_rebuild()
             self._diagnosed_at = time.monotonic()
-        return self._is_hopeless(now, GIVEN_UP_AFTER_SECONDS if cluster else MOMENT_SECONDS)
+        return self._is_hopeless(now, GIVEN_UP_AFTER_SECONDS if cluster else HA_LOOP_SECONDS)
 
     def _help_onto_the_timeline(self, cluster: Cluster, now: float) -> None:
         """Let the leader begin its next WAL file if a replica waits for it; an idle leader never does so by itself.
@@ -147,7 +147,7 @@ class _Wait:
             self._behind_since = None
         elif self._behind_since is None:
             self._behind_since = now
-        elif now - self._behind_since > BEHIND_SECONDS * timeout_factor():
+        elif now - self._behind_since > TIMELINE_CATCH_UP_SECONDS * timeout_factor():
             with suppress_and_log(LabError):  # it is tried again after the same time
                 self._driver.cluster.begin_wal_file(leader.node)
             self._behind_since = now
@@ -172,6 +172,6 @@ class _Wait:
             self._lasting_at = now
             self._lasting_since = now if self._lasting_since is None else self._lasting_since
             return now - self._lasting_since > limit_seconds * timeout_factor()
-        if now - self._lasting_at > MOMENT_SECONDS * timeout_factor():
+        if now - self._lasting_at > HA_LOOP_SECONDS * timeout_factor():
             self._lasting_since = None
         return False

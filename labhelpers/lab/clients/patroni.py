@@ -97,7 +97,9 @@ class Patroni:
         result = health(cluster, expected or self._topology.postgres)
         if expected:
             return result
-        return replace(result, ailing=tuple(node for node in result.ailing if not self.runs_another(node)))
+        return replace(
+            result, unhealthy_nodes=tuple(node for node in result.unhealthy_nodes if not self.runs_another(node))
+        )
 
     def is_healthy(self, cluster: Cluster, expected: Collection[str] = ()) -> bool:
         """Check a cluster's health in the DCS and with its members.

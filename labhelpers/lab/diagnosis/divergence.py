@@ -21,7 +21,7 @@ from labhelpers.lab.diagnosis.node_reports import NodeReport, Runs, lsn
 from labhelpers.lab.diagnosis.problem import lsn_text
 from labhelpers.lab.nodes.topology import Topology
 
-SECONDS = 15.0
+TIMEOUT_SECONDS = 15.0
 PAGE = 8192
 LONGEST_PAGE_HEADER = 40
 """Bytes at the start of a page of WAL, which belong to no record (SizeOfXLogLongPHD in access/xlog_internal.h)."""
@@ -51,7 +51,9 @@ def leader_history(nodes: Runs, leader: str, timeline: int, topology: Topology) 
     Returns:
         The earlier timelines with their ends; empty if there is none, or the file can't be read.
     """
-    [result] = nodes.try_run([leader], f"cat {topology.data_directory}/pg_wal/{timeline:08X}.history", timeout=SECONDS)
+    [result] = nodes.try_run(
+        [leader], f"cat {topology.data_directory}/pg_wal/{timeline:08X}.history", timeout=TIMEOUT_SECONDS
+    )
     lines = re.findall(r"^(\d+)\t(\S+)\t", result.stdout if result.ok else "", re.MULTILINE)
     return [HistoryLine(int(parent), end, "", None, None) for parent, text in lines if (end := lsn(text))]
 
@@ -138,7 +140,7 @@ def with_foreign_wal(
     ]
     if not positions:
         return set()
-    [result] = nodes.try_run([leader], _script(positions, timeline, topology), timeout=SECONDS)
+    [result] = nodes.try_run([leader], _script(positions, timeline, topology), timeout=TIMEOUT_SECONDS)
     dumps = result.stdout.split(_MARK)[1:]
     return {position.node for position, text in zip(positions, dumps, strict=False) if position.is_missing(text)}
 

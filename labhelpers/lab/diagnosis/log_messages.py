@@ -125,7 +125,7 @@ WHILE_RUNNING = frozenset(
     {"etcd-unreached", "own-login", "password", "pre-promote", "no-valid-data", "waits-for-bootstrap"}
 )
 """The kinds of problem that do not make Patroni exit."""
-LAST_MOMENT_SECONDS = 5.0
+EXIT_DELAY_SECONDS = 5.0
 """The longest time between the error with which Patroni exits and systemd's message about the exit."""
 _FATAL = re.compile(r"\b(FATAL|CRITICAL): (?! )|^(?![A-Z]+:)[A-Za-z_][\w.]*(: |$)(?!.*HTTP_REQUEST)|Failed at step ")
 """Matches a fatal message of Patroni or systemd, or the exception in a Python traceback. It skips the traceback that
@@ -188,7 +188,7 @@ def patroni_stopped(report: NodeReport, topology: Topology) -> Problem:
         return replace(stopped, text=text, remedy=f"systemctl unmask {unit}; systemctl enable --now {unit}")
     if report.active == "inactive":
         return stopped  # on purpose, not by an error
-    last_moment = _max_age_seconds(report, LAST_MOMENT_SECONDS)
+    last_moment = _max_age_seconds(report, EXIT_DELAY_SECONDS)
     if line := report.find(_KILLED, last_moment):
         return replace(stopped, log=line.log, line=line.quote)
     if problem := known_problem(report, topology, WHILE_RUNNING):

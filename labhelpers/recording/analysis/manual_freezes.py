@@ -10,12 +10,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from labhelpers.incidents.catalogue import freezing
-from labhelpers.recording.analysis.outage import BEFORE_SECONDS, last_holder
+from labhelpers.recording.analysis.outage import MARK_DELAY_SECONDS, last_holder
 from labhelpers.recording.records import Mark
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.incidents import TargetKind
 
-TOGETHER_SECONDS = 10.0
+SAME_INCIDENT_SECONDS = 10.0
 """Freezes that begin within this time of each other are one incident, even if the first was already thawed."""
 
 
@@ -71,7 +71,7 @@ def _manual_freezes(recording: Recording) -> list[ManualFreeze]:
 def _explains(mark: Mark, freeze: ManualFreeze) -> bool:
 
     until = mark.until if mark.until is not None else float("inf")
-    return freeze.node in mark.nodes and mark.begun_at - BEFORE_SECONDS <= freeze.begin <= until
+    return freeze.node in mark.nodes and mark.begun_at - MARK_DELAY_SECONDS <= freeze.begin <= until
 
 
 def _last_together(freezes: Sequence[ManualFreeze]) -> list[ManualFreeze]:
@@ -79,7 +79,7 @@ def _last_together(freezes: Sequence[ManualFreeze]) -> list[ManualFreeze]:
     group: list[ManualFreeze] = []
     for freeze in reversed(freezes):
         first = min((other.begin for other in group), default=freeze.begin)
-        if freeze.end is None or freeze.end >= first or first - freeze.begin <= TOGETHER_SECONDS:
+        if freeze.end is None or freeze.end >= first or first - freeze.begin <= SAME_INCIDENT_SECONDS:
             group.append(freeze)
     return group
 

@@ -24,7 +24,7 @@ from labhelpers.simulation.prediction import Prediction
 
 LEAST_GAP_SECONDS = 0.3
 """A shorter pause between a client's commits is normal, not an outage."""
-PACES_IN_A_GAP = 3
+MIN_MISSED_COMMITS = 3
 """A delayed client misses one or two commits; more is an outage."""
 MAX_ACTION_SECONDS = 10.0
 """An incident's action follows its entry in the journal within this time, even on a slow machine."""
@@ -32,7 +32,7 @@ AFTERMATH_SECONDS = 10.0
 """An incident causes no outage that begins this long after its end: all members react within ``loop_wait``."""
 TOLERATED_SHARE = 0.1
 """A wait is reported as one duration, not as two bounds, if at most this share of it was not measured."""
-BEFORE_SECONDS = 0.3
+MARK_DELAY_SECONDS = 0.3
 """A mark is written just after its action, so the action's effects may precede the mark by this much."""
 
 PhaseName: TypeAlias = Literal["writes go on", "detect", "elect", "promote", "reconnect", "wait"]
@@ -358,7 +358,7 @@ def least_gap_seconds(rate: float | None) -> float:
     Returns:
         The pause, in seconds.
     """
-    return max(LEAST_GAP_SECONDS, PACES_IN_A_GAP / rate if rate else 0.0)
+    return max(LEAST_GAP_SECONDS, MIN_MISSED_COMMITS / rate if rate else 0.0)
 
 
 def longest_gap(
@@ -482,7 +482,7 @@ class _Window:
     @property
     def begin(self) -> float:
         """The time from which events count."""
-        return self.ordered_at - BEFORE_SECONDS
+        return self.ordered_at - MARK_DELAY_SECONDS
 
 
 def _window(recording: Recording, fault: Mark | None) -> _Window | None:
@@ -548,7 +548,7 @@ def _marked_fault(recording: Recording, fault: Mark) -> tuple[float, str]:
     shutdown) or after its network link (in a power cut).
     """
     for change in sorted(recording.node_changes, key=lambda c: c.at):
-        in_time = fault.begun_at - BEFORE_SECONDS <= change.at <= fault.at + MAX_ACTION_SECONDS
+        in_time = fault.begun_at - MARK_DELAY_SECONDS <= change.at <= fault.at + MAX_ACTION_SECONDS
         if in_time and change.node in fault.nodes and change.state == "frozen":
             return (fault.at, "mark") if recording.stalls.hides(change.at) else (change.at, "lxc")
     return fault.at, "mark"

@@ -28,7 +28,7 @@ from labhelpers.recording.records import (
     NodeState,
     Record,
 )
-from labhelpers.recording.stalls import HOLE_SECONDS, Stall, Stalls, notable
+from labhelpers.recording.stalls import UNOBSERVED_AFTER_SECONDS, Stall, Stalls, notable
 
 LAG_POINTS = 1200
 KEPT_MARKS = 100
@@ -126,7 +126,7 @@ class ChartData:
 
     def _sampled(self, sample: MemberSample) -> None:
         last_stretch = self._lane(sample.member).stretches.last
-        if last_stretch is not None and sample.at - last_stretch.end > HOLE_SECONDS:
+        if last_stretch is not None and sample.at - last_stretch.end > UNOBSERVED_AFTER_SECONDS:
             self.lag[sample.member].add(last_stretch.end, None)
         self._lane(sample.member).sampled(sample, self.key.holder)
         self.key.stretches.until(sample.at)

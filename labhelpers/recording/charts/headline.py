@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from labhelpers.common.i18n import in_seconds, number, plural, seconds, tr
 from labhelpers.recording.analysis.audit import Account, lost_commits
-from labhelpers.recording.analysis.outage import AFTERMATH_SECONDS, BEFORE_SECONDS, Outage
+from labhelpers.recording.analysis.outage import AFTERMATH_SECONDS, MARK_DELAY_SECONDS, Outage
 from labhelpers.recording.charts.axes import episode_starts
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.markers import mark_words
@@ -108,7 +108,7 @@ def _latest_fault(chart_data: ChartData) -> tuple[float, Mark | None]:
 
 
 def _takeover(chart_data: ChartData, since: float) -> str | None:
-    holders = [holder for at, holder in chart_data.key.changes if at >= since - BEFORE_SECONDS]
+    holders = [holder for at, holder in chart_data.key.changes if at >= since - MARK_DELAY_SECONDS]
     return tr("{leader} took over.", leader=holders[-1]) if holders else None
 
 

@@ -12,7 +12,7 @@ from typing import Literal, TypeAlias
 
 from labhelpers.common.i18n import language, tr
 from labhelpers.recording.records import KeyEvent, MemberSample, NodeState
-from labhelpers.recording.stalls import HOLE_SECONDS
+from labhelpers.recording.stalls import UNOBSERVED_AFTER_SECONDS
 
 LaneState: TypeAlias = Literal[
     "leader", "writable", "replica", "promoting", "starting", "down", "frozen", "stopped", "unreachable"
@@ -75,7 +75,7 @@ class Stretches:
         if (last := self.last) is not None:
             at = max(at, last.end)
             is_same = (last.what, last.timeline, last.note) == (state, timeline, note)
-            if at - last.end <= (HOLE_SECONDS if is_same else JOIN_SECONDS):
+            if at - last.end <= (UNOBSERVED_AFTER_SECONDS if is_same else JOIN_SECONDS):
                 last.end = at
                 if is_same:
                     return

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 UPDATE_SECONDS = 0.5
 DRAW_TIMEOUT_SECONDS = 2.0
 """Seconds that an update waits for the previous one to be drawn; a busy kernel may miss the browser's reply."""
-UNSEEN_SECONDS = 600.0
+SUSPEND_AFTER_SECONDS = 600.0
 """The updates are suspended when no browser has drawn one for so long: a closed notebook leaves its kernel running."""
 FIRST_SIZE = (350, 440)
 """The width and height that are assumed until a browser reports them: those in the panel of a 1024×768 window."""
@@ -63,7 +63,7 @@ class LiveFigure:
         fills: bool = False,
         every: float = UPDATE_SECONDS,
         draw_timeout: float = DRAW_TIMEOUT_SECONDS,
-        suspend_after: float = UNSEEN_SECONDS,
+        suspend_after: float = SUSPEND_AFTER_SECONDS,
     ) -> None:
         from labhelpers.recording.charts.widget import ChartWidget, Drawing
 

@@ -14,7 +14,7 @@ from labhelpers.trainer.classroom.playbook import HostResult
 from labhelpers.trainer.classroom.suggestions import class_command
 
 RELEASES = ("12", "13")
-CLOCK_SECONDS = 60
+MAX_CLOCK_OFFSET_SECONDS = 60
 """The largest tolerated clock offset.
 
 Beyond it, packages, certificates and the times in ``class status`` are no longer right. The measurement itself may
@@ -111,7 +111,7 @@ def problems(machine: MachineFacts) -> Iterator[str]:
         yield tr(
             "its user can't become root without a password; add a line to /etc/sudoers.d: USER ALL=(ALL) NOPASSWD:ALL"
         )
-    if (offset := abs(machine.clock_seconds)) > CLOCK_SECONDS:
+    if (offset := abs(machine.clock_seconds)) > MAX_CLOCK_OFFSET_SECONDS:
         yield tr("its clock is off by {seconds}; run there: sudo timedatectl set-ntp true", seconds=duration(offset))
 
 

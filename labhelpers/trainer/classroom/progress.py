@@ -24,7 +24,7 @@ T = TypeVar("T")
 STUCK_AFTER = datetime.timedelta(minutes=5)
 """A trainee who has not got past a check for this long is stuck. Most repair a finding within a minute or two."""
 
-HIGHEST = 1e15
+MAX_NUMBER = 1e15
 """An upper bound far above any number in a progress log, whether seconds or bytes."""
 
 
@@ -134,7 +134,7 @@ def _is_sound(value: Any) -> bool:
         case datetime.datetime():
             return value.tzinfo is not None and 2000 <= value.year < 3000
         case int() | float():
-            return abs(value) < HIGHEST
+            return abs(value) < MAX_NUMBER
         case dict():
             return all(map(_is_sound, value.values()))
         case list() | tuple():

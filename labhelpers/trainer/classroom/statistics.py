@@ -17,9 +17,9 @@ from labhelpers.trainer.classroom.progress import TraineeProgress
 from labhelpers.trainer.progress import Calibration, calibration
 from labhelpers.trainer.titles import Titles
 
-FAR_OUT = 3
+OUTLIER_FACTOR = 3
 """An outage longer than this multiple of the third quartile is left off the axis, where it would squeeze the others."""
-PLACES = 100
+AXIS_POSITIONS = 100
 """The number of positions on the axis. Dots at the same position are stacked."""
 
 
@@ -80,7 +80,7 @@ class Experiment:
         title: The title of its incident.
         waits: The outages that ended, the shortest first.
         unfinished: The trainees whose clients were still waiting when the recording ended.
-        losers: The number of trainees who lost acknowledged commits.
+        trainees_with_losses: The number of trainees who lost acknowledged commits.
     """
 
     chapter: str
@@ -88,7 +88,7 @@ class Experiment:
     title: str
     waits: tuple[Wait, ...]
     unfinished: tuple[str, ...]
-    losers: int
+    trainees_with_losses: int
 
     @property
     def median(self) -> float:
@@ -98,7 +98,7 @@ class Experiment:
     @property
     def axis_end(self) -> float:
         """The longest wait on the axis, in seconds. Raises ValueError if no outage ended."""
-        limit = FAR_OUT * nearest_rank((wait.seconds for wait in self.waits), 75)
+        limit = OUTLIER_FACTOR * nearest_rank((wait.seconds for wait in self.waits), 75)
         return max((wait.seconds for wait in self.waits if wait.seconds <= limit), default=0.0) or 1.0
 
     @property
@@ -177,7 +177,7 @@ def experiments(trainees: Sequence[TraineeProgress]) -> list[Experiment]:
             title,
             waits=tuple(sorted(_waits(outages), key=lambda wait: wait.seconds)),
             unfinished=tuple(host.trainee for host, outage in outages.items() if outage.seconds is None),
-            losers=sum(bool(outage.lost) for outage in outages.values()),
+            trainees_with_losses=sum(bool(outage.lost) for outage in outages.values()),
         )
         for (chapter, name, title), outages in sorted(by_experiment.items(), key=lambda item: item[0])
     ]
@@ -193,7 +193,7 @@ def _dots(waits: Sequence[Wait], end: float) -> Iterator[Dot]:
     heights = Counter[int]()
     for wait in waits:
         if wait.seconds <= end:
-            place = round(PLACES * wait.seconds / end)
+            place = round(AXIS_POSITIONS * wait.seconds / end)
             yield Dot(wait, place, heights[place])
             heights[place] += 1
 

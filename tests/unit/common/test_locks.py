@@ -192,7 +192,7 @@ def test_second_auto_undo_exits_unless_the_first_is_dead(tmp_path: Path) -> None
     assert first is not None
     began = time.monotonic()
     assert auto_undo._take_lock(lock) is None
-    assert time.monotonic() - began < auto_undo.SECOND_ONE_SECONDS
+    assert time.monotonic() - began < auto_undo.LOCK_TIMEOUT_SECONDS
     first.close()
     after = auto_undo._take_lock(lock)
     assert after is not None

@@ -197,7 +197,7 @@ def test_second_concurrent_challenge_is_refused(lab: Lab) -> None:
 def test_the_wait_ends_when_another_challenge_has_begun(lab: Lab) -> None:
     other = replace(RECORD, id="ffffffff")
     write_challenge(lab.paths, other)
-    assert engine.await_solution(lab, replace(RECORD, application=False), print) is None
+    assert engine.await_solution(lab, replace(RECORD, can_write=False), print) is None
     assert read_challenge(lab.paths) == other
 
 

@@ -17,7 +17,7 @@ STANDBY = Member("pg-3", "standby_leader", "streaming", 3)
 def test_health_requires_every_expected_member() -> None:
     cluster = Cluster("17-main", (LEADER, REPLICA))
     assert health(cluster, ["pg-1", "pg-2"]).ok
-    assert health(cluster, ["pg-1", "pg-2", "pg-3"]).ailing == ("pg-3",)
+    assert health(cluster, ["pg-1", "pg-2", "pg-3"]).unhealthy_nodes == ("pg-3",)
 
 
 def test_the_leader_of_a_standby_cluster_streams() -> None:

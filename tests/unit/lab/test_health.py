@@ -15,7 +15,7 @@ STANDBY_LEADER = Member("pg-1", "standby_leader", "streaming", 3)
 
 
 @pytest.mark.parametrize(
-    ("members", "ailing_nodes"),
+    ("members", "unhealthy_nodes"),
     [
         pytest.param((LEADER, REPLICA), (), id="healthy"),
         pytest.param((STANDBY_LEADER, REPLICA), (), id="standby cluster"),
@@ -31,10 +31,10 @@ STANDBY_LEADER = Member("pg-1", "standby_leader", "streaming", 3)
     ],
 )
 def test_node_is_unhealthy_unless_it_leads_or_streams_on_the_leaders_timeline(
-    members: tuple[Member, ...], ailing_nodes: tuple[str, ...]
+    members: tuple[Member, ...], unhealthy_nodes: tuple[str, ...]
 ) -> None:
     result = health(Cluster("17-main", members), ["pg-1", "pg-2"])
-    assert (result.ailing, result.ok) == (ailing_nodes, not ailing_nodes)
+    assert (result.unhealthy_nodes, result.ok) == (unhealthy_nodes, not unhealthy_nodes)
 
 
 def test_health_lists_streaming_replicas_that_were_not_expected() -> None:

@@ -9,7 +9,7 @@ import pytest
 
 from labhelpers.common.errors import UsageError
 from labhelpers.incidents.prediction import Timing
-from labhelpers.recording.analysis.outage import PACES_IN_A_GAP
+from labhelpers.recording.analysis.outage import MIN_MISSED_COMMITS
 from labhelpers.recording.parameters import LEAST_RATE, Lease, ordinary_client, set_lease
 
 
@@ -41,7 +41,7 @@ def test_the_client_has_the_pace_that_was_asked_for() -> None:
 
 
 def test_outage_of_one_second_is_detected_at_every_allowed_pace() -> None:
-    assert PACES_IN_A_GAP / LEAST_RATE < 1.0
+    assert MIN_MISSED_COMMITS / LEAST_RATE < 1.0
 
 
 def test_default_client_has_its_own_network_namespace() -> None:

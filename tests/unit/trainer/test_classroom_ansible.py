@@ -131,7 +131,7 @@ def test_reachable_and_unreachable_machines_each_get_a_result(tmp_path: Path, mo
     steps: list[tuple[str, str]] = []
     answers = play(read_class(file), "check.yml", report=lambda *step: steps.append(step))
     remote_facts = preflight.facts(answers["there"])
-    assert remote_facts is not None and abs(remote_facts.clock_seconds) < preflight.CLOCK_SECONDS
+    assert remote_facts is not None and abs(remote_facts.clock_seconds) < preflight.MAX_CLOCK_OFFSET_SECONDS
     assert not answers["gone"].reachable and "Connection refused" in answers["gone"].problem
     assert ("there", "look") in steps and ("gone", "") in steps
 

@@ -118,7 +118,11 @@ def test_everybodys_outage_of_the_same_experiment_is_on_one_axis() -> None:
         (40, 100, 0),
     ]
     assert (experiment.title, experiment.median, experiment.axis_end) == ("Freeze the primary", 30, 40)
-    assert (experiment.unfinished, experiment.losers, experiment.beyond) == ((example_host(2).trainee,), 1, ())
+    assert (experiment.unfinished, experiment.trainees_with_losses, experiment.beyond) == (
+        (example_host(2).trainee,),
+        1,
+        (),
+    )
 
 
 def test_dots_on_the_same_place_stand_on_top_of_each_other() -> None:
