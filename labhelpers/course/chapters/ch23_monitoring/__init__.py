@@ -9,14 +9,9 @@ from pathlib import Path
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
-from labhelpers.course.chapters.shared_faults import PATRONI as PATRONI
-from labhelpers.course.chapters.shared_faults import UNIT as UNIT
-from labhelpers.course.chapters.shared_faults import change_etcd_file as change_etcd_file
-from labhelpers.course.chapters.shared_faults import change_patroni_file
+from labhelpers.course.chapters.shared_faults import UNIT, change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, edit_config
-from labhelpers.course.toolkit.challenge import Script as Script
-from labhelpers.course.toolkit.challenge import change_file as change_file
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, query_rows
 from labhelpers.course.toolkit.tasks import LookupTask, on, question, script_output, task
 from labhelpers.lab.lab import Lab

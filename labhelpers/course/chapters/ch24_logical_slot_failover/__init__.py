@@ -9,7 +9,6 @@ from labhelpers.course.chapters.shared_tasks import explain_slot
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
-from labhelpers.course.toolkit.check_helpers import on_cell as on_cell
 from labhelpers.course.toolkit.observations import dynamic_setting, listing
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
