@@ -61,7 +61,7 @@ def test_click_on_an_answer_reveals_the_outcome(page: Page, answer: str, verdict
     expect(result).to_have_text(f"{verdict} The answer: longer Measured: 26.7 s", use_inner_text=True)
 
 
-def test_chart_is_drawn_when_it_comes_into_view_and_answers_the_mouse(page: Page) -> None:
+def test_chart_is_drawn_when_scrolled_into_view_and_reacts_to_the_mouse(page: Page) -> None:
     expect(page.locator("figure.chart .still svg")).to_have_count(1)
     draw_chart(page)
     expect(page.locator("figure.chart .still")).not_to_be_visible()
@@ -198,7 +198,7 @@ def test_phone_has_the_contents_behind_a_button(browser: Browser, book: Path) ->
         expect(page.locator("h1")).to_have_text("Glossary")
 
 
-def test_reader_without_scripts_has_text_contents_and_still_chart(browser: Browser, book: Path) -> None:
+def test_book_without_javascript_has_text_contents_and_static_charts(browser: Browser, book: Path) -> None:
     with reading(browser, f"{book.as_uri()}/{CHAPTER}", java_script_enabled=False) as page:
         expect(page.locator("figure.chart .still svg")).to_be_visible()
         expect(page.locator("nav.side .contents")).to_be_visible()

@@ -72,7 +72,7 @@ def test_stop_button_leaves_node_and_kernel_usable(page: Page, lab: Lab) -> None
     expect(after.locator(".jp-OutputArea")).to_contain_text("pg-2")
 
 
-def test_live_view_changes_in_place(page: Page) -> None:
+def test_watch_output_updates_in_place(page: Page) -> None:
     cell = run_cell(page, WATCH)
     view = cell.locator(".jp-OutputArea-output pre")
     expect(view).to_have_count(1)
@@ -99,7 +99,7 @@ def test_long_output_is_folded(page: Page) -> None:
     expect(output.locator("details pre")).to_be_visible()
 
 
-def test_quorum_explorer_answers_the_sliders(page: Page) -> None:
+def test_quorum_explorer_follows_its_sliders(page: Page) -> None:
     output = run_cell(page, QUORUM).locator(".jp-OutputArea-output")
     expect(output).to_contain_text("1 more may fail")
     output.get_by_role("slider").nth(1).focus()
@@ -124,7 +124,7 @@ def test_task_card_gives_hints_until_the_task_is_solved_elsewhere(page: Page, la
         lab.patroni.patch_config({"failsafe_mode": None})
 
 
-def test_a_question_takes_the_right_answer_only(page: Page) -> None:
+def test_question_card_accepts_only_the_right_answer(page: Page) -> None:
     card = run_cell(page, QUESTION)
     for answer, feedback in (("bookworm", "it is not bookworm"), (" Trixie", "✓ Task · Find")):
         card.get_by_placeholder("Your answer").fill(answer)

@@ -118,7 +118,7 @@ def test_switchover_as_planned(begin: Begin, lab: Lab) -> None:
     assert_complete(trainee)
 
 
-def test_failover_as_planned(begin: Begin, lab: Lab) -> None:
+def test_failover_chapter_can_be_completed_in_the_browser(begin: Begin, lab: Lab) -> None:
     trainee, names = begin("07_failover"), lab.topology.variables
     expect(trainee.type(task := trainee.task(1), AS_POSTGRES + "patronictl show-config")).to_contain_text("1048576")
     trainee.answer(task, "1 MB")
@@ -153,7 +153,7 @@ def test_failover_as_planned(begin: Begin, lab: Lab) -> None:
     repeat_the_failover(trainee)
 
 
-def test_switchover_with_mistakes_a_closed_tab_and_a_restart(begin: Begin, lab: Lab) -> None:
+def test_switchover_chapter_survives_mistakes_a_closed_tab_and_a_restart(begin: Begin, lab: Lab) -> None:
     trainee = begin("05_switchover")
     task = trainee.task(1)
     expect(trainee.type(task, "patronictl list")).to_contain_text("add a first line such as")

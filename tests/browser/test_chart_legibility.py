@@ -128,7 +128,7 @@ def test_final_chart_is_legible_beside_the_panel(page: Page, theme: str, name: s
         page.screenshot(path=SCREENSHOTS / f"{name}-{theme}-{size['width']}.png")
 
 
-def test_panel_says_that_it_is_stale_after_a_restart_and_gives_way_to_the_next(page: Page) -> None:
+def test_stale_panel_is_marked_after_a_kernel_restart_and_then_replaced(page: Page) -> None:
     panel = page.locator(".workshop-panel")
     page.evaluate(f"() => ({NOTEBOOK}).sessionContext.restartKernel()")
     expect(panel).to_have_text(re.compile(r"^\s*This panel is out of date.*again\.\s*$"), use_inner_text=True)

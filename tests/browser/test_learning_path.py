@@ -105,7 +105,7 @@ def test_chapter_is_open_while_a_fresh_lab_is_prepared(page: Page, lab: Lab) -> 
     expect(Trainee(page).cells("finished").first).to_contain_text("prerequisites: a leader and two streaming replicas")
 
 
-def test_first_page_continues_in_another_browser(page: Page, browser: Browser, jupyterlab: JupyterLab) -> None:
+def test_welcome_page_resumes_progress_in_another_browser(page: Page, browser: Browser, jupyterlab: JupyterLab) -> None:
     show(page, "00_welcome")
     expect(page.get_by_text("The lab is ready for chapter")).to_have_count(0)
     choose_path(page, "Two hours")
@@ -122,7 +122,7 @@ def test_first_page_continues_in_another_browser(page: Page, browser: Browser, j
         await_front(other, "05_switchover")  # in English, as it was begun
 
 
-def test_next_follows_the_path_also_after_a_reload(page: Page, jupyterlab: JupyterLab) -> None:
+def test_next_link_follows_the_learning_path_after_a_reload(page: Page, jupyterlab: JupyterLab) -> None:
     expect(next_links(page)).to_have_attribute("href", re.compile("/files/en/07_failover"))
     next_links(page).click()
     await_front(page, "07_failover")

@@ -22,7 +22,7 @@ CASES = {
 }
 
 
-def test_each_kind_of_problem_is_found(browser: Browser) -> None:
+def test_legibility_check_detects_each_kind_of_problem(browser: Browser) -> None:
     with page_of(browser) as page:
         for html, problems in CASES.items():
             page.set_content(f"<main>{html}</main>")

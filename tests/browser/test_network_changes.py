@@ -20,7 +20,7 @@ KEEP_ASKING = """() => {
 FAILURES = "async () => { window.enough = true; return (await window.asked).filter(each => each.reason).length }"
 
 
-def test_requests_outlast_a_new_address_of_this_machine(lab: Lab, page: Page, jupyterlab: JupyterLab) -> None:
+def test_browser_requests_survive_an_address_change_of_the_host(lab: Lab, page: Page, jupyterlab: JupyterLab) -> None:
     page.goto(f"{jupyterlab.address}/login")
     page.evaluate(KEEP_ASKING)
     for change in ("add", "del") * 5:

@@ -149,7 +149,7 @@ def test_incident_of_the_menu_gets_a_button_while_it_runs(lab: Lab, page: Page) 
     expect(button(page, "replica-lag")).to_have_count(0)
 
 
-def test_frozen_primary_is_followed_on_the_chart_healed_and_read_later(lab: Lab, page: Page) -> None:
+def test_frozen_primary_is_charted_live_and_the_chart_outlives_the_healing(lab: Lab, page: Page) -> None:
     leader, panel, chart = lab.patroni.leader(), page.locator(".workshop-panel"), page.locator(".workshop-chart")
     recording = run_cell(page, RECORDING)
     ran(recording)

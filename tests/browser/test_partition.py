@@ -19,7 +19,7 @@ partition.Explorer(open_lab()).show()"""
 PARTITION_MILLISECONDS = 180_000 * timeout_factor()
 
 
-def test_drawn_partition_is_predicted_made_and_compared(lab: Lab, page: Page, jupyterlab: JupyterLab) -> None:
+def test_drawn_partition_is_predicted_injected_and_compared(lab: Lab, page: Page, jupyterlab: JupyterLab) -> None:
     open_notebook(page, jupyterlab, jupyterlab.write_notebook("partition", MAP))
     page.set_viewport_size({"width": 1280, "height": 800})
     output = run_cell(page, MAP).locator(".jp-OutputArea")

@@ -16,7 +16,7 @@ from tests.support.scenes import frozen_primary
 pytestmark = [pytest.mark.browser]
 
 
-def test_frozen_chart_is_drawn_without_a_kernel(page: Page, jupyterlab: JupyterLab) -> None:
+def test_saved_chart_is_drawn_without_a_kernel(page: Page, jupyterlab: JupyterLab) -> None:
     recording = Recording(frozen_primary())
     outage = measure_outage(recording)
     assert outage is not None

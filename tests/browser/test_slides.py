@@ -57,7 +57,7 @@ def test_nothing_overflows_a_slide(browser: Browser, decks: Decks, language: Lan
     assert {number: parts for number, parts in parts_by_chapter.items() if parts} == {}
 
 
-def test_too_long_a_text_is_found(browser: Browser, decks: Decks) -> None:
+def test_overflow_check_detects_a_text_that_is_too_long(browser: Browser, decks: Decks) -> None:
     with reading(browser, f"{address(decks, 'en', '00_welcome')}?print-pdf", viewport=SLIDE) as page:
         assert overflowing(page) == []
         page.evaluate("document.querySelector('.page li').textContent = 'word '.repeat(300)")

@@ -25,9 +25,7 @@ RELOADS = 3
 """On a very busy machine, JupyterLab has failed to get the kernel's widgets back. A person would reload again."""
 
 
-def test_live_chart_follows_the_recording_though_its_code_came_late(
-    page: Page, jupyterlab: JupyterLab, tmp_path: Path
-) -> None:
+def test_live_chart_updates_when_its_script_loads_late(page: Page, jupyterlab: JupyterLab, tmp_path: Path) -> None:
     path = tmp_path / "scene.jsonl"
     path.touch()
     follow = f"""

@@ -85,7 +85,7 @@ def test_welcome_fits_narrow_windows(page: Page, width: int) -> None:
         page.set_viewport_size({"width": 1600, "height": 1000})
 
 
-def test_click_leads_to_the_same_place_in_the_other_language(page: Page) -> None:
+def test_language_link_opens_the_same_section_in_the_other_language(page: Page) -> None:
     page.locator(".jp-DirListing-item", has_text="01_principles").dblclick()
     expect(heading(page, "01 · Principles")).to_be_visible()
     follow_to_french(page)
@@ -121,7 +121,7 @@ def test_browser_that_asks_for_french_gets_french(browser: Browser, jupyterlab: 
         await_in_page(page, TERMINAL_SAYS, "Vous êtes sur l'hôte")
 
 
-def test_language_of_the_command_line_comes_first(browser: Browser, lab: Lab, tmp_path: Path) -> None:
+def test_language_option_overrides_the_browser_language(browser: Browser, lab: Lab, tmp_path: Path) -> None:
     with serving(tmp_path, lab.name, "--language", "fr") as jupyterlab, page_of(browser, locale="en-US") as page:
         page.goto(jupyterlab.url("workshop"), wait_until="commit")
         page.wait_for_url("**/tree/fr/00_welcome.ipynb*")

@@ -171,7 +171,7 @@ def test_new_kernel_reruns_only_the_setup_and_prediction_cells(trainee: Trainee,
     assert notes(folder) == "setup before first incident setup command"
 
 
-def test_an_earlier_cell_runs_again_alone(trainee: Trainee, folder: Path) -> None:
+def test_rerunning_an_earlier_cell_does_not_run_later_cells(trainee: Trainee, folder: Path) -> None:
     trainee.notebook.locator(".cm-content", has_text="note('command')").click()
     trainee.page.keyboard.press("Shift+Enter")
     wait_until(lambda: notes(folder).endswith("command command"), goal="the cell", timeout=30)

@@ -77,7 +77,7 @@ def test_landing_page_shows_the_paths_and_a_terminal_for_an_editor(page: Page, w
     page.screenshot(path=SCREENSHOTS / f"landing-{width}.png")
 
 
-def test_path_says_why_the_lab_cannot_be_prepared_and_opens_nothing(page: Page) -> None:
+def test_learning_path_reports_a_failed_preparation_and_opens_no_chapter(page: Page) -> None:
     page.get_by_role("link", name="Two hours", exact=True).click()
     dialog = page.locator(".jp-Dialog", has_text="The lab could not be prepared")
     expect(dialog).to_contain_text("test-absent")

@@ -37,7 +37,7 @@ def test_whole_course_passes_on_each_debian_release(machine: FreshMachine) -> No
     typed(machine, "./workshop run", timeout=5400)
 
 
-def test_debians_own_ansible_builds_and_destroys(machine: FreshMachine) -> None:
+def test_lab_is_built_and_destroyed_with_debians_ansible(machine: FreshMachine) -> None:
     typed(machine, "sudo apt-get -y -qq install ansible-core")
     in_playbook(machine, "sudo ./warmup.sh")
     in_playbook(machine, f"sudo ansible-playbook -f 7 -i inventory.yml setup.yml {LAB}")

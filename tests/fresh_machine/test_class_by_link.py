@@ -276,12 +276,12 @@ def test_the_gateway_refuses_a_machine_with_another_host_key(lesson: Class) -> N
     wait_until(lambda: lesson.opens("bob"), goal="Bob's link", timeout=30)
 
 
-def test_the_ssh_way_leads_to_the_same_jupyterlab(lesson: Class) -> None:
+def test_ssh_tunnel_reaches_the_same_jupyterlab_as_the_link(lesson: Class) -> None:
     output = typed(lesson.machines["ada"], "./workshop start", cwd=CLONE)
     assert f"http://localhost:8888/workshop?token={lesson.token('ada')}" in output
 
 
-def test_the_same_commands_again_change_no_link_and_restart_no_server(lesson: Class) -> None:
+def test_repeated_class_setup_changes_no_link_and_restarts_no_server(lesson: Class) -> None:
     def servers() -> list[str]:
         units = {"gateway": "caddy", "ada": "workshop-jupyterlab"}
         return [lesson.on(name, f"systemctl show -P InvocationID {unit}") for name, unit in units.items()]
@@ -303,7 +303,7 @@ def test_a_link_survives_a_reboot_and_a_power_cut(lesson: Class, browser: Browse
 
 
 @pytest.mark.parametrize("name", TRAINEES)
-def test_the_lab_is_back_too_and_outlives_jupyterlab(lesson: Class, name: str) -> None:
+def test_lab_restarts_with_the_machine_and_outlives_jupyterlab(lesson: Class, name: str) -> None:
     lesson.on(name, "sudo systemctl stop workshop-jupyterlab")
     document = json.loads(typed(lesson.machines[name], "./workshop status --json", cwd=CLONE))
     lesson.on(name, "sudo systemctl start workshop-jupyterlab")
@@ -311,7 +311,7 @@ def test_the_lab_is_back_too_and_outlives_jupyterlab(lesson: Class, name: str) -
     wait_until(lambda: lesson.opens(name), goal="JupyterLab", timeout=120, every=1)
 
 
-def test_a_revoked_link_and_its_cookie_stay_dead_when_there_is_a_new_one(lesson: Class, browser: Browser) -> None:
+def test_revoked_link_and_cookie_stay_invalid_after_a_new_link_is_issued(lesson: Class, browser: Browser) -> None:
     old_token = lesson.token("ada")
     with visiting(browser, lesson.links["ada"]) as page:
         with connected_until_the_end(page):
@@ -346,7 +346,7 @@ def test_a_link_expires_with_its_open_connections(lesson: Class, browser: Browse
     assert not lesson.opens("ada") and lesson.opens("bob")
 
 
-def test_links_are_dead_after_class_down(lesson: Class, browser: Browser) -> None:
+def test_links_are_invalid_after_class_down(lesson: Class, browser: Browser) -> None:
     with visiting(browser, lesson.links["bob"]) as page, connected_until_the_end(page):
         lesson.workshop("down", "all")
     with visiting(browser, lesson.links["bob"]) as page:

@@ -96,7 +96,7 @@ def answer_the_first_task(page: Page) -> None:
     wait_until(lambda: ANSWER in CHAPTER.read_text(encoding="utf-8"), goal="the saved answer", timeout=30)
 
 
-def test_compose_keeps_the_link_the_lab_and_the_answers(tmp_path: Path) -> None:
+def test_compose_restart_keeps_the_link_the_lab_and_the_answers(tmp_path: Path) -> None:
     log = tmp_path / "compose.log"
     with engine() as docker, page_beside(docker, tmp_path) as page:
         docker.run("docker", "image", "rm", "--force", "patroni-workshop")
@@ -135,7 +135,7 @@ def test_dev_container_runs_one_server() -> None:
 
 
 @pytest.mark.skipif(not v1_hierarchies(), reason="this machine's controllers are all in cgroup v2")
-def test_engine_on_cgroup_v1_runs_and_freezes_nodes(tmp_path: Path) -> None:
+def test_nodes_run_and_freeze_under_docker_on_cgroup_v1(tmp_path: Path) -> None:
     with engine(cgroup_version=1) as docker, compose_up(docker, tmp_path / "compose.log", "--build"):
         assert docker.run("docker", "info", "--format={{.CgroupVersion}}").strip() == "1"
         docker.run("docker", "compose", "exec", "course", "lxc-freeze", "pg-1")

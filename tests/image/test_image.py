@@ -43,7 +43,7 @@ def test_image_has_every_dependency(course: CourseContainer) -> None:
     assert "→" not in course.workshop("doctor")
 
 
-def test_chapters_run(course: CourseContainer) -> None:
+def test_chapters_run_in_the_container_image(course: CourseContainer) -> None:
     course.workshop("run", "00", "05", "07", timeout=2400)
 
 
@@ -52,7 +52,7 @@ def test_chapter_can_be_restarted(course: CourseContainer) -> None:
     course.wait_for_healthy()
 
 
-def test_partition_that_a_stop_interrupts_is_over_at_the_next_start(course: CourseContainer, tmp_path: Path) -> None:
+def test_partition_is_gone_after_a_container_restart(course: CourseContainer, tmp_path: Path) -> None:
     course.sql("create table kept(place text); insert into kept values ('before the stop')")
     course.workshop("break", "partition")
     course.stop()

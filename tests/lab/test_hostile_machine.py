@@ -170,9 +170,7 @@ def by_hand(machine: Machine, command: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_the_commands_of_the_guide_take_no_fact_from_the_cache(
-    machine: Machine, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_documented_ansible_commands_ignore_cached_facts(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each has one task, whose facts matter to the next command if the trainer's Ansible keeps facts."""
     monkeypatch.setenv("ANSIBLE_CACHE_PLUGIN", "jsonfile")
     monkeypatch.setenv("ANSIBLE_CACHE_PLUGIN_CONNECTION", str(machine.directory / "facts"))
@@ -190,7 +188,7 @@ def test_a_playbook_refuses_to_run_if_facts_would_become_variables(machine: Mach
     assert result.returncode != 0 and "ANSIBLE_INJECT_FACT_VARS=False" in result.stderr
 
 
-def test_the_guides_setting_protects_other_playbooks(machine: Machine) -> None:
+def test_documented_ansible_setting_protects_other_playbooks_from_hostile_facts(machine: Machine) -> None:
     playbook = machine.directory / "own.yml"
     playbook.write_text(f"- {{hosts: all, gather_facts: false, tasks: [copy: src={playbook} dest=/own]}}")
     machine.answer(tmp=sftp_command(machine))

@@ -54,7 +54,7 @@ def no_lab() -> Iterator[None]:
         yield
 
 
-def test_a_container_without_our_mark_is_refused_before_anything_is_built(tmp_path: Path) -> None:
+def test_foreign_container_is_refused_before_anything_is_built(tmp_path: Path) -> None:
     """As on a machine where somebody has a container ``pg-1``, in LXC's own directory."""
     (tmp_path / "pg-1").mkdir()
     (tmp_path / "pg-1" / "config").write_text("lxc.uts.name = pg-1\n")
@@ -122,7 +122,7 @@ def test_kernel_probe_passes_without_subordinate_ids() -> None:
     assert result.stdout == ""
 
 
-def test_a_container_that_lost_our_mark_is_never_touched(lab: Lab) -> None:
+def test_container_without_the_labs_lxc_group_is_never_changed(lab: Lab) -> None:
     config = lab.topology.lxc_path / "e3" / "config"
     before = config.read_text()
     config.write_text(before.replace(lab.topology.group, "somebody-else"))

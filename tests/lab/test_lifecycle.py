@@ -73,7 +73,7 @@ def test_up_gives_seven_running_nodes_with_systemd_and_ssh(lab: Lab) -> None:
     assert [result.stdout.strip() for result in lab.nodes.run(["all"], "hostname")] == list(lab.topology.names)
 
 
-def test_nodes_are_unprivileged_and_carry_the_mark(lab: Lab) -> None:
+def test_nodes_are_unprivileged_and_in_the_labs_lxc_group(lab: Lab) -> None:
     listing = output_of("lxc-ls", "-P", str(lab.topology.lxc_path), "-f", "-F", "NAME,GROUPS,UNPRIVILEGED,IPV4")
     for node in lab.topology.nodes:
         assert f"{node.name}" in listing
@@ -91,7 +91,7 @@ def test_nodes_cannot_use_kernel_keyrings(lab: Lab) -> None:
         assert lab.nodes["e1"].run(script).stdout == str(errno.ENOSYS)
 
 
-def test_nodes_know_each_other_by_name(lab: Lab) -> None:
+def test_nodes_resolve_each_others_names(lab: Lab) -> None:
     for node in lab.topology.nodes:
         for other in lab.topology.nodes:
             hosts = lab.nodes[node.name].read("/etc/hosts")
@@ -160,7 +160,7 @@ def test_doctor_starts_a_node_and_leaves_nothing(lab: Lab) -> None:
     assert not [*STATE.glob(".workshop-trial-*"), *Path("/sys/fs/cgroup").rglob("workshop-trial-*")]
 
 
-def test_of_two_ups_at_once_the_second_waits_and_says_so() -> None:
+def test_concurrent_up_waits_for_the_first_and_says_so() -> None:
     destroy(LAB)
     first = subprocess.Popen([*WORKSHOP, "up", "--lab", LAB], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     assert first.stderr is not None
@@ -223,7 +223,7 @@ def cut_off_before_the_bridges_mark(tmp_path: Path) -> None:
     assert any(line.startswith("interface") for line in residues(LAB))
 
 
-def test_a_bridge_that_was_interrupted_before_its_mark_is_completed_by_the_next_up(tmp_path: Path) -> None:
+def test_up_completes_a_bridge_whose_creation_was_interrupted(tmp_path: Path) -> None:
     cut_off_before_the_bridges_mark(tmp_path)
     ensure_up(LAB)
     assert is_up(load_topology(LAB))
@@ -335,7 +335,7 @@ def test_missing_lab_is_reported_absent_and_down_succeeds() -> None:
         assert "Traceback" not in result.stderr
 
 
-def test_a_bridge_that_was_interrupted_before_its_mark_is_removed_by_down(tmp_path: Path) -> None:
+def test_down_removes_a_bridge_whose_creation_was_interrupted(tmp_path: Path) -> None:
     cut_off_before_the_bridges_mark(tmp_path)
     assert "is removed" in workshop("down", "--lab", LAB).stdout
     assert residues(LAB) == []

@@ -182,7 +182,7 @@ def test_state_is_snapshotted_again_after_its_snapshot_was_deleted(lab: Lab, two
     assert marks(lab) == {"deleted"}
 
 
-def test_a_chapter_that_starts_anywhere_leaves_the_lab_as_it_is(lab: Lab, two: tuple[str, str]) -> None:
+def test_goto_to_a_chapter_without_prerequisites_changes_nothing(lab: Lab, two: tuple[str, str]) -> None:
     pids = {node: lab.containers.pid(node) for node in lab.topology.names}
     result = workshop("goto", "--lab", LAB, "99", "--json")
     assert result.returncode == 0, result.stderr
@@ -210,7 +210,7 @@ def test_interrupted_goto_prints_the_automatic_snapshot_name(lab: Lab, two: tupl
     assert marks(lab) == {"precious"}
 
 
-def test_up_completes_a_goto_that_had_not_settled(lab: Lab, two: tuple[str, str]) -> None:
+def test_up_completes_a_goto_that_was_interrupted_before_the_lab_was_healthy(lab: Lab, two: tuple[str, str]) -> None:
     position = read_position(lab.paths)
     assert position is not None
     lab.containers.stop("pg-3")
@@ -286,7 +286,7 @@ def record_names(lab: Lab) -> list[str]:
     return sorted(path.name for path in lab.paths.snapshots.glob("*.json"))
 
 
-def test_long_chain_is_merged_by_links(lab: Lab, two: tuple[str, str]) -> None:
+def test_long_layer_chain_is_merged_with_hard_links(lab: Lab, two: tuple[str, str]) -> None:
     lab.nodes.run(["all"], "rm -rf /etc/skel; mkdir /etc/skel; touch /etc/skel/only; rm /etc/issue; touch /gone")
     operations.take(lab, "c")
     lab.nodes.run(["all"], "rm /gone; mkdir -p /etc/skel/deep; echo x >/etc/skel/deep/x; echo longer >/etc/motd")
@@ -373,7 +373,7 @@ def test_two_gotos_at_once_wait_for_each_other(lab: Lab, two: tuple[str, str]) -
 
 
 @pytest.mark.long
-def test_fresh_lab_is_where_the_first_chapters_start(lab: Lab) -> None:
+def test_goto_to_the_first_chapters_gives_fresh_nodes(lab: Lab) -> None:
     start_states.goto(lab, "03")
     assert start_states.prepare(lab, "03") is None
     mark(lab, "touched")

@@ -80,7 +80,7 @@ def test_jupyterlab_listens_on_the_loopback_alone_and_wants_its_token(jupyterlab
     wait_until(lambda: answers(jupyterlab, "") == 403, goal="a refusal", timeout=30)
 
 
-def test_of_two_starts_at_once_only_one_runs_a_server(jupyterlab: int, tmp_path: Path) -> None:
+def test_concurrent_starts_run_only_one_server(jupyterlab: int, tmp_path: Path) -> None:
     """Jupyter's own directory hides the fixture's server."""
     start = [*WORKSHOP, "start", "--lab", LAB, "--no-browser", "--port", str(free_port())]
     pid_file = LabPaths(LAB).root / "jupyter" / SERVER
@@ -98,7 +98,7 @@ def test_of_two_starts_at_once_only_one_runs_a_server(jupyterlab: int, tmp_path:
         pid_file.write_bytes(fixture_pid)
 
 
-def test_a_second_start_says_where_the_first_one_is(jupyterlab: int) -> None:
+def test_second_start_prints_the_address_of_the_running_server(jupyterlab: int) -> None:
     result = subprocess.run(
         [*WORKSHOP, "start", "--lab", LAB, "--no-browser"], capture_output=True, text=True, timeout=60, check=True
     )

@@ -64,7 +64,7 @@ def lab() -> Iterator[Lab]:
     lab.close()
 
 
-def test_cluster_whose_rest_api_wants_certificate_and_password_is_healthy_and_switches_over(lab: Lab) -> None:
+def test_cluster_with_rest_api_certificate_and_password_is_healthy_and_switches_over(lab: Lab) -> None:
     certificate = self_signed()
     for node in lab.topology.postgres:
         lab.nodes[node].write(PEM, certificate.certificate + certificate.key, owner="postgres:postgres", mode="600")
@@ -79,7 +79,7 @@ def test_cluster_whose_rest_api_wants_certificate_and_password_is_healthy_and_sw
 
 
 @pytest.mark.parametrize("change", REST_API_CHANGES.values(), ids=REST_API_CHANGES)
-def test_task_cards_judge_a_cluster_whose_rest_api_is_not_the_usual_one(lab: Lab, change: str) -> None:
+def test_task_cards_work_with_a_non_default_rest_api(lab: Lab, change: str) -> None:
     certificate, leader = self_signed(), lab.patroni.wait_for_leader()
     for node in lab.topology.postgres:
         lab.nodes[node].write(PEM, certificate.certificate + certificate.key, owner="postgres:postgres", mode="600")

@@ -88,7 +88,7 @@ def test_firewall_between_members_is_a_warning_and_no_good_state(lab: Lab) -> No
     assert not lab.paths.baseline.exists()
 
 
-def test_unit_beside_a_patroni_that_was_started_by_hand_is_not_repaired(lab: Lab) -> None:
+def test_heal_does_not_repair_the_unit_of_a_manually_started_patroni(lab: Lab) -> None:
     node = replica_of(lab)
     by_hand = "systemctl stop $unit; systemd-run -Gq -u by-hand -p User=postgres -p KillMode=process patroni $file"
     with changed(lab, node, by_hand, "systemctl stop by-hand; systemctl restart $unit"):

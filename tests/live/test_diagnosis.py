@@ -91,7 +91,7 @@ def is_made_again(lab: Lab, node: str) -> bool:
 
 
 @pytest.mark.parametrize("is_overtaken", [False, True], ids=["ahead", "overtaken"])
-def test_replica_that_was_written_to_by_hand_is_seen_on_the_leaders_own_timeline(lab: Lab, is_overtaken: bool) -> None:
+def test_manually_written_replica_is_diverged_although_on_the_leaders_timeline(lab: Lab, is_overtaken: bool) -> None:
     """It streams with a lag of 0. Once the leader has written more, its replay stops."""
     node = eyes.replica_of(lab)
     lab.nodes[node].run(
@@ -110,7 +110,7 @@ def test_replica_that_was_written_to_by_hand_is_seen_on_the_leaders_own_timeline
     assert is_made_again(lab, node)
 
 
-def test_two_histories_with_the_same_number_are_told_apart(lab: Lab) -> None:
+def test_divergence_is_detected_when_timeline_numbers_are_equal(lab: Lab) -> None:
     """The replica was promoted by hand, then the cluster promoted another: both are on the next timeline."""
     leader = lab.patroni.wait_for_leader()
     node, other = lab.topology.replicas(leader)

@@ -281,7 +281,7 @@ def test_leader_in_the_minority_stops_and_the_majority_elects_another(lab: Lab, 
 
 @with_each_family
 @pytest.mark.parametrize("kind", ["one-way-partition"])
-def test_one_way_partition_lets_the_answers_pass(lab: Lab, kind: str) -> None:
+def test_one_way_partition_allows_reply_packets(lab: Lab, kind: str) -> None:
     with incidents.incident(lab, kind, "pg-3", "backup,e3") as incident:
         assert incident.prediction.mechanism == "none" and incident.sides == (("pg-3",), ("e3", "backup"))
         assert eyes.hears(lab, "pg-3", "backup") and not eyes.hears(lab, "backup", "pg-3")
@@ -329,7 +329,7 @@ def test_lagging_replica_receives_and_does_not_replay_for_longer_than_patronis_l
 
 
 @pytest.mark.parametrize("kind", ["replica-slow-link"])
-def test_slow_link_is_shaped(lab: Lab, kind: str) -> None:
+def test_slow_link_incident_limits_the_bandwidth(lab: Lab, kind: str) -> None:
     before = led_by(lab)
     incident = incidents.inject(lab, kind)
     [node] = incident.nodes
@@ -487,7 +487,7 @@ def test_second_concurrent_injection_is_refused(lab: Lab) -> None:
     assert "at this very moment" in refusal or "Undo that first" in refusal  # while the other injects, or just after
 
 
-def test_command_line_breaks_and_heals(lab: Lab) -> None:
+def test_break_and_heal_commands_inject_and_undo_an_incident(lab: Lab) -> None:
     code, output = ended(workshop("break", "--lab", lab.name, "replica-frozen"))
     assert code == 0 and "Predicted: Writes go on." in output, output
     assert "Watch: the members' states" in output and "the same leader, two streaming replicas." in output, output
@@ -522,7 +522,7 @@ def test_ctrl_c_reaches_the_kernel_and_not_the_auto_undo(lab: Lab) -> None:
     eventually(lambda: incidents.leftovers(lab) == [], "a clean lab", timeout=CLEAN_TIMEOUT_SECONDS)
 
 
-def test_incident_is_undone_after_its_time(lab: Lab) -> None:
+def test_incident_is_undone_when_its_duration_expires(lab: Lab) -> None:
     incident = incidents.inject(lab, "etcd-node-lost", minutes=0.1)
     assert eyes.lxc_state(lab, incident.nodes[0]) == "FROZEN"
     assert seconds_until_thawed(lab, incident.nodes[0]) < 6 + 10
@@ -539,7 +539,7 @@ def test_auto_undo_runs_as_one_process_and_exits_when_idle(lab: Lab) -> None:
     eventually(lambda: not incidents.auto_undo.is_running(lab), "the automatic undo's end", timeout=30)
 
 
-def test_plain_lxc_freeze_of_a_cell_is_adopted_and_undone_with_its_notebook(lab: Lab) -> None:
+def test_manual_lxc_freeze_in_a_cell_is_undone_when_its_notebook_ends(lab: Lab) -> None:
     notebook = subprocess.Popen([sys.executable, "-c", "import time; time.sleep(600)"])
     incidents.auto_undo.ensure(lab, notebook.pid)
     eventually(lambda: incidents.auto_undo.is_running(lab), "the automatic undo")
@@ -563,7 +563,7 @@ def test_heal_works_after_all_workshop_processes_were_killed(lab: Lab) -> None:
 
 
 @with_each_family_if_long
-def test_heal_after_a_reboot(lab: Lab) -> None:
+def test_heal_restores_the_lab_after_a_reboot(lab: Lab) -> None:
     """Rules, bridge and processes are gone, the automatic undo too; the journal is of another boot."""
     for kind in ("primary-cut-from-etcd", "replica-slow-link", "etcd-node-lost"):
         incidents.inject(lab, kind, owned=False)
@@ -581,7 +581,7 @@ def test_heal_after_a_reboot(lab: Lab) -> None:
     is_clean(lab)
 
 
-def test_an_auto_undo_whose_clone_is_gone_undoes_and_heals(lab: Lab, tmp_path: Path) -> None:
+def test_auto_undo_works_after_its_clone_was_deleted(lab: Lab, tmp_path: Path) -> None:
     """Neither the package nor its libraries are there to import any more when the incident's time is over."""
     clone = tmp_path / "clone"
     shutil.copytree(PACKAGE, clone / "labhelpers")

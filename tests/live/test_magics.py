@@ -99,13 +99,13 @@ def notebook(lab: Lab) -> Iterator[Notebook]:
     notebook.close()
 
 
-def test_output_comes_a_block_a_node_in_node_order(notebook: Notebook) -> None:
+def test_output_has_one_block_per_node_in_node_order(notebook: Notebook) -> None:
     output = notebook.run("%%on pg-1 e2 e1\nhostname")
     answers = [line.split() for line in output.text.splitlines() if not line.startswith(" ")]
     assert answers == [["e1", "e1"], ["e2", "e2"], ["pg-1", "pg-1"]]
 
 
-def test_a_line_of_megabytes_is_shown_in_part(notebook: Notebook) -> None:
+def test_very_long_output_line_is_truncated(notebook: Notebook) -> None:
     output = notebook.run("%%on e1 --timeout 30\nhead -c 20000000 /dev/zero | tr '\\0' x; echo; echo done")
     assert output.error is None, output.error
     assert output.text.rstrip().splitlines()[1].startswith("   done")
@@ -136,7 +136,7 @@ def test_wrong_magic_arguments_raise_a_usage_error(notebook: Notebook) -> None:
         assert "UsageError" not in output.stderr
 
 
-def test_answers_are_typed_at_the_prompts_and_seen(notebook: Notebook) -> None:
+def test_answers_are_typed_at_the_prompts_and_echoed(notebook: Notebook) -> None:
     output = notebook.run('%%on e1 --input "bob\\ny\\n"\nread -p "Name: " n; read -p "Sure, $n? " a; echo "done: $a"')
     assert output.text.splitlines()[:3] == ["e1 Name: bob", "   Sure, bob? y", "   done: y"]
 
@@ -219,7 +219,7 @@ def test_file_magic_fills_fields_per_node_and_is_idempotent(notebook: Notebook, 
     lab.nodes.run(["etcd"], "rm /root/magic.conf")
 
 
-def test_a_file_is_written_on_the_other_nodes_while_one_is_silent(notebook: Notebook, lab: Lab) -> None:
+def test_file_is_written_on_the_other_nodes_while_one_is_unresponsive(notebook: Notebook, lab: Lab) -> None:
     notebook.run("%%on e1\ntrue")  # with a connection that stands, a frozen node is silent for all of its time-out
     lab.containers.freeze("e1")
     try:
@@ -265,7 +265,7 @@ def test_failed_statement_raises_unless_failure_is_expected(notebook: Notebook) 
     assert output.error is not None and output.error[0] == "CommandSucceededError"
 
 
-def test_a_node_that_freezes_under_a_statement_is_reported_within_the_bound(notebook: Notebook, lab: Lab) -> None:
+def test_statement_on_a_frozen_node_times_out(notebook: Notebook, lab: Lab) -> None:
     cluster_lab.ensure_app(lab)
 
     def asleep() -> bool:
@@ -310,7 +310,7 @@ def test_completed_chapter_prints_a_notice_and_opens_the_lab(notebook: Notebook,
     assert output.error is None, output.error
 
 
-def test_a_failed_check_hints_in_three_steps(notebook: Notebook, lab: Lab) -> None:
+def test_failed_check_gives_three_levels_of_hints(notebook: Notebook, lab: Lab) -> None:
     lab.nodes["pg-2"].run(f"systemctl disable {UNIT}")
     try:
         output = notebook.run("%check 04.enabled")

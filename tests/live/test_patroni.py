@@ -9,7 +9,7 @@ from tests.support.cluster_lab import cluster_lab
 pytestmark = pytest.mark.live
 
 
-def test_a_changed_setting_is_read_at_once() -> None:
+def test_changed_dynamic_configuration_is_read_without_delay() -> None:
     lab = cluster_lab()
     before = lab.patroni.config().get("maximum_lag_on_failover")
     values = range(1_000_000, 1_000_010)

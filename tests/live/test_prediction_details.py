@@ -23,7 +23,9 @@ def lab(monkeypatch: pytest.MonkeyPatch) -> Iterator[Lab]:
     lab.close()
 
 
-def test_a_switchover_names_paused_replay_on_its_candidate_only(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
+def test_switchover_prediction_names_paused_replay_only_on_its_candidate(
+    lab: Lab, capsys: pytest.CaptureFixture[str]
+) -> None:
     paused, other = (member.node for member in lab.patroni.wait_for_healthy().replicas)
 
     def prediction(candidate: str) -> str:

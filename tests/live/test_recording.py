@@ -175,7 +175,7 @@ def test_unresponsive_node_does_not_delay_the_others(lab: Lab) -> None:
     assert (last.node_state, last.timeline, last.lag_bytes) == ("frozen", None, None)
 
 
-def test_patroni_killed_leaves_a_writable_node_that_is_seen(lab: Lab) -> None:
+def test_recording_shows_a_writable_node_after_patroni_is_killed(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
     with recording.Session(lab, "no-patroni").start() as session:
         wait_for_commits(session)
@@ -236,7 +236,7 @@ def test_experiment_that_is_tried_again_ends_its_earlier_recording(lab: Lab) -> 
         assert first.stopped and not second.stopped
 
 
-def test_client_in_its_own_network_can_be_cut_off_alone(lab: Lab) -> None:
+def test_client_in_its_own_network_namespace_can_be_partitioned_alone(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
     with recording.Session(lab, "own-network", [recording.ClientSpec(own_network=True)]).start() as session:
         wait_for_commits(session)
@@ -279,7 +279,7 @@ def test_clients_end_with_the_process_that_started_them(lab: Lab, tmp_path: Path
     assert command("true").returncode == 0
 
 
-def test_an_independent_recount_agrees_on_every_recording_made_here(lab: Lab) -> None:
+def test_independent_recount_matches_every_recordings_audit(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=60)
     comparisons = 0
     for path in sorted(lab.paths.recordings.glob("*.jsonl"))[-10:]:

@@ -112,7 +112,7 @@ def test_refused_tls_connection_gets_the_advice_for_its_reason(lab: Lab, options
     ],
     ids=["address", "DCS"],
 )
-def test_one_patroni_that_fails_beside_a_leader_is_explained_by_its_log(lab: Lab, edit: str, error: str) -> None:
+def test_failing_replica_patroni_is_explained_from_its_log(lab: Lab, edit: str, error: str) -> None:
     node = eyes.replica_of(lab)
     with edited(lab, node, edit):
         assert error in problem_with(lab, node, " says: ").line

@@ -44,7 +44,7 @@ def lab() -> Iterator[Lab]:
         sql(lab, f'drop database "{DATABASE}" with (force)', "postgres")
 
 
-def test_a_snapshot_names_the_tables_that_it_empties(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
+def test_snapshot_warns_of_the_unlogged_tables_that_it_empties(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     sql(lab, ROWS)
     operations.take(lab, "unlogged", replace=True)
     operations.delete(lab.name, "unlogged")
@@ -83,7 +83,7 @@ def test_a_frozen_node_is_reported(lab: Lab, capsys: pytest.CaptureFixture[str])
     assert f"Could not check all unlogged tables on {replica}" in warning
 
 
-def test_a_second_cluster_is_searched_too(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
+def test_unlogged_tables_of_a_second_cluster_are_found(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     node = lab.topology.replicas(lab.patroni.wait_for_leader())[0]
     lab.nodes[node].run(f"pg_createconfig_patroni --port=5433 {VERSION} shop && systemctl start patroni@{VERSION}-shop")
     try:

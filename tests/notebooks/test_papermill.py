@@ -134,18 +134,18 @@ def executed(course: Course) -> list[tuple[Path, Any]]:
     return [(path, nbformat.read(path, as_version=4)) for path in paths]
 
 
-def test_each_task_was_open_before_its_solution(course: Course) -> None:
+def test_each_task_is_unsolved_before_its_solution_runs(course: Course) -> None:
     cells = [(path.name[:2], cell) for path, notebook in executed(course) for cell in notebook.cells]
     problems = [complaint(chapter, cell.source, cell.outputs) for chapter, cell in cells if cell.get("outputs")]
     assert list(filter(None, problems)) == []
 
 
-def test_the_right_prediction_is_not_usually_the_last(course: Course) -> None:
+def test_right_answers_are_not_usually_the_last_choice(course: Course) -> None:
     positions = [position for _, notebook in executed(course) for position in right_positions(notebook)]
     assert not is_usually_last(positions), [position for position in positions if position.is_last]
 
 
-def test_the_outputs_are_what_the_prose_says(course: Course) -> None:
+def test_outputs_match_the_expectations_in_the_prose(course: Course) -> None:
     cells = [cell for _, notebook in executed(course) for cell in notebook.cells if cell.get("execution_count")]
     problems = [problem for cell in cells if (problem := unmet_expectations(cell, cell.outputs))]
     assert not problems, "\n\n".join(problems)

@@ -128,7 +128,7 @@ def test_code_run_before_installation_needs_only_the_standard_library(module: st
     subprocess.run([sys.executable, "-S", "-c", f"import labhelpers.{module}"], cwd=ROOT, check=True)
 
 
-def test_a_first_set_up_imports_nothing_from_the_directory_where_it_is_typed(clone: Path) -> None:
+def test_first_setup_imports_nothing_from_the_working_directory(clone: Path) -> None:
     """As root, that would be somebody else's code run as root."""
     other_directory, marker = clone.parent / "theirs", clone.parent / "ran"
     other_directory.mkdir()
@@ -143,7 +143,7 @@ def test_a_first_set_up_imports_nothing_from_the_directory_where_it_is_typed(clo
     assert not marker.exists(), marker.read_text()
 
 
-def test_a_killed_set_up_leaves_its_lock_free(clone: Path) -> None:
+def test_killed_setup_releases_its_lock(clone: Path) -> None:
     """Its line with the seconds, which a terminal gets, goes on for a moment, and a next ./workshop must not wait."""
     slow = clone.parent / "python3"
     slow.write_text('#!/bin/sh\n[ "$2" != venv ] || exec sleep 20 9>&-\n')

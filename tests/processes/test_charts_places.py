@@ -50,6 +50,6 @@ def test_the_chart_stands_below_the_cell_that_ends_the_recording(tmp_path: Path,
     assert "below the cell that ends the recording" in cells[0].outputs[0].data["text/plain"]
 
 
-def test_a_recording_of_one_cell_has_its_chart_there(tmp_path: Path) -> None:
+def test_recording_within_one_cell_shows_its_chart_in_that_cell(tmp_path: Path) -> None:
     [cell] = executed(tmp_path, BEGIN + END)
     assert has_chart(cell) and len(cell.outputs) == 1

@@ -94,7 +94,7 @@ def test_chapters_pass_in_the_language_and_lab_that_were_asked_for(tmp_path: Pat
     assert os.environ.get("WORKSHOP_LAB") != "test-none"
 
 
-def test_what_a_trainee_left_in_the_notebook_is_neither_run_nor_removed(tmp_path: Path) -> None:
+def test_trainees_cells_are_neither_run_nor_removed_by_a_batch(tmp_path: Path) -> None:
     exercise = ":tags: [exercise]\n\n"
     add_chapter(tmp_path, "00_first", exercise, "import os\nprint(os.getcwd())")
     course, [file] = read_course(tmp_path), chapter_files(tmp_path)
@@ -118,7 +118,7 @@ def test_what_a_trainee_left_in_the_notebook_is_neither_run_nor_removed(tmp_path
     assert nbformat.read(file.notebook("en"), as_version=4) == notebook
 
 
-def test_a_notebook_is_not_written_for_each_cell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_notebook_is_not_saved_after_every_cell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labhelpers.course.execution.papermill_engine.SAVE_EVERY_SECONDS", 3600)
     output = tmp_path / "out" / "00_first.ipynb"
     add_chapter(tmp_path, "00_first", "print(6 * 7 * 10**9)", f"assert str(42 * 10**9) not in open('{output}').read()")
@@ -126,7 +126,7 @@ def test_a_notebook_is_not_written_for_each_cell(tmp_path: Path, monkeypatch: py
     assert "42000000000" in output.read_text(encoding="utf-8")
 
 
-def test_failure_stops_its_notebook_and_what_builds_upon_it_and_nothing_else(tmp_path: Path) -> None:
+def test_failure_stops_only_its_chapter_and_dependent_chapters(tmp_path: Path) -> None:
     add_chapter(tmp_path, "03_etcd", "1", "raise ValueError('e2 does not answer')", "print('too late')")
     add_chapter(tmp_path, "04_patroni", "2")
     add_chapter(tmp_path, "90_further", "3", header="builds_on: []")
@@ -221,7 +221,7 @@ def test_slow_kernel_shutdown_prints_nothing(tmp_path: Path, capfd: pytest.Captu
     assert "KeyboardInterrupt" not in "".join(capfd.readouterr())
 
 
-def test_interrupt_leaves_a_whole_report_and_no_kernel(tmp_path: Path) -> None:
+def test_interrupt_leaves_a_complete_report_and_no_kernel(tmp_path: Path) -> None:
     add_chapter(tmp_path, "00_first", "print('begun', flush=True)\nimport time\ntime.sleep(120)")
     add_chapter(tmp_path, "01_second", "1", header="builds_on: []")
     generate(read_course(tmp_path), tmp_path)
@@ -290,7 +290,7 @@ def test_only_sockets_of_dead_batches_are_removed() -> None:
         ("\n", ""),
     ],
 )
-def test_a_cell_is_named_by_what_it_does(source: str, shown: str) -> None:
+def test_cell_is_labelled_by_its_first_meaningful_line(source: str, shown: str) -> None:
     assert first_line(source) == shown
 
 
@@ -324,7 +324,7 @@ class InterruptedAfterwards(RecordedCheckpoints):
         raise KeyboardInterrupt
 
 
-def test_a_ctrl_c_after_a_chapter_loses_nothing_of_it_and_ends_the_batch(tmp_path: Path) -> None:
+def test_ctrl_c_between_chapters_keeps_the_results_and_ends_the_batch(tmp_path: Path) -> None:
     add_chapter(tmp_path, "03_good", "1")
     add_chapter(tmp_path, "04_later", "1", header="builds_on: []")
     record = run(tmp_path, tmp_path / "out", checkpoints=InterruptedAfterwards())
@@ -333,7 +333,7 @@ def test_a_ctrl_c_after_a_chapter_loses_nothing_of_it_and_ends_the_batch(tmp_pat
     assert decode(json.dumps(record.to_json()), RunRecord).interrupted
 
 
-def test_the_lab_is_prepared_before_each_chapter_and_remembered_only_after_a_success(tmp_path: Path) -> None:
+def test_lab_is_prepared_before_each_chapter_and_checkpointed_only_after_success(tmp_path: Path) -> None:
     add_chapter(tmp_path, "03_good", "1")
     add_chapter(tmp_path, "04_bad", "raise ValueError('no')", header="builds_on: []")
     add_chapter(tmp_path, "05_unprepared", "1", header="builds_on: []")

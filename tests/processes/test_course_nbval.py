@@ -40,7 +40,7 @@ def test_the_summary_of_a_failed_cell_names_its_error(tmp_path: Path) -> None:
     assert [case.reason for case in read_cases(tmp_path / "junit.xml")] == ["ValueError: no leader"]
 
 
-def test_a_sound_notebook_passes_over_private_sockets(tmp_path: Path) -> None:
+def test_valid_notebook_passes_over_private_sockets(tmp_path: Path) -> None:
     code = "import ipykernel\nassert ipykernel.get_connection_info(unpack=True)['transport'] == 'ipc'"
     result = nbval(tmp_path, code)
     assert result.returncode == 0, result.stdout + result.stderr

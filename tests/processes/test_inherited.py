@@ -77,7 +77,7 @@ def test_requests_to_nodes_bypass_the_proxy(monkeypatch: pytest.MonkeyPatch) -> 
             assert {"intranet", node.name, node.address} <= set(environ[name].split(","))
 
 
-def test_a_command_of_root_depends_neither_on_the_umask_nor_on_a_directory_that_is_gone(tmp_path: Path) -> None:
+def test_root_command_ignores_the_umask_and_a_deleted_working_directory(tmp_path: Path) -> None:
     script = (
         "import os, sys\nfrom labhelpers.lab.nodes.host import as_root\n"
         "os.umask(0o077)\nos.mkdir(sys.argv[1])\nos.chdir(sys.argv[1])\nos.rmdir(sys.argv[1])\n"
@@ -124,7 +124,7 @@ def test_node_connections_ignore_the_users_configuration_files(hostile_home: Pat
     assert not (hostile_home / "ran").exists()
 
 
-def test_libpq_gets_the_labs_settings_whatever_is_set(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_libpq_ignores_the_users_environment(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """Judged by libpq itself: what it would use for each parameter."""
     from psycopg import pq
 
@@ -285,7 +285,7 @@ def test_terminal_ssh_uses_the_users_config_only_for_other_hosts(tmp_path: Path)
     assert marker.exists()
 
 
-def test_an_alias_of_ssh_does_not_spoil_the_terminals_start(tmp_path: Path) -> None:
+def test_ssh_alias_does_not_break_terminal_startup(tmp_path: Path) -> None:
     bashrc = terminal_files(LabPaths("test-x"), tmp_path / "jupyter")
     (tmp_path / ".bashrc").write_text("alias ssh='TERM=xterm ssh -X' scp='scp -C' workshop=false\n")
     result = subprocess.run(

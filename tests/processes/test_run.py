@@ -141,14 +141,14 @@ labs.destroy = lambda name: print(f"destroyed {name}.")
 def test_a_person_creates_a_lab_meanwhile():
     (LabPaths("test-mine").root / "nodes").mkdir(parents=True)
 
-def test_a_name_that_is_taken_gets_a_number():
+def test_taken_lab_name_gets_a_numeric_suffix():
     assert labs.session_lab("test-mine") == labs.session_lab("test-mine") == "test-mine-2"
 
 def test_users_lab_is_not_claimed_by_the_tests():
     with pytest.raises(pytest.fail.Exception, match="would destroy it"):
         labs.claim("test-mine")
 
-def test_the_name_of_another_run_is_not_taken():
+def test_lab_name_of_another_test_run_is_not_claimed():
     with socket.socket(socket.AF_UNIX) as lock:
         lock.bind("\\0patroni-workshop-tests:test-theirs")
         with pytest.raises(pytest.fail.Exception, match="another run"):

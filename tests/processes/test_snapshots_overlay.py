@@ -87,7 +87,7 @@ def disk(tmp_path: Path, image: Path) -> Iterator[Disk]:
     disk.hook("post-stop")
 
 
-def test_the_disk_of_an_earlier_generation_is_not_started_again(disk: Disk) -> None:
+def test_stale_mount_of_an_earlier_generation_is_replaced_at_start(disk: Disk) -> None:
     """It is still mounted, because the hook of its stop was killed."""
     lab = disk.node.parents[1]
     disk_lab.put(disk_lab.disk(lab, "n", disk_lab.NEW) / "new", "")
@@ -161,7 +161,7 @@ def do(step: str, directory: Path, user: int) -> int | None:
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_whatever_is_done_to_directories_works_on_a_saved_disk(seed: int, tmp_path: Path, disk: Disk) -> None:
+def test_directory_operations_work_on_a_snapshotted_disk(seed: int, tmp_path: Path, disk: Disk) -> None:
     dice = random.Random(seed)
     plain = tmp_path / "plain"
     subprocess.run(["cp", "-a", disk.image, plain], check=True)

@@ -109,7 +109,7 @@ def test_node_scan_does_not_follow_symlinks(lab: Path, secret: Path) -> None:
     assert scan({"lab_dir": str(lab), "nodes": [NODE]})[NODE] == before
 
 
-def test_a_pipe_is_not_waited_for(tmp_path: Path) -> None:
+def test_named_pipe_does_not_block_a_read(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "hosts")
     assert safe_files.read(tmp_path, "hosts") is None
 
@@ -120,7 +120,7 @@ def test_a_file_that_is_too_large_is_not_read(tmp_path: Path) -> None:
     assert safe_files.read(tmp_path, "hosts") is None
 
 
-def test_the_uppermost_file_is_shown(tmp_path: Path) -> None:
+def test_file_is_read_from_the_uppermost_layer(tmp_path: Path) -> None:
     upper, lower = tmp_path / "upper", tmp_path / "lower"
     for layer in (upper, lower):
         (layer / "etc").mkdir(parents=True)
@@ -133,7 +133,7 @@ def test_the_uppermost_file_is_shown(tmp_path: Path) -> None:
 
 @AS_ROOT
 @pytest.mark.parametrize("hidden_by", ["opaque", "whiteout of the directory", "whiteout of the file"])
-def test_what_the_overlay_hides_is_not_shown(tmp_path: Path, hidden_by: str) -> None:
+def test_whiteouts_and_opaque_directories_hide_lower_files(tmp_path: Path, hidden_by: str) -> None:
     upper, lower = tmp_path / "upper", tmp_path / "lower"
     (lower / "etc").mkdir(parents=True)
     (lower / "etc" / "hosts").write_text("lower")
@@ -173,7 +173,7 @@ def test_a_layer_outside_the_lab_changes_nothing(lab: Path) -> None:
     assert is_untouched(lab)
 
 
-def test_an_emptied_public_key_is_no_problem(lab: Path) -> None:
+def test_empty_public_host_key_is_regenerated(lab: Path) -> None:
     public = make_key(disk(lab, NODE) / HOST_KEY)
     (disk(lab, NODE) / f"{HOST_KEY}.pub").write_text("")
     status, _, message = go(lab, **SNAPSHOT)

@@ -83,7 +83,7 @@ def critical_count(lab: Lab) -> int:
 
 
 @pytest.mark.parametrize("mode", ["sync", "quorum"])
-def test_no_alert_fires_in_a_switchover(lab: Lab, mode: str) -> None:
+def test_no_alert_fires_during_a_switchover(lab: Lab, mode: str) -> None:
     standby = enable_mode(lab, mode)
     start = time.time()
     lab.patroni.switchover(standby)
@@ -93,7 +93,7 @@ def test_no_alert_fires_in_a_switchover(lab: Lab, mode: str) -> None:
 
 
 @pytest.mark.parametrize("mode", ["sync", "quorum"])
-def test_loss_of_the_last_synchronous_standby_fires_although_a_replica_streams(lab: Lab, mode: str) -> None:
+def test_alert_fires_when_the_last_synchronous_standby_is_lost_although_a_replica_streams(lab: Lab, mode: str) -> None:
     standby = enable_mode(lab, mode)
     (other,) = set(lab.topology.replicas(lab.patroni.wait_for_leader())) - {standby}
     lab.nodes[other].run(f"echo 'tags: {{nosync: true}}' >> {CONFIG} && systemctl reload {UNIT}")
@@ -107,7 +107,7 @@ def test_loss_of_the_last_synchronous_standby_fires_although_a_replica_streams(l
         lab.nodes[standby].run(f"systemctl start {UNIT}")
 
 
-def test_full_etcd_fires_until_the_documented_repair(lab: Lab) -> None:
+def test_etcd_quota_alert_fires_until_the_documented_repair(lab: Lab) -> None:
     enable_mode(lab, "sync")
     lab.nodes["e3"].run(FILL_ETCD)
     try:
@@ -121,7 +121,9 @@ def test_full_etcd_fires_until_the_documented_repair(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize(("incident", "is_synchronous"), [("patroni-crash", False), ("patroni-frozen", True)])
-def test_split_brain_fires_although_patroni_reports_one_primary(lab: Lab, incident: str, is_synchronous: bool) -> None:
+def test_split_brain_alert_fires_although_patroni_reports_one_primary(
+    lab: Lab, incident: str, is_synchronous: bool
+) -> None:
     """As in chapter 12. The probe commits on the old primary, pg-1; in synchronous mode, its commits hang there."""
     enable_mode(lab, "quorum")  # any replica may be the candidate
     lab.patroni.switchover("pg-1")

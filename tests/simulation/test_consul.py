@@ -34,7 +34,7 @@ def test_a_session_lasts_for_the_whole_ttl_although_patroni_asks_for_half() -> N
     assert 54 < earliest < latest <= 60
 
 
-def test_the_key_of_a_member_on_a_consul_server_goes_with_that_server() -> None:
+def test_member_key_is_lost_with_its_consul_server() -> None:
     """https://github.com/patroni/patroni/issues/2868: a promotion after 19 s, with ``ttl: 120``."""
     outcomes = [trace.outcome for trace in traces(LEADER_LOST, servers=MEMBERS, ttl=120, runs=16)]
     assert {outcome.kind for outcome in outcomes} == {"another"}
@@ -63,7 +63,7 @@ def test_a_blocking_query_wakes_the_replicas_when_the_key_is_deleted() -> None:
         assert created.at - deleted.at < 1.5
 
 
-def test_a_server_without_a_majority_answers_no_cluster_leader() -> None:
+def test_consul_server_without_quorum_returns_no_cluster_leader() -> None:
     settings = {"ttl": 60, "loop_wait": 5, "retry_timeout": 25}  # Patroni waits for longer than the server holds
     cluster = SimulatedCluster({name: {} for name in MEMBERS}, MEMBERS, settings, dcs=DcsSettings("consul"))
     trace = simulate(cluster, [Fault("power-cut", MEMBERS[1:])], InitialState("pg-1"))
@@ -77,7 +77,7 @@ def test_the_only_server_that_patroni_knows_is_a_single_point_of_failure() -> No
     assert {trace.outcome.kind for trace in traces(follower_lost, consul_server="s3")} == {"steady"}
 
 
-def test_the_loss_of_all_data_is_refused() -> None:
+def test_consul_data_loss_scenario_is_refused() -> None:
     with pytest.raises(NotSimulatedError, match="etcd only"):
         traces(Fault("empty-etcd"))
 

@@ -217,7 +217,7 @@ def test_minority_still_reports_its_version_and_the_members(bench: Bench) -> Non
 
 
 @pytest.mark.parametrize(("lost_member", "elections"), [("e1", 1), ("e3", 0)], ids=["leader", "follower"])
-def test_only_the_loss_of_the_leader_costs_an_election(bench: Bench, lost_member: str, elections: int) -> None:
+def test_only_losing_the_etcd_leader_causes_an_election(bench: Bench, lost_member: str, elections: int) -> None:
     term = int(bench.call("kv/put", pair("/key", "old"))["header"]["raft_term"])
     bench.freeze(lost_member)
     lost_at = bench.scheduler.now

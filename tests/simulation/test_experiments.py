@@ -13,13 +13,13 @@ KNOWN_MISSES = {("sender-timeout-standby-frozen", "4.3"): "4.3 s, not 5-12 s"}
 
 
 @pytest.mark.parametrize("result", read_results(), ids=lambda result: result.experiment)
-def test_the_lab_agrees_with_the_prediction_and_the_simulation(result: Result) -> None:
+def test_lab_outcome_matches_the_prediction_and_the_simulation(result: Result) -> None:
     assert result.disagreement == KNOWN_MISSES.get((result.experiment, result.seconds), "")
     assert EXPERIMENTS[result.experiment].simulate(seed=0).outcome == result.outcome
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", EXPERIMENTS)
-def test_the_simulation_still_predicts_the_same(name: str) -> None:
+def test_simulation_reproduces_the_recorded_predictions(name: str) -> None:
     result = next(result for result in read_results() if result.experiment == name)
     assert replace(result, **EXPERIMENTS[name].predict()) == result

@@ -42,13 +42,13 @@ def test_without_a_replica_to_take_over_nobody_can_write(kind: str, engine: Engi
     assert predicted(engine, kind).mechanism == "until-healed"
 
 
-def test_a_replica_that_crashed_takes_nothing_over(engine: Engine, driver: ScriptedDriver) -> None:
+def test_crashed_replica_is_not_promoted(engine: Engine, driver: ScriptedDriver) -> None:
     leader, *replicas = HEALTHY.members
     driver.cluster.seen = Cluster("17-main", (leader, *(replace(member, state="crashed") for member in replicas)))
     assert predicted(engine, "primary-frozen").mechanism == "until-healed"
 
 
-def test_paused_patroni_replaces_nobody(engine: Engine, driver: ScriptedDriver) -> None:
+def test_paused_cluster_promotes_no_replica(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = replace(HEALTHY, paused=True)
     for kind in ("primary-frozen", "postgres-crash"):
         assert predicted(engine, kind).mechanism == "until-healed"
@@ -56,7 +56,7 @@ def test_paused_patroni_replaces_nobody(engine: Engine, driver: ScriptedDriver) 
 
 
 @pytest.mark.parametrize("lost", ["patroni-frozen", "patroni-crash"])
-def test_with_failsafe_mode_a_patroni_that_is_already_lost_stops_the_writes(
+def test_failsafe_mode_stops_writes_if_a_members_patroni_is_already_down(
     lost: str, engine: Engine, driver: ScriptedDriver
 ) -> None:
     driver.cluster.set_to = Settings(failsafe=True)
@@ -65,7 +65,7 @@ def test_with_failsafe_mode_a_patroni_that_is_already_lost_stops_the_writes(
     assert predicted(engine, "dcs-lost").mechanism == "read-only"
 
 
-def test_with_failsafe_mode_a_patroni_that_systemd_has_started_again_stops_nothing(
+def test_failsafe_mode_keeps_writes_if_systemd_restarted_the_members_patroni(
     engine: Engine, driver: ScriptedDriver
 ) -> None:
     driver.cluster.set_to, driver.nodes.answers["pg-3"] = Settings(failsafe=True), "always"
@@ -111,7 +111,7 @@ def test_ineligible_replica_is_not_promoted(flaw: dict[str, Any], engine: Engine
 
 
 @pytest.mark.parametrize("kind", ["primary-frozen", "replica-power-cut"])
-def test_no_time_is_promised_where_commits_wait_for_a_stopped_replica(
+def test_prediction_has_no_duration_while_commits_wait_for_a_stopped_replica(
     kind: str, engine: Engine, driver: ScriptedDriver
 ) -> None:
     leader, second, third = HEALTHY.members
@@ -151,7 +151,7 @@ def test_prediction_accepts_a_quoted_ttl(engine: Engine, driver: ScriptedDriver)
     assert prediction.contains(57.8) and not prediction.contains(43)
 
 
-def test_without_the_dcs_the_roles_are_those_before_its_loss(engine: Engine, driver: ScriptedDriver) -> None:
+def test_prediction_without_a_dcs_uses_the_last_known_roles(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.set_to = Settings(failsafe=True)
     engine.inject("dcs-lost")
     driver.cluster.seen = None

@@ -42,7 +42,7 @@ def told(
 # Clusters
 
 
-def test_a_single_member_is_started_again() -> None:
+def test_single_member_restarts_as_leader() -> None:
     alone = SimulatedCluster({"db": {}}, ("dcs",))
     assert told(Fault("crash-postgres", ("db",)), situation=InitialState("db"), cluster=alone).shares == {"resumed": 1}
 
@@ -54,7 +54,7 @@ def test_arbitrary_member_names_are_accepted() -> None:
     assert set(told(site, situation=InitialState("Paris 1"), cluster=large).leaders) <= set(names[2:])
 
 
-def test_an_etcd_node_may_be_a_member_s_machine() -> None:
+def test_etcd_can_be_colocated_with_the_members() -> None:
     colocated_cluster = SimulatedCluster(MEMBERS, tuple(MEMBERS), QUICK)
     assert told(Fault("power-cut", (LEADER,)), cluster=colocated_cluster).shares == {"another": 1}
     assert told(Fault("power-cut", (ONE, OTHER)), cluster=colocated_cluster).shares == {"read-only": 1}
@@ -94,7 +94,7 @@ def test_prediction_discards_runs_whose_lease_would_already_have_expired() -> No
     assert told(Fault("freeze", (LEADER,), at=-19)).seconds[-1] < 6
 
 
-def test_a_former_leader_that_is_still_frozen_can_not_help() -> None:
+def test_frozen_former_leader_is_not_a_failover_candidate() -> None:
     before = InitialState(ONE, timeline=3, led_before=LEADER)
     asleep = Fault("freeze", (LEADER,), at=-60)
     assert told(asleep, Fault("freeze", (ONE,)), situation=before).leaders == {OTHER: 1}
@@ -136,7 +136,7 @@ def test_reinitializing_member_returns_only_when_its_copy_ends(until: float | No
     assert bool(back) == is_back and all(at >= 40 for at in back)
 
 
-def test_a_replica_that_does_not_replay_may_be_chosen_and_then_nobody_writes() -> None:
+def test_promoting_a_replica_with_paused_replay_blocks_writes() -> None:
     """Patroni compares what replicas have received."""
     traces = [
         simulate(CLUSTER, [Fault("pause-replay", (ONE,), at=-10), FROZEN], InitialState(LEADER), seed)
@@ -145,7 +145,7 @@ def test_a_replica_that_does_not_replay_may_be_chosen_and_then_nobody_writes() -
     assert {(trace.keys[-1].holder, trace.outcome.kind) for trace in traces} == {(ONE, "nobody"), (OTHER, "another")}
 
 
-def test_a_slow_link_matters_where_much_is_written() -> None:
+def test_slow_link_changes_the_outcome_only_under_heavy_writes() -> None:
     slow, writes = Fault("slow-link", (ONE, OTHER), at=-30), Fault("write-wal", (LEADER,), at=-30)
     assert told(slow, FROZEN).shares == {"another": 1}
     assert told(slow, writes, FROZEN).shares == {"nobody": 1}
@@ -169,14 +169,14 @@ def test_diverged_member_without_rewind_does_not_rejoin() -> None:
     assert {state.member: state.timeline for state in trace.states} == {LEADER: 1, ONE: 2, OTHER: 2}
 
 
-def test_a_standby_whose_reports_still_arrive_may_be_waited_for_ten_seconds_longer() -> None:
+def test_one_way_partition_may_delay_synchronous_commits_ten_seconds_longer() -> None:
     cluster = SimulatedCluster(MEMBERS, ETCD_MEMBERS, {**QUICK, "synchronous_mode": True})
     partition = Fault("partition", groups=((LEADER,), (ONE, OTHER)), one_way=True)
     times = [simulate(cluster, [partition], InitialState(LEADER), seed).outcome.seconds or 0 for seed in range(6)]
     assert {seconds // 10 * 10 for seconds in times} == {60, 70}
 
 
-def test_a_client_that_is_cut_off_changes_nothing_in_the_cluster() -> None:
+def test_client_partition_does_not_change_the_leader() -> None:
     trace = simulate(CLUSTER, [Fault("partition", groups=((CLIENT,), (LEADER,)), until=30)], InitialState(LEADER))
     assert trace.outcome.kind == "resumed" and [key.holder for key in trace.keys] == [LEADER]
 

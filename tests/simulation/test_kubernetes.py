@@ -24,7 +24,7 @@ def traces(cluster: SimulatedCluster, *faults: Fault, runs: int = 4) -> list[Tra
     return [simulate(cluster, faults, InitialState("pg-1"), seed) for seed in range(runs)]
 
 
-def test_the_replicas_count_the_ttl_and_only_one_of_them_wins(cluster: SimulatedCluster) -> None:
+def test_replicas_wait_for_the_ttl_and_only_one_is_promoted(cluster: SimulatedCluster) -> None:
     for trace in traces(cluster, Fault("power-cut", ("pg-1",))):
         _, expired, acquired = trace.keys
         assert expired.holder is None and 25 <= expired.at <= 30

@@ -153,7 +153,7 @@ def test_failsafe_member_that_is_not_listed_is_not_promoted(start: Start) -> Non
     assert set(steps.key("failsafe")) == {"a"} and steps.world.servers["b"].up and steps.world.leader is None
 
 
-def test_frozen_watchdog_follows_ttl_pause_and_shutdown(start: Start) -> None:
+def test_watchdog_follows_ttl_pause_and_shutdown(start: Start) -> None:
     steps = start({}, watchdog=True)
     device = steps.world.nodes["a"].api.patroni.watchdog
     assert device.is_running and device.impl.get_timeout() == 25
@@ -191,7 +191,7 @@ def test_api_restart_and_switchover_during_a_pause(start: Start) -> None:
     assert [steps.request(member, "GET") for member in "ab"] == [503, 200]
 
 
-def test_priority_zero_is_never_promoted(start: Start) -> None:
+def test_failover_priority_zero_is_never_promoted(start: Start) -> None:
     steps = start({}, {"failover_priority": 0})
     shutdown = steps.inject("shutdown", "a")
     assert steps.world.leader is None
@@ -200,13 +200,15 @@ def test_priority_zero_is_never_promoted(start: Start) -> None:
 
 
 @pytest.mark.parametrize(("priorities", "leader"), [((1, 2), "c"), ((2, 1), "b")])
-def test_priority_decides_between_equal_replicas(start: Start, priorities: tuple[int, int], leader: str) -> None:
+def test_failover_priority_decides_between_equal_replicas(
+    start: Start, priorities: tuple[int, int], leader: str
+) -> None:
     steps = start({}, *({"failover_priority": priority} for priority in priorities))
     steps.inject("shutdown", "a")
     assert steps.world.writers == [leader]
 
 
-def test_priority_yields_to_nofailover(start: Start) -> None:
+def test_nofailover_overrides_failover_priority(start: Start) -> None:
     steps = start({}, {"failover_priority": 0, "nofailover": False}, {"failover_priority": 1, "nofailover": True})
     assert steps.request("c", "POST_failover", candidate="c") == 412
     assert (steps.request("b", "POST_failover", candidate="b"), steps.world.writers) == (200, ["b"])
@@ -236,7 +238,7 @@ def test_quorum_leaves_out_a_nosync_member(start: Start) -> None:
 
 
 @pytest.mark.parametrize(("timeout", "roles", "timeline"), [(300, ("a", "b"), 1), (0, ("b", "a"), 2)])
-def test_recovery_after_a_crash(start: Start, timeout: int, roles: tuple[str, str], timeline: int) -> None:
+def test_crashed_leader_recovers(start: Start, timeout: int, roles: tuple[str, str], timeline: int) -> None:
     steps = start({}, {}, primary_start_timeout=timeout)
     steps.inject("crash-postgres", "a")
     assert (steps.roles, steps.world.servers[roles[0]].timeline) == (roles, timeline)

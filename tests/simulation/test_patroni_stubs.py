@@ -68,7 +68,7 @@ def test_missing_patroni_attribute_is_reported() -> None:
     assert process.stderr.strip().endswith("StubBrokenError: this Patroni has no request.PatroniRequest")
 
 
-def test_an_exception_that_patroni_survives_is_not_an_outcome(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_exception_caught_by_patroni_fails_the_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
     """Patroni logs the error and continues with the next HA loop cycle."""
     monkeypatch.delattr(patroni_stubs._Settings, "check_recovery_conf")
     with pytest.raises(SimulationError, match="_Settings has no check_recovery_conf"):

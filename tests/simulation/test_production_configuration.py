@@ -10,7 +10,7 @@ import sys
 from labhelpers.course.authoring.catalogue import PRODUCTION
 
 
-def test_command_in_the_comments_confirms_the_objectives() -> None:
+def test_simulate_command_in_the_configuration_comments_meets_its_objectives() -> None:
     text = (PRODUCTION / "patroni.yml").read_text(encoding="utf-8")
     (arguments,) = re.findall(r"(?m)^# +workshop (simulate .* --rto .*)", text)
     command = [sys.executable, "-m", "labhelpers.cli", *shlex.split(arguments)]

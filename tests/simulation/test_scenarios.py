@@ -44,7 +44,7 @@ def lasts(summary: OutcomeSummary, shortest_seconds: float, longest_seconds: flo
 
 
 @pytest.mark.parametrize("level", ["off", "local", "remote_write", "on", "remote_apply"])
-def test_only_commits_that_wait_for_the_standby_are_safe(level: str) -> None:
+def test_only_commits_that_wait_for_the_standby_survive_a_failover(level: str) -> None:
     cluster, waits = synchronous(synchronous_commit=level), level not in ("off", "local")
     assert (effect(cluster, "primary-isolated", runs=1).lost_seconds == 0) == waits
     assert effect(cluster, "replica-frozen", runs=1).kind == ("resumed" if waits else "steady")
@@ -135,7 +135,9 @@ def test_the_old_leader_returns_only_with_pg_rewind() -> None:
         ("replay-lagging", 70, 90),
     ],
 )
-def test_a_replica_takes_over(scenario: str, shortest_seconds: int, longest_seconds: int) -> None:
+def test_replica_takes_over_within_the_expected_time(
+    scenario: str, shortest_seconds: int, longest_seconds: int
+) -> None:
     summary = effect(DEFAULT, scenario)
     assert summary.kind == "another" and lasts(summary, shortest_seconds, longest_seconds)
 
@@ -154,12 +156,12 @@ def test_limit_search_includes_the_log_of_a_run_beyond_the_limit(scenario: str, 
     assert any(line.member == "db1" and "demot" in line.text.lower() for line in search.log)
 
 
-def test_with_failsafe_mode_no_dcs_outage_is_too_long() -> None:
+def test_failsafe_mode_survives_a_dcs_outage_of_any_length() -> None:
     limit = result(configured(failsafe_mode=True), "longest-dcs-outage", runs=1).limit
     assert limit and limit.is_lower_bound
 
 
-def test_etcd_loses_its_majority_without_the_machines_that_it_shares() -> None:
+def test_colocated_etcd_loses_quorum_with_the_members_machines() -> None:
     cluster = replace(configured(failsafe_mode=True), etcd=NAMES)
     assert effect(cluster, "dcs-majority-lost", runs=1).kind == "steady"
     assert effect(cluster, "machine-majority-lost", runs=1).outage is None
@@ -180,6 +182,6 @@ def test_a_lost_site_is_blamed_on_the_dcs_only_if_it_had_the_majority(site: tupl
     assert [finding.kind for finding in surprises(results, synchronous=True)] == [kind]
 
 
-def test_a_member_in_a_long_crash_recovery_is_not_stranded() -> None:
+def test_member_in_a_long_crash_recovery_is_not_reported_as_stranded() -> None:
     cluster = replace(configured(postgresql={"use_pg_rewind": True}), durations=Durations(crash_recovery=(90, 90)))
     assert effect(cluster, "primary-returns", runs=1).stranded == ()

@@ -16,7 +16,7 @@ LEADER, STANDBY, OTHER = MEMBERS
 
 
 @pytest.mark.parametrize("mode", [False, True, "quorum"])
-def test_a_leader_that_slept_may_take_the_free_key_back_and_lose_commits(mode: bool | str) -> None:
+def test_thawed_leader_may_retake_the_expired_leader_key_and_lose_commits(mode: bool | str) -> None:
     """It slept while another member led, which then lost its power like the third. Patroni checks the timeline before
     it takes a free key (ha.py, is_healthiest_node), but a leader that believes to hold the key only renews it, and
     that creates a missing key (etcd3.py, _update_leader). Which thread wakes up first decides."""

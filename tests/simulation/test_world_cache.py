@@ -20,7 +20,7 @@ pytestmark = [
 CLUSTER, STATE = SimulatedCluster({"a": {}, "b": {}}, settings={"synchronous_mode": True}), InitialState("a")
 
 
-def test_a_run_leaves_no_trace_in_the_next() -> None:
+def test_cached_world_gives_the_same_trace_as_a_fresh_one() -> None:
     worlds = WorldCache(1)
     for fault in (Fault("freeze", ("b",)), Fault("power-cut", ("a",)), Fault("crash-postgres", ("a",))):
         assert simulate(CLUSTER, [fault], STATE, 3, worlds=worlds) == simulate(CLUSTER, [fault], STATE, 3)

@@ -18,7 +18,7 @@ MADE_BY_READER = ("notebooks/mine", "NN")
 
 
 @pytest.mark.parametrize("document", DOCUMENTS)
-def test_every_path_and_module_that_a_document_names_is_there(document: str) -> None:
+def test_every_path_and_module_named_in_the_documentation_exists(document: str) -> None:
     text = (ROOT / document).read_text(encoding="utf-8")
     paths = [(path, ROOT / path) for path in PATH.findall(text)]
     paths += [(link, (ROOT / document).parent / link) for link in LINK.findall(text)]

@@ -63,7 +63,7 @@ def test_conda_finds_the_packages_of_environment_yml() -> None:
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-def test_packages_of_the_users_list_are_dependencies_and_used() -> None:
+def test_required_packages_are_declared_and_used() -> None:
     dependencies = {canonicalize_name(Requirement(item).name) for item in PYPROJECT["project"]["dependencies"]}
     assert dependencies >= set(USERS_LIST)
     code = "\n".join(

@@ -23,7 +23,7 @@ def test_each_case_has_its_own_name() -> None:
     assert len({case.name for case in CASES}) == len(CASES)
 
 
-def test_every_chapter_with_a_wrong_state_has_one_that_is_not_long() -> None:
+def test_every_chapter_with_wrong_states_has_a_fast_one() -> None:
     assert {case.check.split(".")[0] for case in CASES if case.fast} == {check.split(".")[0] for check in TESTED_CHECKS}
 
 

@@ -113,7 +113,7 @@ def test_acknowledged_commits_survive_snapshot_and_restore(lab: Lab) -> None:
     print(f"{len(acknowledged)} rows acknowledged, all there on every node")
 
 
-def test_random_tour_visits_each_chapter_twice_and_ends_well(lab: Lab) -> None:
+def test_each_chapter_is_reachable_twice_in_random_order(lab: Lab) -> None:
     chance = dice()
     for number, chapter in enumerate(shuffled(VISITS), start=1):
         if start_states.starts_anywhere(chapter):
@@ -134,7 +134,7 @@ def test_random_tour_visits_each_chapter_twice_and_ends_well(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("switched", [False, True], ids=["before the disks are switched", "after it"])
-def test_a_goto_that_a_reboot_cut_off_continues_with_the_leader_first(lab: Lab, switched: bool) -> None:
+def test_goto_interrupted_by_a_reboot_resumes_with_the_leader_first(lab: Lab, switched: bool) -> None:
     """A replica that started with it could lead, and lose what the leader alone has."""
     start_states.goto(lab, "05")
     lab.patroni.switchover("pg-2")  # not the one that starts first by itself

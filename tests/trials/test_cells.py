@@ -41,7 +41,7 @@ def test_tracebacks_are_detected_and_clear_errors_are_accepted(kernel: Kernel) -
     assert ending == "sentence" and message.startswith("LabNotFoundError:")
 
 
-def test_a_sequence_with_a_traceback_or_a_broken_lab_does_not_pass() -> None:
+def test_cell_sequence_fails_on_a_traceback_or_a_broken_lab() -> None:
     well = Tried("05", [Ran("05", 0, "result"), Ran("05", 3, "sentence"), Ran("05", 4, "interrupted")])
     traceback = Tried("05", [Ran("05", 0, "traceback", "ZeroDivisionError: division by zero")])
     broken = Tried("04", [Ran("04", 0, "result")], broken="goto 04: no leader")
@@ -50,7 +50,7 @@ def test_a_sequence_with_a_traceback_or_a_broken_lab_does_not_pass() -> None:
     assert text.startswith("1 of 3 sequences") and "no leader" in text and "05.0T" in text
 
 
-def test_a_sequence_much_like_an_earlier_one_is_not_run() -> None:
+def test_near_duplicate_cell_sequence_is_skipped() -> None:
     def steps(*places: int) -> list[Step]:
         return [("04", place, CELL_SECONDS) for place in places]
 
@@ -76,7 +76,7 @@ def fresh_lab() -> Iterator[Lab]:
 
 
 @pytest.mark.live
-def test_a_sequence_of_cells_out_of_order_leaves_a_lab_that_goto_brings_back(fresh_lab: Lab) -> None:
+def test_goto_restores_the_lab_after_cells_run_out_of_order(fresh_lab: Lab) -> None:
     """Before there is an etcd: its restart and its checks. Then its packages, a stop in the middle, and its members."""
     assert arrive(fresh_lab, "03") == ""
     cells = code_cells()

@@ -33,7 +33,7 @@ PAIRS = (
 """None of them is among the records with which the simulation was made."""
 
 
-def test_a_busy_machine_may_pause_a_client_that_nothing_disturbs(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slowness_factor_tolerates_a_client_pause_without_a_fault(monkeypatch: pytest.MonkeyPatch) -> None:
     acknowledged = {"pg-1": [9.0, 12.0, 13.0, 14.0], "pg-2": [], "pg-3": []}
     monkeypatch.setenv("WORKSHOP_SLOWNESS", "1")
     assert not judge(predict("none"), "pg-1", acknowledged, 10.0, 15.0).right
@@ -42,7 +42,7 @@ def test_a_busy_machine_may_pause_a_client_that_nothing_disturbs(monkeypatch: py
     assert not judge(predict("none"), "pg-1", {**acknowledged, "pg-1": [4.0, 14.0]}, 5.0, 15.0).right
 
 
-def test_the_nodes_have_the_patroni_that_is_simulated(lab: Lab) -> None:
+def test_nodes_run_the_simulated_patroni_version(lab: Lab) -> None:
     """Predictions cite lines of this file."""
     ours = files("patroni").joinpath("ha.py").read_text(encoding="utf-8")
     assert inside(lab, "pg-1", f"cat {SOURCE}/ha.py").stdout == ours

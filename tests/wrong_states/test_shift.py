@@ -112,7 +112,7 @@ def test_destructive_repair_loses_points(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_cell_takes_the_pager_over_until_the_end(lab: Lab) -> None:
+def test_shift_magic_follows_a_running_shift_to_its_end(lab: Lab) -> None:
     workshop(lab, "shift", "--next")
     cell = [sys.executable, "-m", "IPython", "--ext", "labhelpers", "-c", "%shift"]
     output = subprocess.check_output(["env", f"WORKSHOP_LAB={lab.name}", *cell], text=True, timeout=TIMEOUT_SECONDS)
@@ -120,6 +120,6 @@ def test_a_cell_takes_the_pager_over_until_the_end(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_doing_nothing_earns_nothing(lab: Lab) -> None:
+def test_ignoring_an_alert_earns_no_points(lab: Lab) -> None:
     call, _ = result(lab, "--next")
     assert (call["points"], call["noticed_at"], call["by_repair"]) == (0, None, {"seconds": 0, "lost": 0})

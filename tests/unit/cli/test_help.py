@@ -71,7 +71,7 @@ def test_the_examples_of_a_commands_help_can_be_typed(name: str) -> None:
         command.make_parser(context).parse_args(arguments)  # raises NoSuchOption
 
 
-def test_clicks_own_words_are_french_too() -> None:
+def test_click_messages_are_translated_into_french() -> None:
     help_text = in_language("fr", "-m", "labhelpers.cli", "goto", "--help")
     assert (
         "Usage :" in help_text

@@ -54,7 +54,7 @@ def typed(capsys: pytest.CaptureFixture[str], *words: str) -> str:
         (("run", "05_swichover"), "05_switchover"),
     ],
 )
-def test_the_nearest_name_is_proposed(capsys: pytest.CaptureFixture[str], words: tuple[str, ...], meant: str) -> None:
+def test_closest_name_is_suggested(capsys: pytest.CaptureFixture[str], words: tuple[str, ...], meant: str) -> None:
     assert f"Did you mean {meant!r}?" in typed(capsys, *words)
 
 
@@ -91,7 +91,7 @@ def test_values_in_range_pass() -> None:
     require_in_range({"target": ""})
 
 
-def test_a_table_is_whole_on_a_narrow_terminal(
+def test_table_is_not_truncated_on_a_narrow_terminal(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("COLUMNS", "60")
@@ -126,7 +126,7 @@ def test_down_says_what_is_lost_and_what_stays(paths: LabPaths) -> None:
     )
 
 
-def test_down_asks_on_a_terminal_and_a_no_changes_nothing(paths: LabPaths) -> None:
+def test_down_asks_for_confirmation_and_changes_nothing_if_declined(paths: LabPaths) -> None:
     command = f"{shlex.quote(sys.executable)} -P -m labhelpers.cli down --lab test"
     environ = {**os.environ, "WORKSHOP_STATE": str(paths.root.parents[1]), "PYTHONPATH": str(Path(__file__).parents[3])}
     process = subprocess.run(
@@ -171,13 +171,15 @@ def test_shared_files_are_purged_with_the_last_lab(
     assert [path.exists() for path in (state, *shared_directories)] == [another_lab] * 3
 
 
-def test_an_empty_variable_does_not_make_the_current_directory_the_workshops() -> None:
+def test_empty_workshop_state_variable_gives_the_default_directory() -> None:
     command = [sys.executable, "-c", "from labhelpers.common.paths import STATE; print(STATE)"]
     message = subprocess.check_output(command, env={**os.environ, "WORKSHOP_STATE": ""}, text=True, timeout=60)
     assert message == "/var/lib/patroni-workshop\n"
 
 
-def test_a_snapshot_that_replaces_another_takes_its_place(paths: LabPaths, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_snapshot_with_force_replaces_the_one_of_the_same_name(
+    paths: LabPaths, monkeypatch: pytest.MonkeyPatch
+) -> None:
     [before] = [snapshot for snapshot in read_snapshots(paths) if snapshot.name == "mine"]
 
     def kept(transition: Transition, name: str, kind: Any, **options: Any) -> None:

@@ -105,7 +105,7 @@ def test_invalid_network_counts_as_a_damaged_lab_config(state: Path) -> None:
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_another_lab_is_built_beside_one_whose_description_is_damaged(state: Path, damage: str) -> None:
+def test_damaged_lab_config_does_not_prevent_building_another_lab(state: Path, damage: str) -> None:
     describe(state, "test-a", damages(DESCRIPTION)[damage])
     describe(state, "test-b", json.dumps(DESCRIPTION).encode())
     settings = {"STATE": str(state), "LAB": "test-x", "NETWORK": "10.9.9", "BRIDGE": "none-br"}
@@ -219,7 +219,7 @@ def test_a_recording_with_a_damaged_audit_is_not_compared(tmp_path: Path, damage
     assert set_aside_of(audit)
 
 
-def test_a_sound_file_beside_a_damaged_one_is_used(state: Path) -> None:
+def test_valid_state_file_is_read_beside_a_damaged_one(state: Path) -> None:
     paths = LabPaths(LAB)
     write(paths.snapshots / "0a1b2c3d.json", SNAPSHOT)
     write(paths.journal / f"{ENTRY.id}.json", ENTRY)
@@ -289,7 +289,7 @@ def test_damaged_run_is_reported_and_another_one_is_resumed(tmp_path: Path, dama
 
 
 @pytest.mark.parametrize("name", ["keys/known_hosts", "keys/app.secret", "serial", "hosts", "resolv.conf"])
-def test_disks_are_replaced_though_a_file_of_the_lab_is_no_text(tmp_path: Path, name: str) -> None:
+def test_disks_are_replaced_although_a_lab_file_is_binary(tmp_path: Path, name: str) -> None:
     lab = make_lab(tmp_path)
     (lab / name).write_bytes(b"\xff\xfe{{[")
     status, _, stderr = go(lab, secrets={"app": "s"}, layers=[])

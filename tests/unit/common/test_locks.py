@@ -41,7 +41,7 @@ def stranger_can_hold(path: Path) -> bool:
     return result.returncode == 0
 
 
-def test_a_held_lock_says_who_holds_it(tmp_path: Path) -> None:
+def test_held_lock_reports_its_holder(tmp_path: Path) -> None:
     path = tmp_path / "lock"
     with locks.held(path, "healing"):
         assert locks.is_locked(path)
@@ -85,7 +85,7 @@ def test_other_users_cannot_hold_a_lab_lock(place: Path) -> None:
 
 
 @only_root
-def test_a_lock_that_root_makes_in_a_users_directory_is_the_users(place: Path) -> None:
+def test_lock_created_by_root_in_a_users_directory_belongs_to_the_user(place: Path) -> None:
     directory = place / "journal"
     directory.mkdir()
     os.chown(directory, NOBODY, NOBODY)
@@ -173,7 +173,7 @@ with locks.held(Path(sys.argv[1]), "auto_undo"):
 """
 
 
-def test_the_holder_of_the_lock_is_ended(tmp_path: Path) -> None:
+def test_lock_holder_can_be_terminated(tmp_path: Path) -> None:
     lock = Journal(tmp_path).auto_undo_lock
     holder = subprocess.Popen([sys.executable, "-c", HOLD, str(lock)], stdout=subprocess.PIPE)
     try:
@@ -199,9 +199,7 @@ def test_second_auto_undo_exits_unless_the_first_is_dead(tmp_path: Path) -> None
     after.close()
 
 
-def test_a_file_that_its_holder_has_just_removed_is_not_the_lock(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_lock_is_retaken_if_its_file_is_removed_after_opening(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path, really_open = tmp_path / "lock", locks._open
 
     def open_and_lose(wanted: Path) -> object:

@@ -59,7 +59,7 @@ def test_the_log_is_bounded(log: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert sum(path.stat().st_size for path in log.parent.iterdir()) < 2500
 
 
-def test_a_link_is_not_followed_and_fails_nothing(log: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_does_not_follow_a_symlink_or_fail_on_it(log: Path, capsys: pytest.CaptureFixture[str]) -> None:
     target = log.with_name("target")
     log.symlink_to(target)
     logger.info("a line")

@@ -39,7 +39,7 @@ class Piece(str):
         return super().split(*arguments)
 
 
-def test_a_line_of_any_length_is_read_through_once() -> None:
+def test_long_line_is_scanned_only_once() -> None:
     lines: list[str] = []
     stream = OutputStream(lines.append)
     Piece.read = 0
@@ -61,7 +61,7 @@ def test_output_is_kept_in_full_without_a_line_callback() -> None:
     assert len(stream.text) == 3 * KEPT_END
 
 
-def test_lines_are_handed_on_as_they_were_written() -> None:
+def test_lines_are_passed_to_the_callback_unchanged() -> None:
     lines: list[str] = []
     stream = OutputStream(lines.append)
     for piece in ("a", "b\n", "\nc\nd", "e"):
@@ -86,7 +86,7 @@ def test_character_split_across_chunks_is_decoded() -> None:
     assert "".join(decoded(stream.read))[1:] == "é" * (CHUNK - 1)
 
 
-def test_what_a_block_shows_is_bounded_whatever_its_lines_are() -> None:
+def test_displayed_output_is_bounded_for_any_line_length() -> None:
     block = Block("e1", "red")
     for _ in range(200):
         block.add("x" * 1_000_000)
@@ -134,7 +134,7 @@ def test_an_error_quotes_the_beginning_of_a_long_line() -> None:
     assert len(str(error)) < 2_000
 
 
-def test_a_long_value_is_shown_in_part_and_kept_whole() -> None:
+def test_long_value_is_truncated_for_display_only() -> None:
     frame = NodeFrame(pd.DataFrame({"node": ["pg-1"], "value": ["x" * LONG]}))
     assert len(frame._repr_html_()) < 5_000
     assert len(repr(frame)) < 5_000

@@ -123,7 +123,7 @@ def test_links_pipes_and_directories_are_neither_followed_nor_waited_for(path: P
     assert target.read_bytes() == WHOLE
 
 
-def test_a_file_larger_than_its_bound_is_damaged(path: Path) -> None:
+def test_oversized_state_file_counts_as_damaged(path: Path) -> None:
     path.write_bytes(WHOLE + b" " * 100)
     assert read(path, Thing, largest=len(WHOLE) + 100).name == "x"
     with pytest.raises(StateFileDamagedError):
@@ -136,7 +136,7 @@ def test_an_endless_file_is_read_up_to_the_bound_only(path: Path) -> None:
     assert try_read(path, Thing) is None
 
 
-def test_a_file_of_a_later_version_stays(path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_state_file_of_a_later_version_is_left_unchanged(path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     path.write_bytes(b'{"format":3,"name":["now a list"]}')
     with pytest.raises(StateFileTooNewError):
         read(path, Thing)
@@ -181,7 +181,7 @@ def test_damaged_file_is_only_reported_without_permission_to_rename(
     assert capfd.readouterr().err.count("thing.json") == 1 and path.exists()
 
 
-def test_a_writing_that_fails_leaves_the_old_file_and_nothing_else(path: Path) -> None:
+def test_failed_write_keeps_the_old_file_and_leaves_no_temporary_file(path: Path) -> None:
     write(path, THING)
     with pytest.raises(TypeError):
         write(path, {"a": object()})
@@ -212,7 +212,7 @@ def test_the_new_file_is_private_from_its_first_byte(path: Path) -> None:
     assert "0600" in calls[0]
 
 
-def test_two_writers_at_once_never_mix(path: Path) -> None:
+def test_concurrent_writers_do_not_corrupt_the_file(path: Path) -> None:
     texts = [json.dumps([number] * 50_000) for number in range(4)]
 
     def over_and_over(text: str) -> None:
@@ -238,7 +238,7 @@ def test_objects_are_read_without_msgspec(path: Path) -> None:
     assert run.stdout == "{'kind': 'named'}\n", run.stderr
 
 
-def test_the_module_itself_is_quick_to_import() -> None:
+def test_state_files_module_imports_quickly() -> None:
     process = subprocess.run(
         [sys.executable, "-c", "import sys, labhelpers.common.state_files; print('msgspec' in sys.modules)"],
         capture_output=True,

@@ -128,7 +128,7 @@ def test_permission_error_suggests_taking_over_the_right_lab(path: str, wanted: 
 
 
 @pytest.mark.slow
-def test_no_message_writes_a_command_by_hand() -> None:
+def test_no_message_hard_codes_a_workshop_command() -> None:
     """``./workshop`` by hand is for those who sit in the clone for certain: under sudo, before anything is set up."""
     by_hand = re.compile(rf"(?<!\./)\bworkshop ({'|'.join(COMMANDS)})\b")
     matches = [

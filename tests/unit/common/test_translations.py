@@ -57,7 +57,7 @@ def test_catalogue_and_code_have_the_same_messages(french: Catalog, tmp_path: Pa
     assert (source_ids - translated_ids, translated_ids - source_ids) == (set(), set())
 
 
-def test_every_message_has_its_french(french: Catalog) -> None:
+def test_every_message_has_a_french_translation(french: Catalog) -> None:
     assert [message.id for message in french if message.id and (message.fuzzy or not all(forms(message.string)))] == []
 
 
@@ -81,7 +81,7 @@ def test_each_call_fills_the_fields_of_its_message() -> None:
 
 
 @pytest.mark.parametrize("name", ["labhelpers", "click"])
-def test_the_compiled_catalogue_says_what_its_source_says(name: str) -> None:
+def test_mo_file_matches_the_po_file(name: str) -> None:
     """gettext reads the .mo file, people the .po file. ``labhelpers.common.update_translations`` compiles it."""
     mo_file = io.BytesIO()
     write_mo(mo_file, catalogue(name))

@@ -34,7 +34,7 @@ TABLE = "+ Cluster: 17-main ---+---+\n| pg-2 | 10.0.3.202 | Leader | running | 4
         ('patroni_xlog_paused{scope="17-main",name="pg-2"} 1', "patroni_xlog_paused"),
     ],
 )
-def test_a_right_answer_may_have_many_forms(answer: str, right: str) -> None:
+def test_right_answer_is_accepted_in_several_forms(answer: str, right: str) -> None:
     assert match_answer(answer, [right], ADDRESSES).is_right
 
 
@@ -55,7 +55,7 @@ def test_a_right_answer_may_have_many_forms(answer: str, right: str) -> None:
         ("30 ms", "30", "without a unit"),
     ],
 )
-def test_an_answer_of_another_form_is_explained(answer: str, right: str, problem: str) -> None:
+def test_answer_in_the_wrong_form_gets_an_explanation(answer: str, right: str, problem: str) -> None:
     match = match_answer(answer, [right], ADDRESSES)
     assert not match.is_right and problem in match.problem
 

@@ -77,12 +77,12 @@ def test_a_frozen_backup_node_is_reported(name: str) -> None:
     ]
 
 
-def test_the_clients_table_missing_is_reported_with_its_node() -> None:
+def test_missing_commits_table_is_reported_with_its_node() -> None:
     finding = run_check(failing(SqlError("pg-1", "relation does not exist", "42P01")), "07.one-history").findings[0]
     assert (finding.key, finding.node) == ("commits-missing", "pg-1")
 
 
-def test_any_other_error_names_its_node_too() -> None:
+def test_query_error_is_reported_with_its_node() -> None:
     finding = run_check(failing(SqlError("pg-1", "out of memory", "53200")), "07.one-history").findings[0]
     assert (finding.key, finding.node) == ("unknown", "pg-1")
 
@@ -103,5 +103,5 @@ RESTORE = {"command": "pgbackrest --stanza=main --delta restore", "no_params": T
         (None, "method-missing"),
     ],
 )
-def test_a_method_is_judged_by_its_command(section: Any, key: str) -> None:
+def test_replica_creation_method_is_checked_by_its_command(section: Any, key: str) -> None:
     assert judge_methods(section)[0] == key

@@ -95,7 +95,7 @@ def test_values_differ_from_seed_to_seed_and_are_the_same_for_one(challenge: Cha
 
 
 @each_challenge
-def test_faults_of_one_challenge_share_a_value_only_where_they_mean_the_same(challenge: Challenge) -> None:
+def test_faults_of_one_challenge_agree_on_shared_random_values(challenge: Challenge) -> None:
     for fault in challenge.faults:
         assert all(challenge.draws[name] == choices for name, choices in fault.draws.items())
 
@@ -150,12 +150,12 @@ def test_outage_sums_all_pauses_until_the_repair() -> None:
     assert sum(pauses(commits, 9.2 + 5).values()) == pytest.approx(8.0 + 5.05)
 
 
-def test_an_application_that_never_could_write_waited_from_its_first_attempt() -> None:
+def test_outage_counts_from_the_first_attempt_if_no_write_succeeded() -> None:
     assert sum(pauses([attempt(3.01, "refused"), attempt(5.0, "refused")], 13.0).values()) == pytest.approx(10.0)
     assert sum(pauses([], 13.0).values()) == 0.0
 
 
-def test_what_could_not_be_measured_is_unknown() -> None:
+def test_unmeasured_cost_is_unknown() -> None:
     assert Meter(None).cost() == Cost(None, None)
     uncounted = SimpleNamespace(
         stop=Recording, recording=Recording(), clients=[SimpleNamespace(name="app")], accounts=[]
@@ -177,7 +177,7 @@ def test_the_cost_is_reported_in_a_sentence(monkeypatch: pytest.MonkeyPatch) -> 
 
 
 @each_challenge
-def test_the_end_explains_each_fault_in_both_languages(challenge: Challenge) -> None:
+def test_solved_challenge_explains_each_fault_in_both_languages(challenge: Challenge) -> None:
     record = replace(RECORD, name=challenge.name, values=challenge.draw(1, load_topology(LAB), "pg-1"))
     explanations = set()
     for language in LANGUAGES:

@@ -35,7 +35,7 @@ def answering(**facts: str) -> Callable[[str, str], Reply]:
     return lambda name, command: probed(command, facts)
 
 
-def test_names_say_the_chapter_and_steps_keep_their_order() -> None:
+def test_check_names_start_with_their_chapter_and_keep_their_order() -> None:
     for chapter in chapters():
         assert all(check.name.startswith(f"{chapter}.") for check in checks_of(chapter))
     names = [check.name for check in checks_of("04")]
@@ -72,7 +72,7 @@ def test_an_unknown_check_names_those_of_its_chapter() -> None:
         find_check("77.zzz")
 
 
-def test_several_facts_come_in_one_round_trip() -> None:
+def test_probes_of_a_node_share_one_round_trip() -> None:
     scripted_lab = lab(answering(a="one\ntwo", b=""))
     facts, silent = run_probes(scripted_lab, ["e1", "e2"], {"a": "cat a", "b": "cat b"})
     assert silent == []
@@ -118,13 +118,13 @@ def test_check_retries_until_a_change_reaches_the_node(monkeypatch: pytest.Monke
     assert run_check(lab(), "11.settings", timeout=5).passed
 
 
-def test_a_hint_for_three_members_restarts_the_cluster_from_one() -> None:
+def test_pending_restart_findings_merge_into_one_command_on_the_leader() -> None:
     [together] = merged([_pending(lab(), node) for node in topology().postgres])
     assert together.node == "pg-1 pg-2 pg-3"
     assert together.command.startswith("%%on leader ")
 
 
-def test_hints_come_one_after_the_other() -> None:
+def test_hints_are_given_one_at_a_time() -> None:
     result = run_check(lab(answering(enabled="disabled")), "03.enabled")
     first, second, third = (result_text(result, level) for level in (1, 2, 3))
     assert "systemctl enable" not in first + second
@@ -143,7 +143,7 @@ def test_chapter_03_starts_on_a_fresh_lab() -> None:
     assert wrong_state("03", start_results(lab(answering()), "03")) is None
 
 
-def test_a_chapter_done_already_says_how_to_do_it_again() -> None:
+def test_completed_chapter_suggests_goto_to_repeat_it() -> None:
     results = start_results(lab(answering(etcd="/usr/bin/etcd")), "03")
     assert results[-1].findings[0].key == ALREADY_DONE
     error = wrong_state("03", results)
@@ -158,13 +158,13 @@ def test_stopped_node_is_reported_first() -> None:
     assert error and "pg-2" in str(error) and "lxc-start" in str(error)
 
 
-def test_a_node_that_another_chapter_has_stopped_is_not_to_be_started() -> None:
+def test_node_stopped_by_another_chapters_experiment_gets_no_start_command() -> None:
     results = start_results(lab(containers=ScriptedContainers({"pg-2": "stopped"})), "25")
     message = str(wrong_state("25", results, has_experiment=True))
     assert "Another chapter is running an experiment" in message and "lxc-start" not in message
 
 
-def test_a_resumed_chapter_warns_of_what_the_lab_lacks_but_not_of_its_own_work() -> None:
+def test_resumed_chapter_warns_of_missing_prerequisites_but_not_of_its_own_changes() -> None:
     lacking = start_results(lab(containers=ScriptedContainers({"pg-2": "stopped"})), "07")
     assert "start the chapter again" in str(start_warning(lacking, has_experiment=False))
     begun = start_results(lab(answering(etcd="/usr/bin/etcd")), "03")

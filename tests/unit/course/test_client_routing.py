@@ -89,7 +89,7 @@ def test_empty_comparison_gives_a_clear_error() -> None:
         compare()
 
 
-def test_a_client_behind_a_proxy_asks_the_proxy_only() -> None:
+def test_proxied_client_connects_only_to_the_proxy() -> None:
     lab_topology = topology()
     lab = SimpleNamespace(topology=lab_topology, postgres=Postgres(lab_topology, lambda user: "secret"))
     parameters = conninfo_to_dict(Client(lab, proxy=("backup", 5000)).settings.conninfo)  # type: ignore[arg-type]

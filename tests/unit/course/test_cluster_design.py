@@ -38,7 +38,7 @@ def test_a_chapter_that_has_only_tasks_is_not_among_those_with_checks() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["task.either-site", "task.timeouts"])
-def test_the_solution_is_accepted(name: str) -> None:
+def test_design_solution_is_accepted(name: str) -> None:
     check, lab = find_check(name), scripted_lab.lab()
     assert isinstance(check, QuestionCheck)
     assert run_check(lab, name, answers={name: check.lookup.answers(lab)[0]}).passed
@@ -56,7 +56,7 @@ def test_the_solution_is_accepted(name: str) -> None:
         ("task.timeouts", "TTL=44 loop_wait=4 retry_timeout=20", ""),
     ],
 )
-def test_another_answer_is_judged_by_its_simulation(name: str, answer: str, reason: str) -> None:
+def test_alternative_design_is_judged_by_simulation(name: str, answer: str, reason: str) -> None:
     result = run_check(scripted_lab.lab(), name, answers={name: answer})
     assert result.passed == (not reason)
     assert all(reason in finding.observed for finding in result.findings)

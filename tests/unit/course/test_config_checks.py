@@ -113,7 +113,7 @@ def test_members_may_use_tls_among_themselves() -> None:
         ),
     ],
 )
-def test_a_wrong_file_is_reported_with_its_kind(old: str, new: str, key: str) -> None:
+def test_wrong_etcd_configuration_is_reported_with_its_problem(old: str, new: str, key: str) -> None:
     wrong = right("e2").replace(old, new)
     assert wrong != right("e2")
     findings = judge(e2=wrong)
@@ -154,7 +154,7 @@ def test_the_dcs_may_be_written_in_several_ways(text: str) -> None:
         ("etcd3:\nhosts: e1:2379\n", "dcs-hosts"),
     ],
 )
-def test_a_wrong_dcs_is_reported(text: str, key: str) -> None:
+def test_wrong_dcs_configuration_is_reported(text: str, key: str) -> None:
     assert dcs(text) == [key]
 
 

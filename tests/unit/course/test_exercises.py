@@ -75,7 +75,7 @@ def test_an_answer_may_have_its_unit(given: str, right: bool, monkeypatch: pytes
     assert not run_check(scripted_lab.lab(), "task.candidate-lag").passed  # the answer is not kept
 
 
-def test_a_task_that_cannot_fail_and_an_answer_that_nothing_shows_are_noticed() -> None:
+def test_task_lint_detects_a_presolved_task_and_an_answer_missing_from_the_output() -> None:
     def shown(*texts: str) -> list[dict[str, object]]:
         return [{"data": {"text/plain": text}} for text in texts]
 
@@ -111,7 +111,7 @@ def test_a_trainee_sees_neither_the_name_of_a_check_nor_the_condition_of_an_outc
             assert not re.search(r"\A%+(check|task|solution) (task|\d\d)\.|%outcome |--must", visible), chapter.name
 
 
-def test_a_cell_that_is_folded_for_its_outcome_hides_no_incident() -> None:
+def test_folded_outcome_cells_inject_no_incident() -> None:
     for chapter in CHAPTERS:
         for cell in chapter.cells:
             if cell.kind == "code" and "%outcome " in cell.text:

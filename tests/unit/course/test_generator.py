@@ -123,7 +123,7 @@ def test_navigation_leads_to_neighbours_that_exist(course: Path) -> None:
     assert "Next" not in end
 
 
-def test_french_prose_does_not_break_before_a_sign_and_code_stays_as_it_is(tmp_path: Path) -> None:
+def test_french_punctuation_gets_no_break_spaces_except_in_code(tmp_path: Path) -> None:
     source = tmp_path / "src" / "03_etcd.md"
     source.parent.mkdir()
     source.write_text(
@@ -188,7 +188,7 @@ def test_an_unknown_chapter_gets_the_list(course: Path, name: str) -> None:
     assert caught.value.exit_code == 2
 
 
-def test_a_chapter_builds_upon_the_one_before_unless_it_says_otherwise(course: Path) -> None:
+def test_chapter_depends_on_the_previous_one_by_default(course: Path) -> None:
     write_chapter(course, "04_patroni", "Patroni", "Patroni")
     assert foundations(read_course(course)) == {
         "00": frozenset(),

@@ -69,7 +69,7 @@ def cells_without_a_fold(chapter: str) -> list[str]:
 
 
 @pytest.mark.parametrize("chapter", [file.number for file in chapter_files()])
-def test_beside_each_magic_stands_what_one_would_type_in_a_terminal(chapter: str) -> None:
+def test_each_magic_cell_has_a_terminal_block(chapter: str) -> None:
     assert cells_without_a_fold(chapter) == []
 
 

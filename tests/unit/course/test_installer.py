@@ -55,7 +55,7 @@ def test_edited_notebook_without_a_newer_version_is_not_mentioned(course: Path, 
     assert (own / "en/01_one.ipynb").read_text() == "my answers"
 
 
-def test_renamed_notebook_makes_room_for_the_delivered_one(course: Path, own: Path) -> None:
+def test_renamed_notebook_is_replaced_by_the_new_version(course: Path, own: Path) -> None:
     (own / "en/01_one.ipynb").rename(own / "en/mine.ipynb")
     assert deliver(course, own) == []
     assert (own / "en/01_one.ipynb").read_text() == (own / "en/mine.ipynb").read_text()

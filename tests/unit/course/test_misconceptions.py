@@ -27,7 +27,7 @@ def answers(chapter: str, fragments: list[str]) -> list[str]:
 
 
 @pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: f"#{entry['issue']}")
-def test_one_cell_answers_the_misconception(entry: dict[str, Any]) -> None:
+def test_each_misconception_has_a_cell_that_answers_it(entry: dict[str, Any]) -> None:
     cells = answers(entry["chapter"], entry["cell"])
     assert len(cells) == 1, (
         f"patroni#{entry['issue']}, “{entry['belief']}”: {len(cells)} cells of chapter {entry['chapter']} hold all of "

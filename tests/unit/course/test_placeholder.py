@@ -37,7 +37,7 @@ def test_an_untouched_cell_neither_opens_the_lab_nor_prints(
     assert capsys.readouterr() == ("", "")
 
 
-def test_what_the_trainee_typed_is_kept_even_if_it_is_a_comment() -> None:
+def test_trainees_input_is_kept_even_if_it_is_a_comment() -> None:
     body = with_prompt("%%file /etc/motd pg-1", "en").partition("\n")[2] + "# my own comment\n"
     assert not is_untouched(body)
     assert without_prompt(body) == "# my own comment\n"

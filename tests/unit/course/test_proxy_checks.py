@@ -59,7 +59,7 @@ def test_haproxy_detection_time_is_inter_times_rise(inter: str, rise: int, neede
     assert seconds_until_up(CONFIG.format(inter=inter, rise=rise)) == needed
 
 
-def test_without_a_setting_haproxys_defaults_count() -> None:
+def test_haproxy_defaults_apply_to_missing_settings() -> None:
     assert seconds_until_up("listen a\n    server pg-1 pg-1:5432 check\n") == 4.0
 
 
@@ -80,7 +80,7 @@ def test_orders_check_requires_one_row_and_a_unique_key(row: tuple[int, int, boo
 
 
 @pytest.mark.parametrize(("row", "missing"), [((2, 1, False), "is 2, not 1"), ((1, 1, False), "the same order twice")])
-def test_the_card_of_the_orders_says_what_is_missing(row: tuple[int, int, bool], missing: str) -> None:
+def test_orders_task_card_says_what_is_missing(row: tuple[int, int, bool], missing: str) -> None:
     scripted_lab: Any = told()
     scripted_lab.postgres = SimpleNamespace(query=lambda node, sql: (["rows", "keys", "unique"], [row]))
     [finding] = run_check(scripted_lab, "17.orders").findings

@@ -30,7 +30,7 @@ def paste(script: str, setup: str = SETUP) -> str:
     return output
 
 
-def test_passed_guard_says_so() -> None:
+def test_passing_guard_prints_its_result() -> None:
     assert "OK: all is well\nwent on\nDONE on pg-1\n" in paste('check "all is well" true')
 
 

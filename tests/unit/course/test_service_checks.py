@@ -24,7 +24,7 @@ def told(node: str, **facts: str) -> Lab:
 
 
 @pytest.mark.parametrize("restart", ["always", "on-failure", "on-abnormal", "on-abort"])
-def test_each_setting_that_brings_a_killed_patroni_back_is_right(restart: str) -> None:
+def test_each_systemd_restart_setting_for_patroni_is_accepted(restart: str) -> None:
     assert run_check(told("pg-2", restart=restart), "12.restart").passed
 
 
@@ -36,7 +36,7 @@ def test_each_setting_that_brings_a_killed_patroni_back_is_right(restart: str) -
         ({"restart": "no", "unread": "yes"}, "unit-not-read"),
     ],
 )
-def test_a_node_that_leaves_patroni_dead_is_reported(facts: dict[str, str], key: str) -> None:
+def test_unit_that_does_not_restart_patroni_is_reported(facts: dict[str, str], key: str) -> None:
     findings = run_check(told("pg-2", **facts), "12.restart").findings
     assert [(finding.key, finding.node) for finding in findings] == [(key, "pg-2")]
 

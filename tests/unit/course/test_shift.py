@@ -56,7 +56,7 @@ def test_a_seed_draws_the_same_shift_of_the_chapters_taught() -> None:
 
 
 @pytest.mark.usefixtures("english")
-def test_each_page_has_three_hints_that_need_no_chapter() -> None:
+def test_each_alert_has_three_self_contained_hints() -> None:
     for case in CASES.values():
         values = case.challenge.draw(0, load_topology("main"), "pg-1") if case.challenge else {"nodes": "e1", "lxc": ""}
         hints = case.guidance.texts(values, TOPOLOGY)
@@ -65,7 +65,7 @@ def test_each_page_has_three_hints_that_need_no_chapter() -> None:
 
 
 @pytest.mark.parametrize("chapters", ["05", "07", "05,07", "05,07,11", "03-06", "06", FIRST_YEAR])
-def test_half_of_the_pages_stop_writes_and_no_fault_is_needed_twice(chapters: str) -> None:
+def test_half_of_the_alerts_stop_writes_and_no_fault_repeats(chapters: str) -> None:
     numbers = chapters_in(chapters)
     count = pages_in(choose_minutes(numbers, None))
     for seed in range(20):
@@ -129,7 +129,7 @@ def test_hints_follow_the_fault_and_a_repeated_one_is_free() -> None:
     assert call.hints == call.hints_given == 4
 
 
-def test_a_thaw_after_the_page_is_a_command_on_the_host() -> None:
+def test_manual_thaw_is_inferred_as_a_host_command() -> None:
     changes = [NodeChange(100, "e3", "running"), NodeChange(110, "e3", "frozen"), NodeChange(150, "e3", "running")]
     assert host_commands.infer(changes, began=100, since=20) == {ShellCommand(50, "host", "lxc-unfreeze e3")}
 
@@ -184,7 +184,7 @@ def test_lost_commits_are_charged_to_the_repair_only_if_the_leader_had_them() ->
         ({"hints": 11}, 0),
     ],
 )
-def test_part_of_the_work_earns_part_of_the_points(change: dict[str, Any], points: int) -> None:
+def test_partial_repair_earns_partial_points(change: dict[str, Any], points: int) -> None:
     assert replace(WELL_DONE, **change).earned() == points
     assert sum(line.points for line in explain(replace(WELL_DONE, **change))) == points
 

@@ -84,7 +84,7 @@ def test_shift_adds_up_points_and_outages_against_five_minutes(repair_seconds: f
     assert "17 of 30" in verdict(logbook) and budget in verdict(logbook)
 
 
-def test_only_a_call_that_is_not_closed_is_open() -> None:
+def test_open_call_is_the_one_not_yet_closed() -> None:
     open_call = replace(PERFECT_CALL, closed_at=None)
     assert shift_with(PERFECT_CALL, open_call).open_call is open_call
     assert shift_with(PERFECT_CALL).open_call is None
@@ -95,7 +95,7 @@ def test_times_count_from_the_beginning_of_the_shift() -> None:
 
 
 @pytest.mark.usefixtures("state")
-def test_points_are_kept_in_the_labs_logbook() -> None:
+def test_shift_points_are_written_to_the_progress_log() -> None:
     paths = LabPaths("test-score")
     write(path_of(paths), shift_with(PERFECT_CALL))
     with changing(paths) as logbook:

@@ -193,7 +193,7 @@ def test_header_errors_are_all_reported_at_once() -> None:
     assert "unknown key 'author'" in reason
 
 
-def test_a_file_is_named_by_number_and_slug() -> None:
+def test_source_file_name_needs_a_number_and_a_slug() -> None:
     with pytest.raises(InvalidSourcesError, match="NN_slug"):
         parse(HEADER + BODY, name="switchover.md")
 
@@ -208,7 +208,7 @@ def test_broken_yaml_is_reported_in_one_line() -> None:
 SLIDE = '+++ {{"lang": "en", "slide": "{kind}"}}\n## One\n\n+++ {{"lang": "fr", "slide": "{kind}"}}\n## Un\n\n'
 
 
-def test_slides_are_not_in_the_notebooks_and_change_no_identity() -> None:
+def test_slides_are_omitted_from_notebooks_and_keep_cell_ids_unchanged() -> None:
     chapter = parse(HEADER + SLIDE.format(kind="text") + BODY)
     assert chapter.cells == tuple(dataclasses.replace(cell, line=cell.line + 6) for cell in parse(HEADER + BODY).cells)
     assert [(slide.lang, slide.text) for slide in chapter.slides] == [("en", "## One"), ("fr", "## Un")]
@@ -226,7 +226,7 @@ def test_a_slide_that_shows_nothing_is_refused(slide: str, why: str) -> None:
     assert errors_of(HEADER + slide + BODY) == [(7, why), (10, why)]
 
 
-def test_a_slide_after_the_last_code_has_no_output_to_show() -> None:
+def test_output_slide_without_a_code_cell_is_refused() -> None:
     errors = errors_of(HEADER + BODY + "\n" + SLIDE.format(kind="output"))
     assert {reason for _, reason in errors} == {"the code cell after this slide has no output to show"}
 

@@ -73,7 +73,7 @@ def test_undoing_what_was_never_done_changes_nothing(kind: str, engine: Engine, 
     assert not driver.network.table_exists()
 
 
-def test_journal_and_auto_undo_come_before_the_action(driver: ScriptedDriver) -> None:
+def test_journal_entry_and_auto_undo_precede_the_injection(driver: ScriptedDriver) -> None:
     order: list[str] = []
 
     def auto_undo() -> None:
@@ -101,7 +101,7 @@ def test_journal_reports_the_moment_at_which_the_action_was_done(driver: Scripte
     assert entry.until_monotonic == pytest.approx(entry.since_monotonic + DEFAULT_MINUTES * 60, abs=0.001)
 
 
-def test_journal_that_cannot_be_written_means_no_injection(engine: Engine, driver: ScriptedDriver) -> None:
+def test_unwritable_journal_prevents_the_injection(engine: Engine, driver: ScriptedDriver) -> None:
     driver.journal.write_text("a file where the directory should be")
     with pytest.raises(JournalUnwritableError):
         engine.inject("primary-frozen")
@@ -135,7 +135,7 @@ def test_interrupt_right_after_the_journal_leaves_no_entry(driver: ScriptedDrive
     assert engine.active() == [] and set(driver.containers.states().values()) == {"running"}
 
 
-def test_disk_that_fills_up_meanwhile_undoes_the_action(driver: ScriptedDriver) -> None:
+def test_full_disk_during_an_injection_undoes_it(driver: ScriptedDriver) -> None:
     frozen_nodes: list[str] = []
 
     class FillsUp(Journal):
@@ -206,7 +206,7 @@ def test_interrupt_is_deferred_until_the_undo_ends(engine: Engine, driver: Scrip
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
 
 
-def test_undoing_that_fails_stays_in_the_journal(engine: Engine, driver: ScriptedDriver) -> None:
+def test_failed_undo_stays_in_the_journal(engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject("primary-frozen")
     driver.containers.failing["unfreeze"] = RuntimeError("no")
     with pytest.raises(HealIncompleteError):
@@ -217,22 +217,22 @@ def test_undoing_that_fails_stays_in_the_journal(engine: Engine, driver: Scripte
     assert engine.active() == []
 
 
-def test_target_is_the_present_leader(engine: Engine, driver: ScriptedDriver) -> None:
+def test_leader_incident_targets_the_current_leader(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = led_by("pg-2")
     assert engine.inject("primary-frozen").nodes == ("pg-2",)
 
 
-def test_replica_is_never_the_leader(engine: Engine, driver: ScriptedDriver) -> None:
+def test_replica_incident_never_targets_the_leader(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = led_by("pg-3")
     assert engine.inject("replica-frozen").nodes == ("pg-2",)
 
 
-def test_lost_follower_is_not_etcds_leader(engine: Engine, driver: ScriptedDriver) -> None:
+def test_etcd_node_incident_targets_a_follower(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.etcd_leads = "e3"
     assert engine.inject("etcd-node-lost").nodes == ("e2",)
 
 
-def test_lost_majority_is_two_of_three(engine: Engine) -> None:
+def test_etcd_majority_incident_targets_two_of_three_nodes(engine: Engine) -> None:
     assert len(engine.inject("dcs-majority-lost").nodes) == 2
 
 
@@ -429,7 +429,7 @@ def test_lost_quorum_is_reported_with_the_nodes(engine: Engine, driver: Scripted
 
 @pytest.mark.parametrize("kind", ["etcd-node-lost", "etcd-leader-lost", "dcs-majority-lost"])
 @pytest.mark.parametrize("state", ["frozen", "stopped"])
-def test_incident_of_etcd_is_refused_while_a_node_of_it_is_lost(
+def test_etcd_incident_is_refused_while_an_etcd_node_is_down(
     kind: str, state: str, engine: Engine, driver: ScriptedDriver
 ) -> None:
     """Two of three, less one, is no quorum: it would not be what the incident says."""
@@ -440,7 +440,7 @@ def test_incident_of_etcd_is_refused_while_a_node_of_it_is_lost(
     assert f"e2 ({state})" in (engine.possible(kind, nodes) or "")
 
 
-def test_dead_lab_says_how_to_start_it(engine: Engine, driver: ScriptedDriver) -> None:
+def test_injection_into_a_stopped_lab_suggests_up(engine: Engine, driver: ScriptedDriver) -> None:
     for node in driver.topology.names:
         driver.containers[node] = "stopped"
     assert "workshop up --lab test-unit" in (engine.possible("primary-frozen") or "")
@@ -472,7 +472,7 @@ def test_wal_in_memory_is_copied_back_before_its_node_stops(
     assert engine.active() == []
 
 
-def test_event_log_reports_what_happened(engine: Engine, driver: ScriptedDriver) -> None:
+def test_event_log_records_injections_and_undos(engine: Engine, driver: ScriptedDriver) -> None:
     from labhelpers.incidents.eventlog import tail
 
     entry = engine.inject("primary-frozen")

@@ -88,7 +88,7 @@ def test_heal_reports_a_failed_undo_and_still_checks_health(engine: Engine, driv
     assert [active_entry.id for active_entry in engine.active()] == [entry.id]
 
 
-def test_incident_that_comes_while_the_health_is_awaited_ends_the_wait(engine: Engine, driver: ScriptedDriver) -> None:
+def test_new_incident_ends_the_wait_for_a_healthy_cluster(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.confirmed_after = 1000
     confirmed = driver.cluster.is_healthy
 
@@ -184,7 +184,7 @@ def test_node_stopped_by_hand_is_started(engine: Engine, driver: ScriptedDriver)
     assert heal(engine).ok and driver.containers.states()["backup"] == "running"
 
 
-def test_link_taken_down_by_hand_is_taken_up(engine: Engine, driver: ScriptedDriver) -> None:
+def test_manually_downed_link_is_brought_up(engine: Engine, driver: ScriptedDriver) -> None:
     driver.network.set_link("pg-2", up=False)
     assert kinds(driver) == ["link-down"]
     assert heal(engine).ok and driver.network.is_up("pg-2")
@@ -260,9 +260,7 @@ def test_etcd_that_stays_full_is_reported_once_with_a_remedy(engine: Engine, dri
     assert [line.count("still has no room") for line in report.unresolved] == [1]
 
 
-def test_etcd_that_wants_a_password_makes_a_cluster_unhealthy_that_looks_well(
-    engine: Engine, driver: ScriptedDriver
-) -> None:
+def test_etcd_authentication_makes_a_cluster_unhealthy(engine: Engine, driver: ScriptedDriver) -> None:
     """Everybody streams; but no member could take the lead."""
     driver.cluster.ails = [etcd_ails("etcd-auth")]
     report = heal(engine)
@@ -324,13 +322,13 @@ def test_service_that_a_chapter_has_not_set_up_yet_is_no_residue(driver: Scripte
     assert survey(driver).leftovers == ()
 
 
-def test_without_a_cluster_nobody_waits_for_its_health(engine: Engine, driver: ScriptedDriver) -> None:
+def test_heal_does_not_wait_for_health_without_a_cluster(engine: Engine, driver: ScriptedDriver) -> None:
     driver.nodes.answers = {}
     driver.cluster.seen = None
     assert heal(engine).healthy is None
 
 
-def test_replica_that_waits_for_the_leaders_next_wal_file_gets_it(
+def test_heal_switches_wal_on_the_leader_for_a_waiting_replica(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     leader, waiting, other = HEALTHY.members
@@ -360,7 +358,7 @@ def test_replica_with_foreign_wal_is_rebuilt_although_it_streams(
 
 
 @pytest.mark.parametrize(("timeout", "made_again"), [(28, []), (36, ["pg-1"])])
-def test_rewind_gets_its_time_once_postgresql_has_started(
+def test_heal_waits_for_a_rewind_once_postgresql_has_started(
     engine: Engine, driver: ScriptedDriver, clock: Clock, timeout: float, made_again: list[str]
 ) -> None:
     """On a busy machine the start alone takes longer than a rewind, which Patroni begins only after it."""
@@ -419,7 +417,7 @@ def test_member_whose_patroni_cannot_repair_it_is_rebuilt_without_waiting(
     assert clock.now - began < 5
 
 
-def test_divergence_that_only_one_diagnosis_finds_rebuilds_nothing(
+def test_member_diagnosed_as_diverged_only_once_is_not_rebuilt(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "running", 2), *led_by_pg_2()))
@@ -504,7 +502,7 @@ def test_heal_reports_why_there_is_no_leader(engine: Engine, driver: ScriptedDri
     assert not report.ok and any("nofailover" in message for message in report.unresolved)
 
 
-def test_where_no_patroni_answers_for_a_lasting_reason_healing_ends_within_seconds(
+def test_heal_ends_within_seconds_if_patroni_is_permanently_down(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     driver.cluster.seen = None
@@ -577,7 +575,7 @@ def orphan(engine: Engine, kind: str) -> None:
     rewrite(engine, entry, since_monotonic=entry.since_monotonic - 60)
 
 
-def test_auto_undo_lets_a_command_of_the_dead_process_end_first(
+def test_auto_undo_waits_a_grace_period_after_its_owner_dies(
     engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo
 ) -> None:
     engine.inject("primary-frozen", owner=dead())
@@ -605,7 +603,7 @@ def test_auto_undo_ends_expired_incidents(engine: Engine, driver: ScriptedDriver
     assert driver.containers.states()["pg-1"] == "running" and engine.active() == []
 
 
-def test_auto_undo_leaves_what_a_living_kernel_injected_or_froze(
+def test_auto_undo_leaves_the_incidents_of_a_running_kernel(
     engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     kernel = Owner.of()
@@ -633,7 +631,7 @@ def test_incident_outlives_the_cli_process_that_injected_it(
     assert driver.containers.states()["pg-1"] == "frozen"
 
 
-def test_auto_undo_tries_again_what_failed_but_not_at_once(engine: Engine, driver: ScriptedDriver) -> None:
+def test_auto_undo_retries_a_failed_undo_after_a_delay(engine: Engine, driver: ScriptedDriver) -> None:
     now = [100.0]
     auto_undo = AutoUndo(engine, lab_exists=lambda: True, clock=lambda: now[0])
     orphan(engine, "primary-frozen")
@@ -670,7 +668,7 @@ def told(driver: ScriptedDriver) -> str:
     return "\n".join(tail(driver.log))
 
 
-def test_auto_undo_undoes_first_and_outlives_an_adoption_that_fails(engine: Engine, driver: ScriptedDriver) -> None:
+def test_auto_undo_continues_after_a_failed_adoption(engine: Engine, driver: ScriptedDriver) -> None:
     """A full disk, and a cell's plain lxc-freeze."""
     orphan(engine, "primary-frozen")
     owner = Owner.of()
@@ -687,7 +685,7 @@ def test_auto_undo_undoes_first_and_outlives_an_adoption_that_fails(engine: Engi
     assert "No space left" in told(driver)
 
 
-def test_auto_undo_outlives_a_journal_that_is_busy(engine: Engine, driver: ScriptedDriver) -> None:
+def test_auto_undo_continues_while_the_journal_is_locked(engine: Engine, driver: ScriptedDriver) -> None:
     first, second = engine.inject("primary-frozen"), engine.inject("etcd-node-lost", owner=dead())
     for entry in (first, second):
         rewrite(engine, entry, since_monotonic=entry.since_monotonic - 60)
@@ -747,7 +745,7 @@ def test_auto_undo_closes_the_incident_of_a_manually_thawed_node(
     assert engine.active() == []
 
 
-def test_auto_undo_keeps_away_while_the_lab_is_rebuilt(engine: Engine, driver: ScriptedDriver) -> None:
+def test_auto_undo_pauses_while_the_lab_is_rebuilt(engine: Engine, driver: ScriptedDriver) -> None:
     auto_undo = AutoUndo(engine, lab_exists=lambda: True, lab_is_busy=lambda: True)
     orphan(engine, "primary-frozen")
     assert auto_undo.look()
@@ -796,7 +794,7 @@ def test_auto_undo_exits_when_the_lab_is_removed(engine: Engine) -> None:
     assert not AutoUndo(engine, lab_exists=lambda: False).look()
 
 
-def test_crash_is_over_once_another_postmaster_runs(
+def test_crash_incident_ends_once_a_new_postmaster_runs(
     engine: Engine, driver: ScriptedDriver, auto_undo: AutoUndo
 ) -> None:
     """The cluster's list is not asked: the DCS says "running" for a while after the crash."""

@@ -55,11 +55,11 @@ def test_half_written_entry_is_set_aside(journal: Journal) -> None:
     assert [path.name.partition(".damaged-")[0] for path in set_aside_of(torn)] == [torn.name]
 
 
-def test_directory_that_is_not_there_has_no_entries(journal: Journal) -> None:
+def test_missing_journal_directory_has_no_entries(journal: Journal) -> None:
     assert journal.entries() == [] and journal.notebooks() == []
 
 
-def test_disk_without_room_is_reported_and_leaves_nothing(tmp_path: Path) -> None:
+def test_full_disk_is_reported_and_leaves_no_file(tmp_path: Path) -> None:
     """A directory in which no file can be made stands for the full disk: for root too."""
     blocked_path = tmp_path / "journal"
     blocked_path.write_text("a file where the directory should be")
@@ -106,7 +106,7 @@ def test_second_concurrent_injection_is_refused_immediately(journal: Journal) ->
         pass
 
 
-def test_error_inside_an_injection_passes_through(journal: Journal) -> None:
+def test_error_during_an_injection_propagates(journal: Journal) -> None:
     with pytest.raises(OSError, match="mine"), journal.injecting("first"):
         raise OSError("mine")
 
@@ -156,7 +156,7 @@ def test_owner_is_dead_if_its_pid_was_reused() -> None:
     assert not replace(owner, boot="another").alive
 
 
-def test_notebook_counts_while_its_kernel_lives(journal: Journal) -> None:
+def test_notebook_is_active_while_its_kernel_runs(journal: Journal) -> None:
     process = subprocess.Popen([sys.executable, "-c", "import time; time.sleep(60)"])
     kernel = Owner.of(process.pid)
     assert kernel is not None
@@ -177,7 +177,7 @@ def test_every_action_is_restored_from_its_journal_name() -> None:
     assert action_types == set(get_args(actions.Action)), "actions.py: name the new action in Action"
 
 
-def test_a_process_whose_name_is_no_utf8_is_known() -> None:
+def test_process_with_a_non_utf8_name_is_identified() -> None:
     """The kernel truncates a process name at 15 bytes, even in the middle of a character."""
     naming = "open('/proc/self/comm', 'wb').write('caféafécaféé'.encode())"
     script = f"import sys; {naming}; print(flush=True); sys.stdin.read()"

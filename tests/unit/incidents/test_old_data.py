@@ -22,12 +22,12 @@ def copies(tmp_path: Path) -> list[Path]:
     return paths
 
 
-def test_only_the_two_newest_copies_stay(tmp_path: Path, copies: list[Path]) -> None:
+def test_only_the_two_newest_data_copies_are_kept(tmp_path: Path, copies: list[Path]) -> None:
     assert prune(tmp_path / "main") == copies[:1]
     assert sorted(tmp_path.iterdir()) == copies[1:]
 
 
-def test_copies_of_another_instance_stay(tmp_path: Path, copies: list[Path]) -> None:
+def test_data_copies_of_another_instance_are_kept(tmp_path: Path, copies: list[Path]) -> None:
     assert prune(tmp_path / "shop") == []
 
 
@@ -42,7 +42,7 @@ USES: dict[str, Callable[[Path], object]] = {
 
 
 @pytest.mark.parametrize("use", USES)
-def test_copy_that_was_used_stays(tmp_path: Path, copies: list[Path], use: str) -> None:
+def test_data_copy_that_the_user_touched_is_kept(tmp_path: Path, copies: list[Path], use: str) -> None:
     USES[use](copies[0])
     assert prune(tmp_path / "main") == []
     assert len(list(tmp_path.iterdir())) == 3

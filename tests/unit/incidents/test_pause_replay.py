@@ -41,13 +41,11 @@ def pause(driver: ScriptedDriver, directory: Path, postgres: str) -> tuple[int, 
 
 
 @pytest.mark.parametrize("query", range(1, 6))
-def test_replay_is_stopped_in_a_pause_whenever_patroni_resumes_it(
-    query: int, driver: ScriptedDriver, tmp_path: Path
-) -> None:
+def test_replay_is_paused_again_if_patroni_resumes_it(query: int, driver: ScriptedDriver, tmp_path: Path) -> None:
     assert pause(driver, tmp_path, f"resumed_before={query}{POSTGRES}") == (0, "", ["paused", "-STOP"])
 
 
-def test_replay_that_never_pauses_is_not_stopped_elsewhere(driver: ScriptedDriver, tmp_path: Path) -> None:
+def test_replay_that_never_pauses_fails_without_a_stop_signal(driver: ScriptedDriver, tmp_path: Path) -> None:
     never = "sudo() { echo >>queries; echo requested; }; kill() { echo killed >signal; }"
     status, error, (_, signal) = pause(driver, tmp_path, never)
     assert status == 4 and "5 s" in error

@@ -6,7 +6,7 @@ from labhelpers.incidents.prediction import Prediction, Timing
 from labhelpers.simulation.trace import LogLine
 
 
-def test_settings_that_are_not_written_are_patronis_defaults() -> None:
+def test_unset_settings_get_patronis_defaults() -> None:
     assert Timing.from_config({"ttl": 45}) == Timing(45, 10, 10)
     assert Timing.from_config({"ttl": "long", "loop_wait": None, "retry_timeout": [5]}) == Timing()
 

@@ -17,7 +17,7 @@ def test_unknown_or_missing_method_is_an_obstacle_unless_basebackup_follows(comm
         check_method({"create_replica_methods": ["own"], "own": {"command": command}})
 
 
-def test_copy_that_does_not_fit_is_an_obstacle(tmp_path: Path) -> None:
+def test_insufficient_disk_space_prevents_a_reinit(tmp_path: Path) -> None:
     check_space(tmp_path, 1)
     with pytest.raises(ObstacleError, match="space"):
         check_space(tmp_path, shutil.disk_usage(tmp_path).total)

@@ -166,7 +166,7 @@ def test_watchdog_reader_understands_patronis_driver_and_removes_the_fifo(tmp_pa
     assert list(tmp_path.iterdir()) == []
 
 
-def test_prediction_knows_the_labs_device(engine: Engine, driver: ScriptedDriver) -> None:
+def test_prediction_includes_the_labs_watchdog_device(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.details_of = {
         "pg-1": MemberDetails(config={"watchdog": {"mode": "required", "driver": "testing"}}),
         "pg-2": MemberDetails(config={"watchdog": {"mode": "required"}}),

@@ -23,7 +23,7 @@ def test_quotes_group_words_and_backslashes_stay() -> None:
     assert split(r"""pg-1 --input 'pg-2\n\ny\n' "a b" x\y""") == ["pg-1", "--input", r"pg-2\n\ny\n", "a b", r"x\y"]
 
 
-def test_an_open_quote_is_a_usage_problem() -> None:
+def test_unclosed_quote_is_a_usage_error() -> None:
     with pytest.raises(UsageError, match="quote"):
         split("pg-1 --input 'y")
 

@@ -33,7 +33,7 @@ def test_unknown_field_error_lists_the_valid_fields() -> None:
         render("{{ nope }}", fields_of(topology(), "e1"))
 
 
-def test_appending_twice_adds_once() -> None:
+def test_repeated_append_is_idempotent() -> None:
     once = appended("a", "export X=1\n")
     assert once == "a\nexport X=1\n"
     assert appended(once, "export X=1\n") == once
@@ -106,7 +106,7 @@ def test_integer_column_with_nulls_stays_integer() -> None:
 
 
 @pytest.mark.parametrize("tag", ["CREATE ROLE", "INSERT 0 1", "VACUUM"])
-def test_a_statement_without_rows_says_what_it_did(tag: str) -> None:
+def test_statement_without_rows_shows_its_command_tag(tag: str) -> None:
     assert parse_psql(tag + "\n", MARKERS)[0].texts == [tag]
 
 
@@ -121,7 +121,7 @@ def test_sql_error_contains_only_the_server_message() -> None:
     assert fake_lab.nodes.asked[0]["user"] == "postgres"
 
 
-def test_the_error_is_the_reason_and_not_the_notice_before_it() -> None:
+def test_sql_error_message_ignores_a_preceding_notice() -> None:
     stderr = (
         "NOTICE:  00000: skipping\nLOCATION:  Drop, tablecmds.c:1\n"
         "ERROR:  42883: no such\nfunction\nLINE 1: select f()\n               ^\n"
@@ -132,7 +132,7 @@ def test_the_error_is_the_reason_and_not_the_notice_before_it() -> None:
     assert result.notices == ["NOTICE: skipping"]
 
 
-def test_a_lost_connection_is_the_reason_and_not_the_notice_before_it() -> None:
+def test_lost_connection_message_ignores_a_preceding_notice() -> None:
     stderr = "NOTICE:  00000: skipping\nLOCATION:  Drop, tablecmds.c:1\nconnection to server was lost\n"
     (result,) = ask_through_psql(lab({"pg-1": (2, "", stderr)}), ["pg-1"], "…", database="postgres")
     assert result.reason == "connection to server was lost"

@@ -27,5 +27,5 @@ def ends(*chapters: str) -> list[Place]:
         ("two-hours", ends("05", "07", "11"), "Two hours · Done: 05, 07, 11 · You have finished this path."),
     ],
 )
-def test_progress_names_the_place_to_continue(english: None, path: str, places: list[Place], text: str) -> None:
+def test_progress_shows_where_to_resume(english: None, path: str, places: list[Place], text: str) -> None:
     assert reduce(Bookmark.moved_to, places, Bookmark(path)).describe() == text

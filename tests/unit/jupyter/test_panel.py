@@ -54,7 +54,7 @@ def test_every_node_has_a_chip_and_every_incident_a_button(engine: Engine) -> No
     assert all(not button.obstacle and "{nodes}" not in button.label for button in state.buttons)
 
 
-def test_chips_tell_the_role(engine: Engine) -> None:
+def test_node_chips_show_the_role(engine: Engine) -> None:
     state = state_of(engine)
     assert chip(state, "pg-1") == "leader: leader"
     assert chip(state, "pg-2") == "replica: replica"
@@ -77,7 +77,7 @@ def test_button_of_a_running_incident_undoes_it(engine: Engine) -> None:
     assert chip(state_of(engine), "pg-1") == "frozen: frozen"
 
 
-def test_cell_that_freezes_does_not_thaw_after_a_click(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_inject_from_a_cell_reuses_the_incident_of_a_click(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labhelpers.incidents.engine", lambda _: engine)
     monkeypatch.setattr("labhelpers.incidents.active", lambda _: engine.lab_state().active)
     monkeypatch.setattr(Panel, "_toggle", lambda *_: pytest.fail("the button was pressed again"))
@@ -86,7 +86,7 @@ def test_cell_that_freezes_does_not_thaw_after_a_click(engine: Engine, monkeypat
     assert Panel(lab).inject("primary-frozen").id == clicked.id
 
 
-def test_cell_that_heals_joins_the_healing_of_a_click(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_heal_from_a_cell_waits_for_the_healing_of_a_click(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> None:
     may_finish, report = threading.Event(), object()
     wait_for = Panel._wait_for
 
@@ -109,7 +109,7 @@ def panel(engine: Engine, monkeypatch: pytest.MonkeyPatch) -> Panel:
 
 
 @pytest.mark.parametrize("is_healthy", [True, False])
-def test_only_a_successful_healing_loses_its_message_at_a_switchover(
+def test_switchover_clears_only_a_successful_healing_message(
     panel: Panel, driver: ScriptedDriver, monkeypatch: pytest.MonkeyPatch, is_healthy: bool
 ) -> None:
     for name in ("require_no_challenge", "ensure_up_after_reboot", "describe_changes"):
@@ -143,7 +143,7 @@ def test_side_panel_leaves_no_summary_in_the_notebook(panel: Panel, capsys: pyte
     assert capsys.readouterr().out == ""
 
 
-def test_button_that_makes_no_sense_is_disabled_with_the_reason(engine: Engine) -> None:
+def test_inapplicable_button_is_disabled_with_the_reason(engine: Engine) -> None:
     engine.inject("primary-frozen")
     assert button(engine, "primary-power-cut").obstacle.startswith("Not possible now: pg-1 has had")
 

@@ -57,7 +57,7 @@ def test_sides_name_nodes_groups_and_roles(sides: tuple[str, ...], found: tuple[
     assert sides_of(TOPOLOGY, CLUSTER, *sides) == found
 
 
-def test_the_trapped_replica_is_the_synchronous_standby_where_there_is_one() -> None:
+def test_isolated_replica_is_the_synchronous_standby_if_there_is_one() -> None:
     assert sides_of(TOPOLOGY, SYNCHRONOUS, "leader,replica", "rest")[0] == ("pg-2", "pg-3")
 
 
@@ -138,28 +138,28 @@ def recorded(until: float, *, in_recovery: bool, new_leader: str | None = None) 
         (recorded(20, in_recovery=True, new_leader="pg-3"), PartitionOutcome("another", True)),
     ],
 )
-def test_a_recording_shows_the_effect(recording: Recording, effect: PartitionOutcome) -> None:
+def test_partition_outcome_is_read_from_the_recording(recording: Recording, effect: PartitionOutcome) -> None:
     outage = measure_outage(recording)
     assert outage is not None
     assert PartitionOutcome.measured(outage, recording) == effect
 
 
 @pytest.mark.parametrize(("last_commit", "certain"), [(40, True), (39, False), (20, True)])
-def test_a_client_that_has_only_just_paused_is_not_cut_off(last_commit: float, certain: bool) -> None:
+def test_short_client_pause_is_not_a_certain_outcome(last_commit: float, certain: bool) -> None:
     outage = measure_outage(recorded(last_commit, in_recovery=False))
     assert outage is not None and outage.interrupted is (last_commit < 40)
     assert is_certain(outage, watch_for_seconds=25) is certain
     assert not is_certain(outage, watch_for_seconds=35)
 
 
-def test_client_that_writes_proves_that_the_leader_is_the_same() -> None:
+def test_continued_writes_imply_an_unchanged_leader() -> None:
     """A busy machine may have missed the latest sample."""
     recording = Recording([*recorded(40, in_recovery=False).records, MemberSample(scenes.ZERO + 40, "pg-1")])
     outage = measure_outage(recording)
     assert outage is not None and PartitionOutcome.measured(outage, recording) == PartitionOutcome("same", True)
 
 
-def test_the_picture_reads_without_a_kernel_and_marks_sides_by_letters() -> None:
+def test_partition_diagram_renders_without_a_kernel_and_labels_its_sides() -> None:
     groups = (("pg-2",), ("e1", "e2", "e3"))
     html, plain = _picture(LAB_STATE, groups, predict("failover", leaders=("pg-1", "pg-3")))
     assert "pg-2 A" in plain and "e3 B" in plain and "pg-1," in plain
@@ -190,7 +190,7 @@ def test_a_click_moves_a_node_to_the_next_side() -> None:
     assert "Writes go on." in map_widget._message.value and "Leader: pg-2" in map_widget._leader.value
 
 
-def test_commits_that_were_not_counted_are_not_called_kept() -> None:
+def test_uncounted_commits_are_not_reported_as_kept() -> None:
     session = SimpleNamespace(accounts=[], outage=lambda: None)
     partition_run = PartitionRun(
         "leader | etcd", "asynchronous", None, PartitionOutcome("nobody", False), cast(Session, session)

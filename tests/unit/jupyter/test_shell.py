@@ -28,7 +28,9 @@ def test_a_failure_on_one_node_shows_the_others_and_then_raises() -> None:
 
 
 @pytest.mark.parametrize(("batch", "is_repeated"), [("0", False), ("1", True)])
-def test_only_a_batch_repeats_a_commands_error(monkeypatch: pytest.MonkeyPatch, batch: str, is_repeated: bool) -> None:
+def test_command_error_is_repeated_in_the_traceback_only_in_a_batch(
+    monkeypatch: pytest.MonkeyPatch, batch: str, is_repeated: bool
+) -> None:
     monkeypatch.setenv("WORKSHOP_BATCH", batch)
     with pytest.raises(CommandFailedError) as failure:
         run_on_nodes(lab({"e2": (3, "", "no such key\n")}), ["e2"], "x", RecordingCanvas())
@@ -134,14 +136,14 @@ def test_the_blocks_of_several_nodes_fit_a_screen_together() -> None:
     assert canvas.plain.startswith("e1 one\n   two\ne2 …")
 
 
-def test_a_fold_that_hides_a_line_or_two_is_not_made() -> None:
+def test_output_is_not_folded_to_hide_only_a_few_lines() -> None:
     canvas = RecordingCanvas()
     fourteen = "".join(f"{number}\n" for number in range(14))
     run_on_nodes(lab(dict.fromkeys(("e1", "e2", "e3"), (0, fourteen, ""))), ["e1", "e2", "e3"], "x", canvas)
     assert "<details>" not in canvas.html
 
 
-def test_short_blocks_show_all_and_long_ones_share_what_is_left() -> None:
+def test_short_blocks_are_shown_in_full_and_long_ones_share_the_rest() -> None:
     assert lines_each([]) == lines_each([FOLD_ABOVE]) == lines_each([FOLD_ABOVE + 1]) == FOLD_ABOVE
     assert lines_each([60, 2, 30]) == (FOLD_ABOVE - 2) // 2
     assert lines_each([100] * 20) == FEWEST_LINES
@@ -165,7 +167,7 @@ def test_a_long_line_is_wrapped_unless_it_belongs_to_a_table(line: str, wraps: b
     assert "cqi" in block.as_html() and ("pre-wrap" in block.as_html()) is wraps
 
 
-def test_output_is_text_not_markup() -> None:
+def test_output_is_html_escaped() -> None:
     block = Block("e1", "red")
     block.add("<script>alert(1)</script>")
     assert "<script>" not in block.as_html()
@@ -180,5 +182,5 @@ def test_output_is_text_not_markup() -> None:
         ("\x1b]0;title\x07x", "x"),
     ],
 )
-def test_terminal_codes_do_not_show(line: str, seen: str) -> None:
+def test_terminal_escape_sequences_are_removed(line: str, seen: str) -> None:
     assert strip_terminal(line) == seen

@@ -142,7 +142,7 @@ def test_a_hidden_solution_runs_only_on_request(notebook: Notebook, action: str,
     assert notebook.magics._cards[1].card.is_finished
 
 
-def test_run_all_does_the_task(notebook: Notebook) -> None:
+def test_run_all_solves_the_task(notebook: Notebook) -> None:
     notebook.run_solution(0.02)
     assert notebook.states == {"pg-1": "frozen"}
 
@@ -186,6 +186,6 @@ def test_a_task_without_an_observation_describes_the_lab(goal: Goal, observed: s
     assert finding.observed == observed
 
 
-def test_no_message_names_a_check() -> None:
+def test_task_messages_contain_no_internal_check_name() -> None:
     catalogue = Path(labhelpers.__file__).parent / "locale/fr/LC_MESSAGES/labhelpers.po"
     assert re.findall(r"(?<![\w/.-])\d\d\.[a-z][a-z-]{3,}", catalogue.read_text(encoding="utf-8")) == []

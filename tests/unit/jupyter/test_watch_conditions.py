@@ -146,7 +146,7 @@ def test_no_leader_condition_needs_no_leader_key_and_no_writer(
     assert all_hold("no-leader", seen(None, etcd=etcd(key), patroni=roles(**answers))) is holds
 
 
-def test_a_node_that_has_the_key_but_is_not_promoted_does_not_lead_yet() -> None:
+def test_unpromoted_key_holder_does_not_satisfy_the_leader_condition() -> None:
     """It would refuse the next cell's commit: with an archive, its promotion can take seconds."""
     assert not all_hold("leader", seen(WHOLE, patroni=ScriptedPatroni(confirms=True, roles={"pg-1": "replica"})))
     assert all_hold("leader", seen(WHOLE, patroni=ScriptedPatroni(confirms=True, roles={"pg-1": "primary"})))
@@ -199,7 +199,7 @@ def test_watch_timeout_reports_the_last_state() -> None:
     assert "of waiting until the cluster has a leader" in canvas.plain
 
 
-def test_a_watch_without_a_condition_just_ends() -> None:
+def test_watch_without_a_condition_ends_at_its_timeout() -> None:
     canvas = RecordingCanvas()
     watch(lab({}), "pg-1", "x", canvas, timeout=0.05, every=0.01)
     assert "watched for" in canvas.plain

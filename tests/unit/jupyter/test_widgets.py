@@ -114,7 +114,7 @@ def test_a_value_that_can_not_be_compared_fits_no_condition() -> None:
     assert question.right_answers(None) == [] and question.right_answers("x") == []
 
 
-def test_the_question_reads_as_text() -> None:
+def test_question_has_a_plain_text_form() -> None:
     assert "(x) longer" in question_text(parse_question("k", BODY))
 
 
@@ -141,7 +141,7 @@ def test_outcome_magic_arguments_are_parsed() -> None:
         ("no", "True", False),
     ],
 )
-def test_an_outcome_other_than_the_chapter_teaches_fails_in_one_sentence(
+def test_unexpected_outcome_fails_with_one_sentence(
     must: str, measured: str, passes: bool, capsys: pytest.CaptureFixture[str]
 ) -> None:
     magics: Any = PredictionMagics(None, NotebookSession())
@@ -195,7 +195,7 @@ def test_quorum_widget_says_four_members_tolerate_no_more_than_three() -> None:
     assert Quorum(5).comparison() == ""
 
 
-def test_the_pictures_read_without_a_kernel() -> None:
+def test_widgets_render_without_a_kernel() -> None:
     assert picture_html(Quorum(5, 2)).count("✗") == 2
     assert "4 | 3 | 1" in table_text()
 

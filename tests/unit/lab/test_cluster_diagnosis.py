@@ -127,7 +127,7 @@ def why(cluster: Cluster | None, printed: str, etcd: Etcd | None = None) -> list
     return diagnose(cluster, cast(Patroni, patroni), etcd or SmallEtcd(), Logs(printed), states, TOPOLOGY)
 
 
-def test_cause_is_listed_once_although_another_member_has_none() -> None:
+def test_members_cause_is_listed_once_when_another_member_has_none() -> None:
     failing = f"unit active enabled\n{NOW}journal 1796126397.0 pg-2 patroni[9]: INFO: the pre-promote script failed\n"
 
     class OneFails(Nodes):
@@ -217,6 +217,6 @@ def test_replica_that_refuses_a_client_of_the_leader_is_reported(refusing: Seque
     assert [warning.node for warning in warnings if "pg_hba.conf" in warning.text] == named
 
 
-def test_key_under_a_members_former_name_says_nothing_about_its_node() -> None:
+def test_stale_member_key_under_a_former_name_is_ignored() -> None:
     former = Member("alpha", "replica", "stopped", node="pg-3")
     assert why(Cluster(TOPOLOGY.scope, (*STREAMING.members, former)), "unit active enabled\n") == []

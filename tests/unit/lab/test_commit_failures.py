@@ -78,15 +78,13 @@ def test_a_promotion_that_waits_for_restore_command_names_it() -> None:
         ({"received_location": 900}, "0", "replay-behind"),
     ],
 )
-def test_only_a_configured_delay_excuses_replay_that_is_behind(xlog: dict[str, int], delay: str, kind: str) -> None:
+def test_replay_lag_is_tolerated_only_with_a_configured_delay(xlog: dict[str, int], delay: str, kind: str) -> None:
     problem = why_replay_is_behind("pg-2", {"replayed_location": 500, **xlog}, 900, ServerState(apply_delay=delay))
     assert problem.kind == kind and problem.is_warning == (kind == "replay-delayed") != problem.affects_clients
 
 
 @pytest.mark.parametrize(("step", "is_behind"), [(0, True), (1, True), (10, False)])
-def test_replay_is_awaited_while_it_makes_progress_but_not_for_ever(
-    monkeypatch: pytest.MonkeyPatch, step: int, is_behind: bool
-) -> None:
+def test_wait_for_a_progressing_replay_is_bounded(monkeypatch: pytest.MonkeyPatch, step: int, is_behind: bool) -> None:
     Clock().rule(monkeypatch, "lab.diagnosis.replay")
     monkeypatch.setenv("WORKSHOP_SLOWNESS", "1")
     positions = [1]

@@ -77,7 +77,7 @@ def test_same_change_on_two_nodes_is_one_line_without_control_characters() -> No
 
 
 @pytest.mark.parametrize(("synchronous", "count"), [(True, 0), (False, 1)])
-def test_settings_that_patroni_writes_in_a_failover_are_no_change(synchronous: bool, count: int) -> None:
+def test_settings_rewritten_by_patroni_in_a_failover_are_not_listed(synchronous: bool, count: int) -> None:
     baseline = baseline_of(lab_with("primary_conninfo = 'host=pg-3'", synchronous=synchronous))
     changes, _ = changes_since(lab_with("synchronous_standby_names = 'x'", synchronous=synchronous), baseline)
     assert len(changes) == count

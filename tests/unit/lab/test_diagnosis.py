@@ -112,7 +112,7 @@ def test_full_disk_is_no_divergence_and_has_its_remedy(state: str) -> None:
 
 
 @pytest.mark.parametrize("state", ["starting", "restarting", "creating replica"])
-def test_member_that_takes_long_is_given_time(state: str) -> None:
+def test_slow_member_is_not_reported_too_early(state: str) -> None:
     problem = why(report(), member=replace(REPLICA, state=state))
     assert (problem.kind, problem.diverged, problem.is_permanent) == ("busy", False, False)
 
@@ -148,7 +148,7 @@ def test_removed_wal_is_not_divergence_and_has_a_remedy() -> None:
     assert (problem.kind, problem.diverged) == ("wal-removed", False) and "reinit 17-main pg-1" in problem.remedy
 
 
-def test_a_stopped_patroni_and_another_systems_data_are_named() -> None:
+def test_stopped_patroni_and_foreign_data_directory_are_reported() -> None:
     assert why(report(active="failed")).kind == "patroni-stopped"
     mismatch = "2026-12-01 CRITICAL: system ID mismatch, node pg-1 belongs to a different cluster: 7 != 8"
     problem = why(report(mismatch))
@@ -190,7 +190,7 @@ def test_unconfigured_or_foreign_node_is_not_reported_as_missing() -> None:
     assert unlisted(report(), scope="17-dr") is None
 
 
-def test_an_unresponsive_node_and_an_unexplained_one_are_never_diverged() -> None:
+def test_unresponsive_or_undiagnosed_node_is_not_reported_as_diverged() -> None:
     assert not why_not_following(REPLICA, "pg-1", LEADER, None, {}, HISTORY, TOPOLOGY).diverged
     assert why(report()).kind == "not-following"
 
@@ -208,7 +208,7 @@ def test_same_problem_on_several_nodes_is_reported_once() -> None:
 
 
 @pytest.mark.parametrize("broken", ["", "now", "now x y", "journal", "log", "control", "unit", "\0", "now 1 2026"])
-def test_a_report_that_is_cut_off_anywhere_can_be_read(broken: str) -> None:
+def test_truncated_node_report_is_parsed(broken: str) -> None:
     assert read("pg-1", broken, TOPOLOGY).lines == ()
 
 

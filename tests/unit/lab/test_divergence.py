@@ -112,7 +112,7 @@ def test_each_proof_of_divergence_leads_to_a_reinit(line: str, position: int, ha
     assert problem == Problem("diverged", "pg-1", text, LOG_FILE if line else "", line, remedy, diverged=True)
 
 
-def test_recovery_point_on_the_new_timeline_is_not_beyond_the_end_of_the_checkpoints_timeline() -> None:
+def test_replica_stopped_before_its_first_restartpoint_after_failover_has_not_diverged() -> None:
     """A replica that has followed a failover, and is stopped before its next restartpoint."""
     control = {
         "Latest checkpoint's TimeLineID": "2",

@@ -44,7 +44,7 @@ def test_versions_of_an_existing_lab_cannot_be_changed(record: Path) -> None:
         lab_edition("mine", DEFAULT_EDITION)
 
 
-def test_damaged_record_is_not_taken_for_the_default(record: Path) -> None:
+def test_damaged_edition_file_is_an_error(record: Path) -> None:
     record.write_bytes(b"\xff")
     with pytest.raises(LabError, match="edition is damaged"):
         load_topology("mine")

@@ -37,7 +37,7 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> RecoveringCluster:
 
 
 @pytest.mark.parametrize("name", ["task.etcd-accepted", "task.cluster-back"])
-def test_recovery_is_done_only_when_the_configuration_is_back(cluster: RecoveringCluster, name: str) -> None:
+def test_dcs_recovery_task_requires_the_dynamic_configuration(cluster: RecoveringCluster, name: str) -> None:
     [task] = [task for task in CHAPTER.tasks if task.name == name]
     lab = Mock(patroni=cluster, topology=load_topology("test-unit"))
     lab.containers.state.return_value = "running"

@@ -90,7 +90,7 @@ def test_healthy_etcd_cluster_has_no_problem() -> None:
     assert why(RecordedEtcd()) == {}
 
 
-def test_removed_member_is_reported_with_etcds_own_words() -> None:
+def test_removed_member_is_reported_with_etcds_log_line() -> None:
     problem = why(RecordedEtcd(members=("e1", "e2"), silent=("e3",)), e3=REMOVED)["etcd-removed"]
     assert problem.node == "e3" and "permanently removed" in problem.line and "heal" in problem.remedy
     assert problem.endangers_failover and problem.is_permanent
@@ -134,7 +134,7 @@ def test_election_between_two_requests_is_not_a_problem() -> None:
 
 
 @pytest.mark.parametrize("odd", ["", "enabled", "log", "log {", "log []", "log 7", "log null", "\0"])
-def test_report_that_is_cut_off_can_be_read(odd: str) -> None:
+def test_truncated_etcd_report_is_parsed(odd: str) -> None:
     assert not read(odd).is_outside
 
 
@@ -163,7 +163,7 @@ def advice(etcd: Etcd, node: str = "e3", *, holds_keys: Sequence[str] = ()) -> s
     return rejoin_instructions(scripted_lab.lab(reply, etcd=etcd), node)[1]
 
 
-def test_one_member_joins_a_working_cluster_again() -> None:
+def test_advice_rejoins_only_the_failed_etcd_member() -> None:
     commands = advice(RecordedEtcd(members=("e1", "e2"), silent=("e3",)), holds_keys=("e1", "e2"))
     assert commands.startswith("%%on e3\n") and "member add e3" in commands and "member remove" not in commands
     assert commands.index("member add e3") < commands.index("mv -T"), "the data must go last"
@@ -180,7 +180,7 @@ def test_advice_never_wipes_a_lone_member_holding_patronis_keys() -> None:
     assert "mv -T" not in advice(alone, "e1", holds_keys=("e1",))
 
 
-def test_without_a_majority_the_keys_on_the_disks_are_left_alone() -> None:
+def test_advice_deletes_no_etcd_data_without_a_quorum() -> None:
     assert "mv -T" not in advice(RecordedEtcd(silent=TOPOLOGY.etcd), holds_keys=("e2",))
 
 

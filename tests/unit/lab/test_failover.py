@@ -33,7 +33,9 @@ REPLICA = Member("pg-2", "replica", "streaming", api_address=Address("pg-2", 800
         ({"config": {"synchronous_mode": True}}, "synchronous standby"),
     ],
 )
-def test_obstacle_is_reported_and_no_foreign_address_is_called(situation: dict[str, Any], reason: str | None) -> None:
+def test_failover_obstacle_is_reported_without_contacting_a_foreign_address(
+    situation: dict[str, Any], reason: str | None
+) -> None:
     status = {"xlog": {"location": 200, "received_location": 100}, **situation.get("status", {})}
     patroni = SimpleNamespace(node_status=lambda _: status, config=lambda *_: situation.get("config", {}))
     lab = scripted_lab.lab({"pg-1": situation.get("curl", (0, "", ""))}, patroni=patroni)

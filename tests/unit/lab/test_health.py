@@ -60,7 +60,9 @@ def test_member_is_looked_up_by_its_node_and_not_by_its_name() -> None:
         ("quorum_standby", False, True),
     ],
 )
-def test_role_decides_who_leads_and_whom_commits_wait_for(role: str, is_leader: bool, is_synchronous: bool) -> None:
+def test_role_determines_the_leader_and_the_synchronous_standbys(
+    role: str, is_leader: bool, is_synchronous: bool
+) -> None:
     member = replace(REPLICA, role=role)
     assert (member.is_leader, member.is_synchronous) == (is_leader, is_synchronous)
 

@@ -40,7 +40,7 @@ def report_of(output: str) -> NodeReport:
         f"journal 1796126397.0 pg-1 patroni[9]: {json.dumps({'levelname': 'CRITICAL', 'message': MESSAGE})}",
     ],
 )
-def test_line_has_its_true_age_in_any_format(output: str) -> None:
+def test_log_line_age_is_parsed_in_any_format(output: str) -> None:
     report = report_of(output)
     line = report.find(PATTERN, 25)
     assert line and line.age_seconds == 3 and report.unreadable == ()
@@ -70,7 +70,7 @@ def test_line_from_the_future_or_from_a_client_is_left_out(line: str) -> None:
         ("setting log_min_messages panic", "log_min_messages is panic"),
     ],
 )
-def test_report_says_what_it_cannot_read(output: str, reason: str) -> None:
+def test_node_report_lists_the_logs_that_it_cannot_read(output: str, reason: str) -> None:
     [actual] = report_of(output).unreadable
     assert reason in actual
 

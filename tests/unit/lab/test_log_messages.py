@@ -160,5 +160,5 @@ def test_earlier_error_is_not_why_patroni_exited() -> None:
     assert killed and "KILL" in killed.line and killed.remedy == "systemctl start patroni@17-main"
 
 
-def test_error_of_the_previous_start_is_over_once_patroni_runs() -> None:
+def test_error_from_a_previous_start_is_ignored_once_patroni_runs() -> None:
     assert why("OSError: [Errno 98] Address already in use", active="active", age=10, started=5) is None

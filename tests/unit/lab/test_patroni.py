@@ -72,13 +72,15 @@ class PartitionedCluster(Patroni):
         "nobody leads yet",
     ],
 )
-def test_leader_that_stepped_down_is_not_believed(seen: dict[str, str], roles: dict[str, str], leader: str) -> None:
+def test_demoted_leaders_view_of_the_cluster_is_ignored(
+    seen: dict[str, str], roles: dict[str, str], leader: str
+) -> None:
     assert PartitionedCluster(seen, roles).leader() == leader
     assert PartitionedCluster(seen, roles).config() == {"written under": leader}
     assert [line.new_leader for line in PartitionedCluster(seen, roles).history()] == [leader]
 
 
-def test_leader_is_believed_until_it_steps_down() -> None:
+def test_leaders_view_of_the_cluster_is_used_until_it_is_demoted() -> None:
     partitioned_cluster = PartitionedCluster(
         dict.fromkeys(("pg-1", "pg-2", "pg-3"), "pg-1"), {"pg-1": "primary", "pg-2": "replica"}
     )
@@ -88,7 +90,7 @@ def test_leader_is_believed_until_it_steps_down() -> None:
     assert partitioned_cluster.config() == {"written under": "pg-2"}
 
 
-def test_configuration_and_history_are_read_anew_in_the_dcs() -> None:
+def test_configuration_and_history_are_reread_from_the_dcs() -> None:
     cluster = PartitionedCluster({"pg-1": "pg-1"}, {"pg-1": "primary", "pg-2": "primary"})
     assert cluster.config() == {"written under": "pg-1"}
     cluster.seen["pg-1"] = "pg-2"
@@ -97,7 +99,7 @@ def test_configuration_and_history_are_read_anew_in_the_dcs() -> None:
     assert cluster.history()[0].new_leader == "pg-3"
 
 
-def test_leader_that_has_moved_to_another_cluster_is_not_asked_for_this_ones_configuration() -> None:
+def test_configuration_is_not_read_from_a_node_of_another_cluster() -> None:
     partitioned_cluster = PartitionedCluster({"pg-2": "pg-3", "pg-3": "pg-3"}, {"pg-3": "primary"})
     assert partitioned_cluster.config("pg-3")
     partitioned_cluster.scopes["pg-3"] = "another"

@@ -81,7 +81,7 @@ def test_a_member_may_lack_any_field(name: str) -> None:
 
 
 @pytest.mark.parametrize(("name", "value"), list(itertools.product(STATUS, HOSTILE)))
-def test_a_status_has_no_field_of_a_wrong_type(name: str, value: Any) -> None:
+def test_status_fields_of_a_wrong_type_are_dropped(name: str, value: Any) -> None:
     status = read_status({**STATUS, name: value})
     assert status is not None
     for field, right in STATUS.items():
@@ -90,7 +90,7 @@ def test_a_status_has_no_field_of_a_wrong_type(name: str, value: Any) -> None:
 
 
 @pytest.mark.parametrize("value", HOSTILE)
-def test_a_position_that_is_no_number_is_unknown(value: Any) -> None:
+def test_non_numeric_wal_position_is_unknown(value: Any) -> None:
     status = read_status({**STATUS, "xlog": {"replayed_location": value}})
     assert status is not None
     assert status["xlog"] == ({"replayed_location": 7} if value == 7 and type(value) is int else {})

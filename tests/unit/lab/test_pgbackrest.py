@@ -74,7 +74,7 @@ def test_last_restore_is_read_from_the_history(history: str, timeline: int) -> N
     assert restored_onto(history) == timeline
 
 
-def test_repository_that_cannot_be_read_is_not_one_without_backups() -> None:
+def test_unreadable_repository_is_not_reported_as_empty() -> None:
     repository = {"status": {"code": 99, "message": "[FileOpenError] unable to load info file:\nPermission denied"}}
     info = [{"name": "main", "backup": [], "repo": [repository], "status": {"code": 99, "message": "other"}}]
     with pytest.raises(BackupInfoUnreadableError, match="Permission denied"):

@@ -53,7 +53,7 @@ def test_second_lab_needs_less_disk_and_an_existing_lab_none(tmp_path: Path) -> 
     assert preflight.megabytes_needed(tmp_path, "main") == 0
 
 
-def test_doctor_asks_no_memory_of_a_lab_that_is_up() -> None:
+def test_doctor_requires_no_free_memory_for_a_running_lab() -> None:
     def remedies(lab_is_up: bool, memory_mb: int) -> list[str | None]:
         findings = room(disk_mb=500, disk_mb_needed=0, memory_mb=memory_mb, lab_is_up=lab_is_up)
         return [finding.remedy for finding in findings]
@@ -68,7 +68,7 @@ def test_doctor_reports_insufficient_disk_space() -> None:
     assert disk.remedy is not None and "1900" in disk.remedy
 
 
-def test_doctor_says_what_a_kernel_without_a_feature_costs() -> None:
+def test_doctor_lists_the_incidents_that_need_a_missing_kernel_feature() -> None:
     slow, overlay = kernel_facts("slow-link\tRTNETLINK answers: No such file\noverlay\tunknown filesystem type\n")
     assert "replica-slow-link" in slow.found and slow.remedy == "sudo modprobe sch_tbf"
     assert "no lab runs" in overlay.found and overlay.remedy == "sudo modprobe overlay"
@@ -127,7 +127,7 @@ def test_sudo_refusal_messages_are_recognized(said: str) -> None:
     assert SUDO_REFUSED.search(said)
 
 
-def test_a_command_that_fails_behind_sudo_is_not_sudos_refusal() -> None:
+def test_command_failure_under_sudo_is_not_a_sudo_refusal() -> None:
     assert not SUDO_REFUSED.search("sudo: unable to resolve host pc: Name or service not known\nNo such container\n")
 
 
@@ -153,7 +153,7 @@ def test_progress_names_the_nodes_by_their_state() -> None:
     assert by_state({"e1": "running", "pg-1": "absent", "e2": "running"}) == "running e1 e2, absent pg-1"
 
 
-def test_a_log_has_a_step_as_it_begins_and_its_time_at_its_end(capsys: pytest.CaptureFixture[str]) -> None:
+def test_progress_log_prints_each_step_and_then_its_duration(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(HostError), steps() as report:
         report("Creating the nodes", {"e1": "absent"})
         report("Creating the nodes", {"e1": "running"})
@@ -202,7 +202,7 @@ def test_failed_ansible_task_is_reported_with_its_own_message(failed: dict[str, 
     assert _failure("TASK [x]\nok: [localhost]\nPLAY RECAP") is None
 
 
-def test_time_of_a_root_command_is_bounded_behind_sudo_too(somebody_with_sudo: None) -> None:
+def test_root_command_times_out_under_sudo(somebody_with_sudo: None) -> None:
     assert as_root(["echo", "done"]).stdout == "done\n"
     with pytest.raises(HostError, match="sleep 60"):
         as_root(["sleep", "60"], timeout=0.2)

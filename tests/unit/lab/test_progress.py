@@ -101,7 +101,7 @@ def test_each_progress_entry_type_round_trips(paths: LabPaths) -> None:
     assert paths.progress_log.stat().st_mode & 0o777 == 0o600
 
 
-def test_a_line_has_the_chapter_that_is_open(paths: LabPaths) -> None:
+def test_progress_entry_records_the_open_chapter(paths: LabPaths) -> None:
     progress.write(paths, ChallengeEntry("two-leaders", True))
     progress.write(paths, CheckEntry("03.cluster", True, chapter="03"))
     assert [line.chapter for line in progress.read(paths)] == ["05", "03"]
@@ -129,7 +129,9 @@ def _write_many(state: str, writer: int) -> None:
         progress.write(LabPaths(LAB), CheckEntry(f"{writer}.{number}", True))
 
 
-def test_several_processes_write_at_once(paths: LabPaths, capfd: pytest.CaptureFixture[str]) -> None:
+def test_concurrent_processes_can_append_to_the_progress_log(
+    paths: LabPaths, capfd: pytest.CaptureFixture[str]
+) -> None:
     with ProcessPoolExecutor(3) as pool:
         list(pool.map(_write_many, [str(paths.root.parents[1])] * 3, range(3)))
     names = {line.name for line in progress.read(paths)}
@@ -178,7 +180,7 @@ def test_invalid_progress_log_is_left_alone_and_reported_once(
     assert capfd.readouterr().err.count("can't be written") == 1
 
 
-def test_checks_hints_and_answers_in_a_notebook_are_written_down(paths: LabPaths) -> None:
+def test_notebook_checks_hints_and_answers_are_logged(paths: LabPaths) -> None:
     fake_lab = lab(containers=ScriptedContainers({"e3": "frozen"}))
     session = NotebookSession(chapter="00", lab=lambda: fake_lab)
     with pytest.raises(CheckFailedError):

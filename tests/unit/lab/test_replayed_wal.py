@@ -84,11 +84,11 @@ def test_replica_that_only_lags_has_no_foreign_wal(records: tuple[str, ...]) -> 
 
 
 @pytest.mark.parametrize(("next_record", "is_astray"), [("0/05460018", False), ("0/05460400", True)])
-def test_the_header_of_a_page_is_no_record(next_record: str, is_astray: bool) -> None:
+def test_wal_page_header_is_not_mistaken_for_a_record(next_record: str, is_astray: bool) -> None:
     assert has_foreign_wal(Leader(SHUTDOWN, INSERT.format(lsn=next_record)), replayed=0x5460000) is is_astray
 
 
-def test_the_leaders_own_history_is_read_and_no_later_timeline() -> None:
+def test_wal_search_excludes_timelines_after_the_leaders() -> None:
     leader = Leader()
     has_foreign_wal(leader)
     assert "????????0000000000000005" in leader.scripts[0] and '$0 < "00000004"' in leader.scripts[0]

@@ -72,13 +72,13 @@ def test_command_is_unaffected_by_login_scripts(shell: str, home: Path) -> None:
 
 
 @pytest.mark.parametrize("shell", SHELLS)
-def test_a_users_command_has_what_the_login_set(shell: str, home: Path) -> None:
+def test_user_command_gets_the_login_environment(shell: str, home: Path) -> None:
     starts_here = shell in ("bash", "fish", "tcsh", "zsh")  # dash reads no file
     output, errors = run(remote('pwd; echo "${PAGER-}"', login=True), home, shell)
     assert (output, errors) == (("/tmp\nmore\n" if starts_here else f"{home}\n\n"), "")
 
 
-def test_the_environment_is_the_same_whatever_was_set(home: Path) -> None:
+def test_internal_command_environment_ignores_user_settings(home: Path) -> None:
     output, _ = run(remote("env | grep -v ^_="), home)
     environment: Mapping[str, str] = dict(line.split("=", 1) for line in output.splitlines())
     assert environment == {
@@ -111,7 +111,7 @@ def test_a_variable_reaches_the_script_and_no_command_line(tmp_path: Path) -> No
     assert exports({"SECRET": SECRET})[:40] not in listing
 
 
-def test_input_and_variables_go_together_and_are_not_left_open(tmp_path: Path) -> None:
+def test_stdin_and_variables_are_sent_together_and_closed(tmp_path: Path) -> None:
     script = 'cat; printf " %s " "$A"; ls /proc/self/fd | tr "\\n" " "'
     assert run(remote(script, typed="typed", A="b"), tmp_path)[0].startswith("typed b 0 1 2 3 ")
 
@@ -121,7 +121,7 @@ def test_without_variables_nothing_is_read_from_the_connection(tmp_path: Path) -
     assert run(remote("cat; echo done"), tmp_path)[0] == "done\n"
 
 
-def test_a_connection_that_ends_before_the_variables_came_runs_nothing(tmp_path: Path) -> None:
+def test_connection_lost_before_the_variables_arrive_runs_nothing(tmp_path: Path) -> None:
     command = remote(f"touch {tmp_path}/ran", A="b")
     process = subprocess.run(["bash", "-c", command.line], stdin=subprocess.DEVNULL, timeout=20, check=False)
     assert process.returncode != 0

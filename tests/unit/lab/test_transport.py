@@ -102,7 +102,7 @@ def test_configuration_is_not_read_while_the_service_responds(serve: Serve) -> N
     assert configuration.times == 0
 
 
-def test_service_with_tls_is_asked_as_its_configuration_says(serve: Serve) -> None:
+def test_tls_service_is_queried_according_to_its_configuration(serve: Serve) -> None:
     address, client = serve(self_signed(), clients := self_signed()), clients
     identity = Identity(certificate=client.certificate + client.key)
     service = Service(Endpoint(f"http://{address}"), Configuration(Endpoint(f"https://{address}", identity)))
@@ -146,7 +146,7 @@ def test_configuration_is_not_read_after_a_timeout() -> None:
 
 
 @pytest.mark.parametrize(("password", "status"), [("p", 411), ("another", 401)])
-def test_sender_needs_the_password_of_the_node_that_it_asks(serve: Serve, password: str, status: int) -> None:
+def test_request_needs_the_rest_api_password_of_the_target_node(serve: Serve, password: str, status: int) -> None:
     """411: it is let in, and its request has no length."""
     address = f"http://{serve()}"
     senders = rest_api([f"restapi: {{authentication: {{username: u, password: {password}}}}}"], "", "", lambda *_: [])
@@ -243,7 +243,7 @@ def test_endpoint_is_read_from_etcds_environment(environment: str, url: str, cer
     assert etcd_gateway("", "10.0.3.9", files) is None, "etcd does not run"
 
 
-def test_nothing_secret_is_shown() -> None:
+def test_endpoint_does_not_reveal_secrets() -> None:
     configs = [f"restapi: {{certfile: /a, authentication: {{username: u, password: {SECRET}}}}}\nctl: {{certfile: /a}}"]
     endpoint = rest_api(configs, "", "", lambda *_: [SECRET])
     assert endpoint and SECRET in endpoint.identity.certificate

@@ -61,7 +61,7 @@ def test_etcd_digest_covers_keys_of_each_standalone_member(node: str) -> None:
     assert digest_of({**alone, node: {"mine": "1"}}) != digest_of({**alone, "e9": {"mine": "1"}})
 
 
-def test_the_backup_server_stops_after_the_leader_which_sends_it_its_last_wal() -> None:
+def test_backup_server_stops_after_the_leader_has_archived_its_last_wal() -> None:
     lab: Any = SimpleNamespace(
         topology=load_topology("test-unit"), patroni=SimpleNamespace(known_leader=lambda: "pg-2")
     )

@@ -33,7 +33,7 @@ def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     return lab
 
 
-def test_a_snapshot_keeps_the_image_on_which_the_nodes_are(lab: Lab) -> None:
+def test_snapshot_keeps_the_image_of_its_nodes(lab: Lab) -> None:
     snapshot = new_snapshot(lab, "mine", "named", NOTHING_EXPECTED)
     assert snapshot.image == OLD
     assert snapshot.layers[1:] == ("11111111",)

@@ -17,7 +17,7 @@ NODE = "e1"
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="whiteouts and trusted attributes are root's")
 
 
-def test_needed_layers_stay(tmp_path: Path) -> None:
+def test_referenced_layers_are_not_collected(tmp_path: Path) -> None:
     (tmp_path / "lab.json").touch()
     for layer in ("named", "automatic", "under", "unknown"):
         (tmp_path / "snapshots" / "layers" / layer / NODE).mkdir(parents=True)
@@ -43,7 +43,7 @@ def inspect_disk(tmp_path: Path) -> Any:
     return scan({"lab_dir": str(tmp_path), "nodes": [NODE]})[NODE]
 
 
-def test_the_last_snapshot_of_a_lab_that_is_gone_takes_its_directory_along(tmp_path: Path) -> None:
+def test_directory_of_a_removed_lab_goes_with_its_last_snapshot(tmp_path: Path) -> None:
     """Else 'down --purge' of the last other lab would leave the image."""
     lab = tmp_path / "labs" / "test-gone"
     (lab / "snapshots" / "layers" / "11111111").mkdir(parents=True)

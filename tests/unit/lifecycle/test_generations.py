@@ -33,7 +33,7 @@ def test_snapshot_is_listed_only_after_the_generation_switch(lab: Path) -> None:
     assert not list(disk(lab, "n0", NEW).iterdir())
 
 
-def test_disks_that_nobody_saved_are_collected(lab: Path) -> None:
+def test_unreferenced_disks_are_collected(lab: Path) -> None:
     assert go(lab, layers=[])[0] == 0
     collect({"lab_dir": str(lab)})
     assert list(lab.glob("snapshots/*/*")) == [lab / "snapshots" / "disks" / NEW]

@@ -120,7 +120,7 @@ def test_few_automatic_snapshots_all_stay() -> None:
     assert outdated([replace(SNAPSHOT, kind="automatic")] * 5) == []
 
 
-def test_automatic_name_is_new() -> None:
+def test_automatic_snapshot_name_is_unique() -> None:
     first = automatic_name([])
     assert automatic_name([first]) != first
 

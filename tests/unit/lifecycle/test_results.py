@@ -42,7 +42,7 @@ def test_no_snapshot_name_is_printed_before_one_is_taken(paths: LabPaths, capsys
     assert capsys.readouterr().err == ""
 
 
-def test_a_chapter_that_starts_anywhere_says_that_the_lab_stays() -> None:
+def test_restore_result_without_a_snapshot_says_that_the_lab_is_unchanged() -> None:
     assert "was not changed" in RestoreResult(None, None, 0.0, {}).describe()
 
 

@@ -50,7 +50,7 @@ def test_the_same_command_finishes_an_interrupted_snapshot(lab: Any) -> None:
 
 
 @pytest.mark.parametrize("other", [{"command": "snapshot other"}, {"command": "goto mine"}, {"leaving": True}])
-def test_another_interrupted_command_does_not_free_the_name(lab: Any, other: dict[str, Any]) -> None:
+def test_other_interrupted_command_does_not_allow_reusing_a_snapshot_name(lab: Any, other: dict[str, Any]) -> None:
     write_position(lab.paths, replace(TAKING, **other))
     with pytest.raises(UsageError, match="There is a snapshot"):
         operations.take(lab, "mine")
@@ -64,9 +64,7 @@ def test_a_snapshot_after_which_the_lab_did_not_come_up_is_not_reported_as_finis
         operations.take(lab, "mine")
 
 
-def test_what_was_done_after_an_interruption_is_not_taken_for_the_snapshot(
-    lab: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_changes_after_an_interrupted_snapshot_count_as_unsaved(lab: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise the next goto would not keep it."""
     write_position(lab.paths, Position(SNAPSHOT.id, SNAPSHOT.name, None, False, None, NOTHING_EXPECTED))
     for name in ("ensure_network", "call"):

@@ -13,13 +13,13 @@ def attempt(sequence: int, outcome: AttemptOutcome, node: str | None = None, num
     return Attempt(0.0, 0.1, "app", sequence, number, outcome, node)
 
 
-def test_acknowledged_and_present_is_not_lost() -> None:
+def test_acknowledged_commit_on_the_leader_is_not_lost() -> None:
     account = account_for("app", [attempt(1, "acknowledged", "pg-1")], {"pg-2": {"app": {1}}}, "pg-2")
     assert (account.acknowledged, account.lost) == (1, ())
     assert "no commit lost" in account.sentence()
 
 
-def test_acknowledged_and_absent_is_lost_and_says_who_acknowledged() -> None:
+def test_acknowledged_commit_missing_on_the_leader_is_lost_and_names_its_node() -> None:
     attempts = [attempt(n, "acknowledged", "pg-1") for n in (1, 2, 3)]
     account = account_for("app", attempts, {"pg-2": {"app": {1}}, "pg-1": {"app": {1, 2, 3}}}, "pg-2")
     assert account.lost == (2, 3)
@@ -35,13 +35,13 @@ def test_commit_in_flight_is_unknown_not_lost() -> None:
     assert (account.unknown_present, account.unknown_absent) == (1, 1)
 
 
-def test_number_refused_then_acknowledged_is_acknowledged() -> None:
+def test_commit_refused_then_acknowledged_counts_as_acknowledged() -> None:
     attempts = [attempt(1, "refused"), attempt(1, "refused", number=2), attempt(1, "acknowledged", "pg-2", 3)]
     account = account_for("app", attempts, {"pg-2": {"app": {1}}}, "pg-2")
     assert (account.acknowledged, account.unknown, account.refused_attempts) == (1, 0, 2)
 
 
-def test_number_refused_to_the_end_is_neither_lost_nor_unknown() -> None:
+def test_commit_that_is_always_refused_is_neither_lost_nor_unknown() -> None:
     account = account_for("app", [attempt(1, "refused")], {"pg-2": {}}, "pg-2")
     assert (account.acknowledged, account.lost, account.unknown, account.refused_attempts) == (0, (), 0, 1)
 

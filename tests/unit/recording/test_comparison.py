@@ -99,7 +99,7 @@ def test_two_nodes_that_wrote_at_once_are_reported() -> None:
 
 
 @pytest.mark.parametrize(("first_commit", "change"), [(0, "1 → 2"), (11, "? → 2")])
-def test_promotion_that_no_client_waited_for_has_its_timelines(first_commit: int, change: str) -> None:
+def test_timeline_change_is_shown_although_no_client_waited(first_commit: int, change: str) -> None:
     takeover = [KeyEvent(Z + 30, "absent", None, 2), KeyEvent(Z + 31, "held", "pg-2", 3)]
     promotion = NodeEvent(Z + 32, "pg-2", "promoted", 2, "history file")
     recorded_session = session(PARTITION, *takeover, promotion, *commits("pg-1", first_commit, 50))
@@ -203,7 +203,7 @@ def test_writers_are_reported_while_the_fault_lasts() -> None:
     assert writers(session(PARTITION, *commits("pg-1", 0, 40), *commits("pg-2", 35, 40))) == ("pg-1", "pg-2")
 
 
-def test_arrow_stays_with_the_old_leader_and_only_a_loss_stands_out() -> None:
+def test_comparison_keeps_the_arrow_with_the_old_leader_and_emphasizes_only_losses() -> None:
     table = Comparison({"leader": ["pg-2 → pg-1", "pg-1"], "timeline": ["3", "4"], "commits lost": ["20", "0"]})
     html = table._repr_html_()
     assert 'nowrap">pg-2 →</span> <span' in html

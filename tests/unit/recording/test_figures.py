@@ -77,7 +77,7 @@ def test_headline_counts_what_was_lost(recording: Recording, outage: Outage) -> 
     assert "10 of 10 acknowledged commits were lost." in incident_figure(recording, outage, [account]).layout.meta
 
 
-def test_headlines_do_not_call_an_unmeasured_outage_none(recording: Recording, outage: Outage) -> None:
+def test_unmeasured_outage_is_not_shown_as_no_outage(recording: Recording, outage: Outage) -> None:
     unmeasured = replace(outage, wrote_before=False, last_commit_at=None, first_commit_at=None)
     assert "The outage was not measured" in incident_figure(recording, unmeasured).layout.meta
     assert phases_figure(unmeasured).layout.meta == "The outage was not measured"
@@ -204,7 +204,7 @@ def test_time_axis_starts_just_before_the_incident_and_reports_its_time_of_day(r
 
 
 @pytest.mark.slow
-def test_failover_keeps_its_width_for_ten_minutes_and_gives_way_to_the_next_incident() -> None:
+def test_failover_stays_readable_for_ten_minutes_or_until_the_next_incident() -> None:
     records = scenes.two_incidents()
     axis = live_axis(chart_data_of(scenes.until(records, 615)))
     assert (axis.begin, axis.zero) == (Z + 10, Z + 20)
@@ -222,7 +222,7 @@ def test_time_is_not_compressed_where_only_the_lag_changes() -> None:
     assert live_axis(chart_data).compressed == ()
 
 
-def test_switchover_from_a_terminal_is_an_episode_and_a_failover_belongs_to_its_incident() -> None:
+def test_manual_switchover_starts_an_episode_and_a_failover_does_not() -> None:
     holders = {0: "pg-1", 30: None, 31: "pg-2", 200: None, 201: "pg-1"}
     keys = [KeyEvent(Z + at, "held" if holder else "absent", holder) for at, holder in holders.items()]
     mark = Mark(Z + 5, "m", "patroni-crash", ("pg-1",), until=Z + 20)
@@ -263,7 +263,7 @@ def test_french_figure_is_translated(recording: Recording, outage: Outage, monke
     assert "pg-2 promu après 31,8 s" in texts_of(figure)
 
 
-def test_phases_stand_above_the_prediction(outage: Outage) -> None:
+def test_phases_chart_shows_the_phases_above_the_prediction(outage: Outage) -> None:
     layout = phases_figure(outage).to_dict()["layout"]
     rows = [row.partition(":")[0] for row in layout["yaxis"]["ticktext"]]
     assert rows == ["detect", "elect", "promote", "reconnect", "simulated"]
@@ -290,7 +290,7 @@ class Tags(HTMLParser):
         assert self.open.pop() == tag
 
 
-def test_frozen_figure_has_three_forms_and_is_small(recording: Recording, outage: Outage) -> None:
+def test_saved_figure_has_three_mime_types_and_is_small(recording: Recording, outage: Outage) -> None:
     forms = bundle(incident_figure(recording, outage), outage.sentence())
     assert set(forms) == {PLOTLY_MIME, "text/html", "text/plain"}
     assert forms["text/plain"] == outage.sentence()
@@ -301,7 +301,7 @@ def test_frozen_figure_has_three_forms_and_is_small(recording: Recording, outage
 
 
 @pytest.mark.slow
-def test_frozen_figure_of_an_hour_is_small_too() -> None:
+def test_saved_figure_of_one_hour_is_small() -> None:
     recording = Recording(hour())
     forms = bundle(incident_figure(recording), "an hour")
     assert len(json.dumps(forms)) < LARGEST_BYTES
@@ -314,7 +314,7 @@ def test_summary_cannot_break_out_of_the_html(recording: Recording, outage: Outa
     assert "<script>alert" not in html
 
 
-def test_still_picture_is_well_formed_and_shows_the_lanes(recording: Recording, outage: Outage) -> None:
+def test_static_svg_is_well_formed_and_shows_the_lanes(recording: Recording, outage: Outage) -> None:
     for figure in (incident_figure(recording, outage), phases_figure(outage)):
         ET.fromstring(picture(json.loads(figure.to_json()), "p"))
     texts = picture(json.loads(incident_figure(recording, outage).to_json()), "p")
@@ -469,14 +469,14 @@ def test_live_figure_stops_immediately_without_a_browser(monkeypatch: pytest.Mon
     assert time.monotonic() - begin < 4.0  # a thread that misses the signal is abandoned after five seconds
 
 
-def test_plotly_comes_beside_the_code_of_the_chart() -> None:
+def test_plotly_is_sent_separately_from_the_widget_code() -> None:
     """It is 4 MB, and a page loads it once for all charts."""
     state = ChartWidget(Drawing({"data": [], "layout": {}})).get_state()
     assert len(state["_esm"]) < 10_000
     assert len(state["library"]) > 1_000_000
 
 
-def test_figure_is_numbered_json_without_a_kernels_help() -> None:
+def test_live_figure_state_is_plain_json() -> None:
     live = LiveFigure(None)
     live.chart_data.feed(scenes.frozen_primary())
     assert live.update()
@@ -497,7 +497,7 @@ def test_live_headline_says_that_two_accept_writes() -> None:
     assert live_headline(chart_data_of(scenes.two_leaders())).findings[0] == "pg-1 and pg-2 both accept writes."
 
 
-def test_thaw_that_was_noticed_late_comes_before_its_split_brain() -> None:
+def test_late_detected_thaw_is_ordered_before_its_split_brain() -> None:
     mark = Mark(Z + 20, "m1", "primary-frozen", ("pg-1",), until=Z + 75.3)
     commits = [("pg-1", 19), ("pg-2", 74.9), ("pg-1", 75), ("pg-1", 75.2), ("pg-2", 75.4)]
     attempts = [Attempt(Z + at, Z + at, node, 1, 1, "acknowledged", node) for node, at in commits]
@@ -518,7 +518,7 @@ def test_member_without_postgres_has_a_short_label_and_no_pattern(answered: bool
     assert (bar.style.pattern, bar.labels[-1]) == ("", label)
 
 
-def test_cell_says_nothing_while_the_panel_has_the_chart(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cell_shows_no_chart_while_the_panel_has_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labhelpers.recording.charts.live.in_batch", lambda: False)
     monkeypatch.setattr("IPython.display.display", display := Mock())
     monkeypatch.setattr("IPython.core.getipython.get_ipython", lambda: Mock(execution_count=1))

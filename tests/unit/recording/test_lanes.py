@@ -42,7 +42,7 @@ def test_equal_samples_merge_into_one_stretch() -> None:
     assert lane.stretches.last.seconds == pytest.approx(249.75)
 
 
-def test_freeze_begins_when_lxc_says_so_not_at_the_next_sample() -> None:
+def test_freeze_begins_at_the_lxc_event_not_at_the_next_sample() -> None:
     lane = MemberLane("pg-1")
     lane.sampled(leader(1.0), None)
     lane.node_changed(1.07, "frozen")
@@ -50,7 +50,7 @@ def test_freeze_begins_when_lxc_says_so_not_at_the_next_sample() -> None:
     assert [(s.what, s.begin) for s in lane.stretches] == [("leader", 1.0), ("frozen", 1.07)]
 
 
-def test_answer_that_was_on_its_way_when_the_node_froze_is_left_out() -> None:
+def test_response_in_flight_at_a_freeze_is_ignored() -> None:
     lane = MemberLane("pg-1")
     lane.node_changed(1.0, "frozen")
     lane.sampled(leader(1.01), None)
@@ -107,7 +107,7 @@ def test_demoted_leader_with_a_stale_key_is_not_shown_as_promoting() -> None:
         (silent(1), None, "unreachable"),
     ],
 )
-def test_state_of_a_member(sample: MemberSample, holder: str | None, expected: str) -> None:
+def test_member_state_is_derived_from_its_sample(sample: MemberSample, holder: str | None, expected: str) -> None:
     assert lane_state(sample, holder) == expected
 
 
@@ -120,7 +120,7 @@ def test_paused_replay_is_written_on_the_lane() -> None:
     assert words(lane.stretches.last) == ("replica", "TL 3", "replay paused")
 
 
-def test_lane_that_flaps_for_ever_stays_bounded() -> None:
+def test_flapping_lane_stays_bounded() -> None:
     stretches = Stretches(limit=50)
     for tick in range(5000):
         stretches.note(tick / 4, "leader" if tick % 2 else "replica")
@@ -202,7 +202,7 @@ def test_axis_of_lag_begins_at_zero_and_covers_the_highest() -> None:
     assert byte_ticks(9.8e6)[-1] >= 9.8e6
 
 
-def test_ticks_of_time_are_round() -> None:
+def test_time_axis_has_round_ticks() -> None:
     assert second_ticks(0, 110) == [0, 20, 40, 60, 80, 100]
 
 

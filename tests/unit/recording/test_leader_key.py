@@ -179,7 +179,7 @@ def test_key_is_read_again_after_etcd_was_restored_from_a_snapshot(revision: int
     asyncio.run(scene())
 
 
-def test_same_holder_again_is_no_change() -> None:
+def test_unchanged_key_holder_emits_no_event() -> None:
     async def scene() -> None:
         node = ScriptedEtcd("pg-1", 10)
         async with watching(node) as (events, watch):

@@ -28,7 +28,7 @@ def test_leader_key_expiry_and_acquisition_are_logged(tmp_path: Path) -> None:
     assert told(tmp_path) == ["leader key gone", "pg-2 takes the leader key"]
 
 
-def test_key_that_nobody_could_read_for_a_while_is_no_event(tmp_path: Path) -> None:
+def test_temporarily_unreadable_leader_key_logs_no_event(tmp_path: Path) -> None:
     log = KeyLog(tmp_path)
     for event in (
         KeyEvent(1.0, "held", "pg-1", exact=False),

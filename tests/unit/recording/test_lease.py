@@ -68,7 +68,7 @@ def test_line_has_a_hole_where_etcd_did_not_answer_or_was_not_asked(between: dic
 @pytest.mark.parametrize(
     "later", [LeaseSample(2), KeyEvent(2, "unknown"), KeyEvent(2, "held", "pg-2"), NodeChange(9, "e1", "running")]
 )
-def test_headline_has_the_seconds_only_while_they_are_known(later: Record) -> None:
+def test_headline_shows_the_remaining_lease_only_while_it_is_known(later: Record) -> None:
     records: list[Record] = [KeyEvent(0, "held", "pg-1"), LeaseSample(1, "pg-1", 12, 30)]
     assert live_headline(chart_data_of(records)).findings[-1] == "The lease has 12 s left."
     assert "lease" not in str(live_headline(chart_data_of([*records, later])))

@@ -97,7 +97,7 @@ def test_lost_commit_counts_although_its_node_is_unknown() -> None:
     assert (account.lost, account.lost_acknowledged_by) == ((1,), {"?": 1})
 
 
-def test_commits_that_were_never_promised_are_not_reported_as_lost() -> None:
+def test_unacknowledged_commits_are_not_reported_as_lost() -> None:
     account = replace(NO_LOSS, unknown_absent=2, refused_attempts=7, cancelled_absent=2)
     assert account.sentence() == "Client multi-host: no commit lost, out of 10 acknowledged."
 

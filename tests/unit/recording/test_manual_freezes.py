@@ -118,7 +118,9 @@ def test_panel_freeze_is_not_counted_as_manual() -> None:
 
 @pytest.mark.parametrize(("kind", "nodes"), [("primary-frozen", ("pg-1",)), ("dcs-lost", scenes.ETCD)])
 @pytest.mark.parametrize("until", [None, Z + 60])
-def test_the_panels_button_may_replace_lxc_freeze(kind: str, nodes: tuple[str, ...], until: float | None) -> None:
+def test_panel_freeze_satisfies_the_wait_for_a_manual_freeze(
+    kind: str, nodes: tuple[str, ...], until: float | None
+) -> None:
     clicked = Mark(Z + 9.5, f"{kind}-1a2b3c", kind, nodes, until=until)
     assert experiment.mark_by_hand(session(clicked, *frozen(*nodes)), timeout=0) == clicked
 
@@ -128,7 +130,7 @@ def test_missing_freeze_is_reported() -> None:
         experiment.mark_by_hand(session(NodeChange(Z, "pg-1", "running")), timeout=0)
 
 
-def test_a_new_leader_counts_once_the_client_that_waited_there_has_written() -> None:
+def test_wait_for_writes_includes_the_client_pinned_to_the_new_leader() -> None:
     waiting: list[Record] = [
         ClientInfo(Z, "at-pg-2", "pg-2", 20.0),
         Attempt(Z + 36, Z + 36, "at-pg-2", 1, 1, "refused", "pg-2"),

@@ -24,7 +24,7 @@ def test_promotion_has_the_time_at_which_its_history_file_was_written() -> None:
     assert events[1].at == pytest.approx(header.at + 50.654321)
 
 
-def test_what_is_older_than_the_recording_is_left_out() -> None:
+def test_log_events_older_than_the_recording_are_ignored() -> None:
     header = scenes.header()
     assert all(event.at >= header.at for event in parse("pg-2", OUTPUT, header, since=header.at))
 
@@ -37,7 +37,7 @@ def test_replicas_copy_of_a_history_file_is_not_a_promotion() -> None:
     assert [event.node for event in promotions] == ["pg-2"]
 
 
-def test_script_only_reads() -> None:
+def test_log_collection_script_is_read_only() -> None:
     text = script("17", 1700000000.5).replace("2>/dev/null", "")
     assert "--since '@1700000000'" in text
     assert not any(word in text for word in ("rm ", ">/", "systemctl", "tee "))

@@ -81,7 +81,7 @@ def test_crash_restarted_in_place_is_one_phase_and_no_failover() -> None:
     assert "remained the leader" in outage.sentence()
 
 
-def test_client_that_still_waits_has_no_length_yet() -> None:
+def test_unfinished_outage_has_no_duration() -> None:
     recording = scene(
         Mark(Z + 5, "m", "dcs-lost", ("e1", "e2", "e3")),
         *steady(0, 19, "pg-1", 3),
@@ -96,7 +96,7 @@ def test_client_that_still_waits_has_no_length_yet() -> None:
     assert "Writes had not resumed" in outage.sentence()
 
 
-def test_writes_that_go_on_for_a_while_are_a_phase_of_their_own() -> None:
+def test_continued_writes_after_the_fault_are_a_separate_phase() -> None:
     recording = scene(
         Mark(Z + 5, "m", "primary-cut-from-etcd", ("pg-1",)),
         *steady(0, 19, "pg-1", 3),
@@ -119,7 +119,7 @@ def test_writes_that_go_on_for_a_while_are_a_phase_of_their_own() -> None:
 
 
 @pytest.mark.parametrize(("repaired", "as_predicted"), [(26, True), (None, False)])
-def test_failover_after_the_repair_does_not_refute_that_nobody_takes_over(
+def test_failover_after_the_repair_does_not_contradict_a_read_only_prediction(
     repaired: float | None, as_predicted: bool
 ) -> None:
     recording = scene(
@@ -141,7 +141,7 @@ def test_missing_promotion_time_merges_two_phases() -> None:
     assert [phase.name for phase in outage.phases] == ["detect", "elect", "reconnect"]
 
 
-def test_patroni_api_stands_in_where_there_is_no_history_file() -> None:
+def test_promotion_time_comes_from_patronis_api_without_a_history_file() -> None:
     records = [r for r in scenes.frozen_primary() if not isinstance(r, NodeEvent)]
     outage = measure_outage(Recording([*records, NodeEvent(Z + 51.9, "pg-2", "leads", 4, "patroni api")]))
     assert outage is not None
@@ -162,7 +162,7 @@ def test_freeze_seen_before_its_journal_entry_does_not_end_the_outage() -> None:
     assert outage.interrupted and outage.is_over
 
 
-def test_fault_made_by_hand_is_seen_by_lxc() -> None:
+def test_manual_fault_is_detected_through_lxc() -> None:
     records = [r for r in scenes.frozen_primary() if not isinstance(r, Mark)]
     outage = measure_outage(Recording(records))
     assert outage is not None
@@ -196,7 +196,7 @@ def test_clean_shutdown_counts_from_the_injection_not_from_the_containers_end() 
     assert "noticed nothing" not in outage.sentence()
 
 
-def test_key_released_before_the_injection_was_reported_done_belongs_to_it() -> None:
+def test_key_release_during_an_injection_is_attributed_to_it() -> None:
     recording = scene(
         Mark(Z + 9, "m", "primary-shutdown", ("pg-1",), ordered_at=Z + 5),
         *steady(0, 5.5, "pg-1", 3),
@@ -240,7 +240,7 @@ def test_pause_long_after_an_incident_is_not_attributed_to_it() -> None:
     assert outage.client_seconds == pytest.approx(2.0, abs=0.1)
 
 
-def test_switchover_is_counted_from_the_last_commit_not_from_the_order() -> None:
+def test_switchover_outage_counts_from_the_last_commit_not_the_request() -> None:
     recording = scene(
         Mark(Z + 5, "m", "switchover", ("pg-1",)),
         *steady(0, 7, "pg-1", 3),
@@ -324,7 +324,7 @@ def test_interval_between_commits_is_not_an_outage() -> None:
 
 
 @pytest.mark.parametrize(("gone", "fault"), [(4.9, 4.9), (25, 5)])
-def test_a_fault_is_never_later_than_the_loss_of_the_key(gone: float, fault: float) -> None:
+def test_fault_time_is_never_after_the_loss_of_the_leader_key(gone: float, fault: float) -> None:
     recording = scene(Mark(Z + 5, "m", "switchover"), *steady(0, 4, "pg-1", 3), KeyEvent(Z + gone, "absent", None, 5))
     outage = measure_outage(recording)
     assert outage is not None and outage.fault_at == Z + fault

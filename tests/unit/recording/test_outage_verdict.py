@@ -85,7 +85,7 @@ EXPECT_NOTHING = Prediction("none")
         ),
     ],
 )
-def test_wait_has_a_length_only_if_the_client_ran(
+def test_wait_has_a_duration_only_if_the_client_was_running(
     outage: Outage, bounds: tuple[float, float], waited_seconds: float | None, text: str | None
 ) -> None:
     assert (outage.bounds, outage.waited_seconds, outage.waited_words) == (bounds, waited_seconds, text)
@@ -329,7 +329,7 @@ def test_fault_time_comes_from_the_most_exact_source(records: list[Record], faul
 @pytest.mark.parametrize(
     ("last_commit_at", "fault_at", "source"), [(7, 10, "mark"), (8, 8, "client"), (9, 9, "client"), (10, 10, "mark")]
 )
-def test_writes_that_stop_during_the_injection_date_the_fault(
+def test_fault_time_is_the_last_commit_if_writes_stop_during_the_injection(
     last_commit_at: float, fault_at: float, source: str
 ) -> None:
     outage = outage_of(CLIENT, replace(FAULT, ordered_at=8), *commits(last_commit_at))
@@ -345,7 +345,7 @@ def test_chosen_client_is_measured_or_else_the_first(
     assert (outage.client, outage.last_commit_at) == (client or "app", last_commit_at)
 
 
-def test_stall_after_the_outage_does_not_blur_its_length() -> None:
+def test_stall_after_the_outage_does_not_affect_its_duration() -> None:
     attempts = [*commits(10), *commits(20, 21, 22, 48, 49, 50, timeline=4)]
     outage = outage_of(CLIENT, FAULT, *attempts, Awake(22, 0, "app"), Awake(50, 48, "app"))
     assert (outage.client_seconds, outage.old_timeline, outage.new_timeline) == (10, 3, 4)

@@ -41,7 +41,7 @@ def test_record_round_trips(record: Record) -> None:
     assert from_json(to_json(record)) == record
 
 
-def test_unknown_is_left_out_of_the_line_and_is_not_zero() -> None:
+def test_unknown_value_is_omitted_instead_of_written_as_zero() -> None:
     document = to_dict(MemberSample(1.0, "pg-1", "frozen"))
     assert "lag_bytes" not in document
     assert "timeline" not in document
@@ -66,11 +66,11 @@ def test_unknown_field_of_a_later_version_is_ignored() -> None:
     assert from_json(line) == NodeChange(1.0, "pg-1", "running")
 
 
-def test_header_translates_between_both_clocks() -> None:
+def test_header_converts_between_monotonic_and_wall_clock_time() -> None:
     header = scenes.header(at=100.0)
     assert header.at_of(header.wall_of(160.5)) == pytest.approx(160.5)
     assert header.wall_of(100.0) == header.wall
 
 
-def test_attempt_knows_how_long_it_took() -> None:
+def test_attempt_has_a_duration() -> None:
     assert Attempt(5.0, 5.25, "app", 1, 1, "acknowledged").seconds == pytest.approx(0.25)

@@ -58,7 +58,7 @@ def test_replica_reports_pause_and_pending_restart() -> None:
     assert (member.cluster_paused, member.pending_restart) == (True, True)
 
 
-def test_stopped_postgresql_has_no_role_whatever_patroni_remembers() -> None:
+def test_stopped_postgresql_has_no_role_although_patroni_reports_one() -> None:
     member = sample({"state": "stopped", "role": "replica"})
     assert member.answered
     assert (member.role, member.timeline, member.in_recovery) == (None, None, None)
@@ -148,7 +148,7 @@ class ScriptedContainers:
         return file if file.exists() and (file.parent / "cgroup.procs").read_text() else None
 
 
-def test_states_are_read_from_files_that_are_found_once(tmp_path: Path) -> None:
+def test_node_states_are_read_from_cached_cgroup_paths(tmp_path: Path) -> None:
     containers = ScriptedContainers(tmp_path)
     containers.make("pg-1", "THAWED\n")
     reader = StatesReader(containers, ["pg-1"])
@@ -171,7 +171,7 @@ def test_killed_node_whose_cgroup_is_left_behind_is_stopped(tmp_path: Path) -> N
     assert reader() == {"pg-1": "running"}
 
 
-def test_stopped_node_is_not_looked_for_each_time(tmp_path: Path) -> None:
+def test_stopped_nodes_cgroup_is_not_searched_at_every_sample(tmp_path: Path) -> None:
     containers = ScriptedContainers(tmp_path)
     reader = StatesReader(containers, ["pg-1"], clock=lambda: 5.0)
     assert {tuple(reader().items()) for _ in range(20)} == {(("pg-1", "stopped"),)}

@@ -99,7 +99,7 @@ def test_suspended_recording_gives_only_bounds_for_the_outage() -> None:
     assert "Writes stopped for at least 3.6 s, at most 93.6 s." in headline.findings
 
 
-def test_answer_that_was_read_after_the_stall_may_have_come_before_it() -> None:
+def test_commit_read_after_a_stall_gives_outage_bounds() -> None:
     """The frozen leader had acknowledged the last commit; the client read that 90 s later."""
     unread = Attempt(Z + 8.95, Z + 99.01, CLIENT, 999, 1, "acknowledged", "pg-1", 3)
     recording = recorded(
@@ -116,7 +116,7 @@ def test_answer_that_was_read_after_the_stall_may_have_come_before_it() -> None:
     assert [pause.seconds for pause in chart_data_of(recording.records).pauses] == pytest.approx([3.5], abs=0.1)
 
 
-def test_client_that_still_waits_after_its_stall_says_who_leads() -> None:
+def test_unfinished_outage_after_a_stall_names_the_new_leader() -> None:
     recording = recorded(
         *commits("pg-1", 0, 9),
         *failover(99.02, 99.03),
@@ -131,7 +131,7 @@ def test_client_that_still_waits_after_its_stall_says_who_leads() -> None:
     assert "Nobody" not in sentence
 
 
-def test_stall_without_a_pause_around_it_is_no_outage_and_not_undisturbed_either() -> None:
+def test_stall_without_a_surrounding_pause_gives_only_an_upper_bound() -> None:
     recording = recorded(*commits("pg-1", 0, 20), *commits("pg-1", 50, 60), *ran(CLIENT, (0, 20), (50, 60)))
     outage = measured(recording)
     assert not outage.interrupted and not outage.undisturbed
@@ -147,7 +147,7 @@ def test_client_that_a_busy_machine_delays_for_a_second_makes_no_outage() -> Non
 
 
 @pytest.mark.parametrize(("stood", "waited"), [(10.0, None), (1.0, 30.0)])
-def test_stall_in_an_outage_makes_bounds_unless_it_is_short(stood: float, waited: float | None) -> None:
+def test_long_stall_during_an_outage_gives_bounds(stood: float, waited: float | None) -> None:
     recording = recorded(
         *commits("pg-1", 0, 10),
         *refusals(11, 40),
@@ -162,7 +162,7 @@ def test_stall_in_an_outage_makes_bounds_unless_it_is_short(stood: float, waited
     assert outage.key_gone_at == Z + 38
 
 
-def test_sampler_that_stood_still_does_not_change_what_the_client_measured() -> None:
+def test_sampler_stall_does_not_change_the_clients_measurement() -> None:
     """The client's outage is exact. The time of the key change is unknown: the sampler saw it after its stall."""
     recording = recorded(
         *commits("pg-1", 0, 10),
@@ -198,7 +198,7 @@ def test_freeze_by_hand_that_the_sampler_missed_begins_with_the_clients_last_com
     assert outage.fault_at == pytest.approx(Z + 10, abs=0.1)
 
 
-def test_client_that_never_woke_again_is_not_waiting() -> None:
+def test_client_that_never_resumed_is_not_counted_as_waiting() -> None:
     recording = recorded(
         *commits("pg-1", 0, 20), *ran(CLIENT, (0, 20)), *ran(SAMPLER, (0, 60)), ClientEnd(Z + 60, CLIENT)
     )
@@ -256,7 +256,7 @@ def test_chart_shows_no_outage_for_a_stall_and_no_time_for_late_events() -> None
     assert [(marker.at, marker.text) for marker in markers if "frozen" in marker.text] == [(Z + 10, "pg-1 frozen")]
 
 
-def test_live_title_does_not_count_the_time_in_which_the_client_stands_still() -> None:
+def test_live_title_excludes_the_time_of_a_client_stall() -> None:
     records = [*commits("pg-1", 0, 9), *seen(0, 60), *ran(CLIENT, (0, 9)), *ran(SAMPLER, (0, 60))]
     assert live_headline(chart_data_of(recorded(*records).records)).findings[1:] == ()
 
@@ -306,7 +306,7 @@ def test_unfinished_stall_lasts_from_the_last_heartbeat() -> None:
     assert stalls_of(awake_records, clocks.now + 60)[0].end == clocks.now + 60
 
 
-def test_events_after_a_sleep_are_where_the_monotonic_clock_has_them() -> None:
+def test_event_times_are_corrected_for_host_suspend() -> None:
     stalls = Stalls()
     stalls.add(Awake(Z + 10, Z, SAMPLER))
     stalls.add(Awake(Z + 20, Z + 10.1, SAMPLER, slept_seconds=90))

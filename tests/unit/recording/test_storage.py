@@ -85,7 +85,7 @@ def test_two_writers_of_one_file_do_not_mix_lines(tmp_path: Path) -> None:
     assert len(Recording.load(path).node_changes) == 200
 
 
-def test_follower_waits_for_the_end_of_a_line(tmp_path: Path) -> None:
+def test_log_follower_waits_for_a_complete_line(tmp_path: Path) -> None:
     path = tmp_path / "a.jsonl"
     line = to_json(NodeChange(1.0, "pg-1", "frozen"))
     path.write_text(line[:20])
@@ -127,7 +127,7 @@ def test_pandas_reads_the_file_itself(tmp_path: Path) -> None:
     assert set(frame["record"]) >= {"header", "member", "attempt", "key"}
 
 
-def test_writer_appends_to_what_is_there(tmp_path: Path) -> None:
+def test_writer_appends_to_an_existing_recording(tmp_path: Path) -> None:
     path = tmp_path / "a.jsonl"
     write(path, scenes.header())
     size = os.stat(path).st_size  # noqa: PTH116 - the plain size

@@ -69,7 +69,7 @@ def test_the_outage_of_a_recording_goes_into_the_progress_log(state: Path) -> No
     assert line.seconds == pytest.approx(ended_session.outage().client_seconds)
 
 
-def test_an_outage_that_was_not_measured_is_not_written_down(state: Path) -> None:
+def test_unmeasured_outage_is_not_logged(state: Path) -> None:
     paths = LabPaths("test-none")
     paths.root.mkdir(parents=True)
     paths.description.touch()

@@ -74,7 +74,7 @@ def test_pace_is_steady_whatever_a_commit_takes(clock: Clock) -> None:
     assert [later - earlier for earlier, later in pairwise(start_times)] == pytest.approx([0.01] * 29)
 
 
-def test_client_that_was_held_up_does_not_burst(clock: Clock) -> None:
+def test_delayed_client_does_not_catch_up_in_a_burst(clock: Clock) -> None:
     pace = Pace(100.0)
     assert pace.wait_seconds() == 0
     clock.now += 0.2

@@ -60,7 +60,7 @@ def simulate(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> Simulate:
         ("other", Outcome("both", ("a", "b"), 20, 0.25, 9, 30), [("split-brain", math.inf)]),
     ],
 )
-def test_the_worst_run_is_judged(name: str, outcome: Outcome, expected: list[tuple[str, float]]) -> None:
+def test_gate_judges_the_worst_run(name: str, outcome: Outcome, expected: list[tuple[str, float]]) -> None:
     outcomes = (Outcome("steady", ("a",), None, 0.25, 0, 0),) * 7 + (outcome,)
     result = ScenarioResult(Scenario(name, "", ()), outcomes, effects(outcomes), None)
     assert [(miss.kind, miss.seconds) for miss in Objectives(30, 0, ("counts",)).misses(result)] == expected
@@ -154,7 +154,7 @@ def test_nothing_is_recommended_for_a_dcs_that_is_not_simulated(simulate: Simula
 
 
 @pytest.mark.slow
-def test_no_setting_fails_over_in_ten_seconds(simulate: Simulate) -> None:
+def test_rto_of_ten_seconds_gets_no_recommendation(simulate: Simulate) -> None:
     status, output = simulate("ttl: 30", "--rto 10 --scenario primary-power-cut --runs 1 --recommend")
     assert status == 3 and "primary-power-cut" in output.split("No setting meets these objectives.")[1]
 
@@ -170,7 +170,9 @@ def test_a_comparison_reports_only_what_the_settings_change(simulate: Simulate, 
 
 
 @pytest.mark.slow
-def test_the_deciding_lines_come_first_and_the_page_names_its_input(simulate: Simulate, tmp_path: Path) -> None:
+def test_explanation_starts_with_the_deciding_log_lines_and_the_page_names_its_input(
+    simulate: Simulate, tmp_path: Path
+) -> None:
     page = tmp_path / "page.html"
     _, output = simulate("ttl: 30", f"--tell primary-frozen --runs 1 --html {page}")
     assert "promoted self to leader" in "".join(output.splitlines()[:10])

@@ -63,7 +63,7 @@ def answer(capfd: pytest.CaptureFixture[str], *words: str) -> tuple[int, str]:
     return end.value.code, "".join(capfd.readouterr())
 
 
-def test_one_members_file_tells_how_many_there_are_where_etcd_runs_on_them(tmp_path: Path) -> None:
+def test_cluster_size_is_inferred_from_one_file_with_colocated_etcd(tmp_path: Path) -> None:
     cluster = described(tmp_path, MEMBER).cluster
     assert (tuple(cluster.members), cluster.etcd) == (("db1", "db2", "db3"), ("db1", "db2", "db3"))
 
@@ -80,7 +80,9 @@ def test_one_members_file_tells_how_many_there_are_where_etcd_runs_on_them(tmp_p
         ),
     ],
 )
-def test_what_a_file_does_not_tell_is_usual(tmp_path: Path, text: str, members: str, etcd: str) -> None:
+def test_missing_topology_gets_default_members_and_etcd_nodes(
+    tmp_path: Path, text: str, members: str, etcd: str
+) -> None:
     cluster = described(tmp_path, text).cluster
     assert (" ".join(cluster.members), " ".join(cluster.etcd)) == (members, etcd)
 
@@ -105,13 +107,13 @@ def test_sites_can_be_lost_and_cut_off(tmp_path: Path) -> None:
         described(tmp_path, "ttl: 30", sites={"paris": ("pg-9",)})
 
 
-def test_other_settings_go_with_the_same_nodes(tmp_path: Path) -> None:
+def test_compared_settings_reuse_the_same_nodes(tmp_path: Path) -> None:
     first = described(tmp_path, MEMBER, members=4)
     other = describe_other(written(tmp_path, "ttl: 60", "new.yml"), ClusterOptions(), first)
     assert other.cluster.members == first.cluster.members and other.cluster.settings == {"ttl": 60}
 
 
-def test_settings_that_patroni_changes_are_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_settings_that_patroni_adjusts_are_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATRONI_CONFIGURATION", "{ttl: 99}")
     corrections = effective_settings(described(tmp_path, MEMBER)).corrections
     assert corrections == (Correction("loop_wait", "10", "1"), Correction("max_connections", "300", "100"))
@@ -121,7 +123,7 @@ def test_settings_that_patroni_changes_are_found(tmp_path: Path, monkeypatch: py
     assert settings.corrections == (Correction("synchronous_mode", "qorum", "off"),) and not settings.synchronous
 
 
-def test_settings_that_patroni_refuses_are_refused_in_its_words(tmp_path: Path) -> None:
+def test_invalid_settings_are_refused_with_patronis_message(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"ttl: thirty.*Exception when setting"):
         effective_settings(described(tmp_path, "ttl: thirty"))
 
@@ -197,7 +199,7 @@ def living() -> Iterator[str]:
     server.server_close()
 
 
-def test_a_living_cluster_is_only_read(living: str) -> None:
+def test_running_cluster_is_only_read(living: str) -> None:
     description = describe([f"http://me:{SECRET}@{living}"], ClusterOptions())
     assert (list(description.cluster.members), description.leader, description.cluster.settings["ttl"]) == (
         ["ada", "bob"],
@@ -209,7 +211,7 @@ def test_a_living_cluster_is_only_read(living: str) -> None:
     assert "other-patroni" in [caveat.topic for caveat in description.caveats]
 
 
-def test_a_silent_address_is_named_without_its_password() -> None:
+def test_unreachable_url_is_reported_without_its_password() -> None:
     with pytest.raises(LabError, match=r"http://127\.0\.0\.1:1 ") as silent:
         describe([f"http://me:{SECRET}@127.0.0.1:1"], ClusterOptions())
     assert SECRET not in str(silent.value)
@@ -231,7 +233,7 @@ for name in ("SIGKILL", "SIGHUP", "SIGUSR1", "SIGALRM", "SIGSTOP", "SIGCONT"):
 
 
 @pytest.mark.slow
-def test_it_needs_neither_linux_nor_a_lab(tmp_path: Path) -> None:
+def test_simulate_needs_neither_linux_nor_a_lab(tmp_path: Path) -> None:
     written(tmp_path, ELSEWHERE, "sitecustomize.py")  # in each process that is started, also those that simulate
     page = str(tmp_path / "page.html")
     command = ["-m", "labhelpers.cli", "simulate", written(tmp_path, MEMBER), *ONE_RUN, "--html", page]

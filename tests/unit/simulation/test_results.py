@@ -102,13 +102,15 @@ RUN = Outcome("another", ("pg-2",), 25, 25, 0, 0)
         ({"stranded": ("pg-1",)}, True),
     ],
 )
-def test_paired_runs_differ_by_kind_by_any_loss_or_by_a_second(changes: dict[str, Any], is_different: bool) -> None:
+def test_paired_runs_differ_significantly_by_outcome_loss_or_one_second(
+    changes: dict[str, Any], is_different: bool
+) -> None:
     first, second = [RUN] * 16, [replace(RUN, **changes)] * 16
     assert (chance_of(first, second) <= SIGNIFICANCE) is is_different
     assert (chance_of(second, first) <= SIGNIFICANCE) is is_different
 
 
-def test_differences_in_both_directions_or_in_few_runs_are_chance() -> None:
+def test_mixed_or_rare_differences_are_not_significant() -> None:
     shorter, longer = replace(RUN, outage_seconds=20), replace(RUN, outage_seconds=30)
     assert chance_of([RUN] * 16, [shorter, longer] * 8) > 0.5
     assert chance_of([RUN] * 16, [longer] * 3 + [RUN] * 13) == 1 / 8

@@ -31,7 +31,7 @@ HOSTILE: tuple[object, ...] = (
 )
 
 
-def test_the_defaults_are_patronis() -> None:
+def test_timing_defaults_match_patroni() -> None:
     own = dynamic_configuration({})
     assert own is not None
     assert Timing() == Timing(own["ttl"], own["loop_wait"], own["retry_timeout"])
@@ -104,7 +104,7 @@ def test_a_tag_may_forbid_to_stream(nostream: object, may_stream: bool) -> None:
 
 
 @pytest.mark.parametrize("value", HOSTILE, ids=lambda value: repr(value)[:12])
-def test_no_value_makes_the_reading_fail(value: object) -> None:
+def test_no_setting_value_makes_parsing_fail(value: object) -> None:
     names = ("ttl", "loop_wait", "retry_timeout", "pause", "failsafe_mode", "synchronous_mode", "check_timeline",
              "synchronous_mode_strict", "synchronous_node_count", "maximum_lag_on_failover", "primary_start_timeout",
              "standby_cluster", "postgresql")  # fmt: skip
@@ -129,7 +129,7 @@ def test_reading_changes_neither_the_environment_nor_the_log(
     assert [record.message for record in caplog.records] == ["still heard"]
 
 
-def test_new_files_have_the_mode_that_the_process_gives_them() -> None:
+def test_importing_patroni_does_not_change_the_umask() -> None:
     """Importing Patroni makes all files that the process creates later unreadable for other users."""
     code = (
         "import os, sys; from labhelpers.simulation.settings import Timing; os.umask(0o022)\n"

@@ -210,12 +210,12 @@ def test_a_setting_that_defeats_a_failover_is_warned_of(text: str, warning: str)
     assert warning in warnings_of(spec_of(text))
 
 
-def test_etcd_on_localhost_does_not_mean_one_member() -> None:
+def test_etcd_on_localhost_does_not_imply_a_single_member() -> None:
     members = assumption(spec_of(MEMBER + "etcd3: {host: 'localhost:2379'}"), "members")
     assert (members.value, members.origin) == (("n1", "n2", "n3"), "assumed")
 
 
-def test_one_etcd_address_may_be_the_only_server() -> None:
+def test_single_etcd_address_is_assumed_to_be_the_only_server() -> None:
     servers = assumption(spec_of(MEMBER + "etcd3: {host: 'store:2379'}"), "dcs_nodes")
     assert servers.origin == "assumed" and "its loss stops all writes" in servers.text
 
@@ -253,7 +253,7 @@ def test_each_assumption_is_changed_by_the_option_that_it_names() -> None:
         ("store", {}, ("store", "e1", "e2"), "remote"),
     ],
 )
-def test_a_consul_agent_is_never_known_to_be_a_server(
+def test_consul_agent_placement_is_reported_as_an_assumption(
     host: str, options: dict[str, str], servers: tuple[str, ...], agent: str
 ) -> None:
     texts = (f"name: {name}\nconsul:\n  host: {host.format(name=name)}:8500" for name in ("n1", "n2"))

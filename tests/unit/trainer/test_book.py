@@ -90,7 +90,7 @@ def test_several_directories_are_one_book(course: Path, runs: Path, tmp_path: Pa
     ]
 
 
-def test_stopped_run_is_better_than_none_and_its_page_says_so(course: Path, tmp_path: Path) -> None:
+def test_unfinished_run_is_used_with_a_notice_if_there_is_no_other(course: Path, tmp_path: Path) -> None:
     executed_course.execute(course, tmp_path / "runs", "05_switchover", "en", stop=True)
     book = build_book([tmp_path / "runs"], tmp_path / "book", notebooks=course)
     page = soup(book, "en/05_switchover.html")
@@ -230,7 +230,7 @@ def test_link_check_finds_external_and_broken_links(book: Book, tmp_path: Path) 
     ]
 
 
-def test_outputs_run_nothing_in_the_page(book: Book) -> None:
+def test_outputs_cannot_run_scripts_in_the_page(book: Book) -> None:
     page = soup(book, "en/05_switchover.html")
     scripts = page.select("main script:not([type='application/json'])")
     assert scripts == page.select("main link") == page.select("main [onclick]") == []
@@ -286,7 +286,7 @@ def test_glossary_terms_and_synonyms_map_to_their_anchors(language: Language) ->
         assert terms["standby"] == "replica"
 
 
-def test_commands_are_open_and_python_is_folded(book: Book) -> None:
+def test_commands_are_unfolded_and_python_is_folded(book: Book) -> None:
     page = soup(book, "en/05_switchover.html")
     assert [first(fold, "summary").get_text() for fold in page.select("details")] == [
         "In a terminal",

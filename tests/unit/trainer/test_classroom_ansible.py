@@ -51,7 +51,7 @@ def test_hosts_keep_the_order_of_the_inventory_and_its_variables(tmp_path: Path)
 
 
 @pytest.mark.slow
-def test_the_gateway_is_no_trainees_machine(tmp_path: Path) -> None:
+def test_gateway_is_not_a_trainee_machine(tmp_path: Path) -> None:
     hosts = "{gateway: {ansible_host: 10.9.0.9}, ada: {ansible_connection: local, private_address: 10.8.0.1}}"
     classroom = read_class(inventory(tmp_path, f"all: {{hosts: {hosts}}}"))
     assert classroom.gateway is not None and classroom.gateway.address == "10.9.0.9"
@@ -59,7 +59,7 @@ def test_the_gateway_is_no_trainees_machine(tmp_path: Path) -> None:
     assert list(play(classroom, "check.yml")) == ["ada"]
 
 
-def test_a_playbook_is_for_the_gateway_or_leaves_it_out() -> None:
+def test_playbooks_target_either_the_gateway_or_all_other_hosts() -> None:
     plays = [play for file in PLAYBOOKS.glob("*.yml") for play in yaml.safe_load(file.read_text(encoding="utf-8"))]
     assert {play["hosts"] for play in plays} == {"gateway", "all:!gateway"}
 
@@ -147,7 +147,7 @@ def test_playbook_runs_as_the_login_user_despite_ansible_become(tmp_path: Path) 
 
 
 @pytest.mark.slow
-def test_what_ansible_did_not_finish_is_no_success(tmp_path: Path) -> None:
+def test_unfinished_ansible_run_is_a_failure(tmp_path: Path) -> None:
     """The second step kills the process of Ansible's that runs it."""
     playbook = tmp_path / "killed.yml"
     playbook.write_text("- {hosts: all, gather_facts: false, tasks: [{raw: 'true'}, {raw: kill -9 $PPID}]}")
@@ -166,13 +166,13 @@ def test_the_warning_of_a_step_that_succeeds_is_shown(tmp_path: Path, capsys: py
     assert capsys.readouterr().err == f"there: {WARNING_MARK}Rows are lost.\n"
 
 
-def test_a_failed_command_gives_its_own_sentence() -> None:
+def test_failed_remote_command_reports_its_own_error() -> None:
     output = "Starting the nodes … 3 s\nworkshop: There is no snapshot 'x'."
     answer = answer_of(ADA, event("failed", stderr=output, msg="non-zero return code", rc=2))
     assert answer == HostResult(ok=False, reachable=True, problem="There is no snapshot 'x'.")
 
 
-def test_what_ssh_says_at_the_end_of_a_step_does_not_hide_why_it_failed() -> None:
+def test_ssh_closing_message_does_not_hide_a_steps_error() -> None:
     failure_event = event(
         "failed", stderr="Shared connection to 10.9.0.1 closed.\r\n", stdout="E: Unable to fetch git\r\n"
     )

@@ -65,7 +65,7 @@ def report(seconds: float, reason: str | None = None) -> dict[str, Any]:
     }
 
 
-def test_the_report_has_each_machine_and_all_together(classroom: Classroom) -> None:
+def test_class_report_has_per_machine_and_total_results(classroom: Classroom) -> None:
     batch = new_batch(classroom, [], ["07"], 2, "en")
     directory = batch.local_directory(classroom)
     for place, its in {
@@ -120,7 +120,7 @@ DONE = BatchState(active=False, finished=True, exited=0, chapters=1)
         (0, [("?", RUNNING), ("?", DONE)], {"ada": "?"}),
     ],
 )
-def test_a_missed_answer_does_not_end_the_batch(
+def test_one_missed_status_poll_does_not_end_the_batch(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch, patience: int, seen: list[Any], problems: dict[str, str]
 ) -> None:
     looks = iter(seen)
@@ -235,7 +235,7 @@ def test_a_machines_report_links_only_to_logs_beside_it(
         json.dumps(report(10**400)),
     ],
 )
-def test_a_report_that_cannot_be_read_spoils_no_summary(classroom: Classroom, tmp_path: Path, written: str) -> None:
+def test_unreadable_report_does_not_break_the_summary(classroom: Classroom, tmp_path: Path, written: str) -> None:
     batch = new_batch(classroom, [], ["07"], 1, "en")
     archive = packed(tmp_path / "ada.tar.gz", **{"report.json": written})
     assert "ada.tar.gz can't be read" in take_in(batch, archive, batch.local_directory(classroom) / "ada")

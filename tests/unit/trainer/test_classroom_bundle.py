@@ -48,9 +48,7 @@ def unpack(home: Path, course: Path) -> None:
     subprocess.run(["sh", "-c", step("Unpack the course", commit=git(course, "rev-parse", "HEAD"))], check=True)
 
 
-def test_what_a_trainee_has_changed_or_committed_is_kept_when_the_course_is_brought_up_to_date(
-    course: Path, tmp_path: Path
-) -> None:
+def test_course_update_keeps_a_trainees_changes_and_commits(course: Path, tmp_path: Path) -> None:
     unpack(tmp_path, course)
     checkout = tmp_path / "patroni-workshop"
     assert git(checkout, "branch", "--format=%(refname:short)") == "main"
@@ -78,7 +76,7 @@ def test_set_up_that_was_killed_in_the_middle_continues(course: Path, tmp_path: 
     assert not partial_checkout.exists()
 
 
-def test_a_clone_without_its_history_is_refused_here_and_not_by_each_machine(
+def test_shallow_clone_is_refused_before_it_is_copied(
     course: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shallow = tmp_path / "shallow"

@@ -90,7 +90,7 @@ def test_each_machine_gets_a_host_name_and_a_token_of_its_own(machines: Machines
     assert [(each["address"], each["port"]) for each in machines.tunnels()] == [("192.0.2.11", 2201), ("10.0.0.12", 22)]
 
 
-def test_a_token_is_no_variable_is_not_printed_and_is_only_in_private_files(machines: Machines) -> None:
+def test_token_is_only_in_private_files_and_never_printed(machines: Machines) -> None:
     output = machines.run("links", *FIRST)
     assert "ada.class.example.org" in output and "2099-01-18 18:00" in output
     for token in machines.tokens.values():

@@ -125,7 +125,7 @@ def test_everybodys_outage_of_the_same_experiment_is_on_one_axis() -> None:
     )
 
 
-def test_dots_on_the_same_place_stand_on_top_of_each_other() -> None:
+def test_equal_outages_are_stacked_in_the_dot_plot() -> None:
     [experiment] = experiments(standings(*([frozen(30.0)] for _ in range(3)), [frozen(60.0)]))
     assert [dot.level for dot in experiment.dots] == [0, 1, 2, 0]
 
@@ -135,7 +135,7 @@ def test_an_outage_far_longer_than_the_others_stands_beyond_the_axis() -> None:
     assert experiment.axis_end == 31 and [wait.seconds for wait in experiment.beyond] == [900]
 
 
-def test_experiments_that_disturbed_nobody_or_ended_for_nobody_have_a_figure() -> None:
+def test_experiment_without_any_finished_outage_has_a_figure() -> None:
     for seconds, dots in ((0.0, 2), (None, 0)):
         [experiment] = experiments(standings([frozen(seconds)], [frozen(seconds)]))
         assert len(experiment.dots) == dots
@@ -154,7 +154,7 @@ def test_questions_have_their_text_and_the_answers_of_the_whole_class() -> None:
     assert (how_long.answers.right, how_long.answers.answers, how_long.answers.off_seconds) == (1, 3, 16)
 
 
-def test_page_names_who_needs_help_the_longest_stuck_first() -> None:
+def test_class_page_lists_stuck_trainees_longest_first() -> None:
     late, later = (CheckEntry("05.leader", False, chapter="05", at=ago(minutes)) for minutes in (8, 70))
     away = HostStatus(example_host(2), False, "No route to host")
     page = BeautifulSoup(class_page([at_work(0, late), at_work(1, later), away, at_work(3)], NOW), "html.parser")
@@ -170,7 +170,7 @@ def test_page_of_a_class_that_has_not_begun_says_that_all_is_well() -> None:
 
 
 @pytest.mark.parametrize("size", [0, 4, 100])
-def test_page_needs_no_other_file_and_nobody_else_may_read_it(size: int, tmp_path: Path) -> None:
+def test_class_page_is_self_contained_and_private(size: int, tmp_path: Path) -> None:
     write_page(tmp_path / "class.html", example_class(size), every_seconds=5)
     page = (tmp_path / "class.html").read_text(encoding="utf-8")
     assert re.findall(r"""(?:src|href)\s*=|url\(|@import|https?:""", page) == []

@@ -70,9 +70,7 @@ def test_endless_status_output_is_truncated() -> None:
     assert status.reachable and "(its answer is too long)" in status.problem
 
 
-def test_a_line_of_known_hosts_that_cannot_be_read_hides_no_other(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_invalid_known_hosts_line_does_not_hide_the_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".ssh").mkdir()
     key = f"ecdsa-sha2-nistp256 {ECDSAKey.generate().get_base64()}"

@@ -60,7 +60,7 @@ def test_run_request_and_record_round_trip(tmp_path: Path) -> None:
         (("failed", "skipped"), False),
     ],
 )
-def test_a_run_is_interrupted_while_a_chapter_has_no_result_of_its_own(
+def test_run_with_a_chapter_without_a_result_counts_as_interrupted(
     tmp_path: Path, outcomes: tuple[Outcome, ...], cut_off: bool
 ) -> None:
     assert is_interrupted(REQUEST, read_record(begun(tmp_path, *outcomes))) is cut_off

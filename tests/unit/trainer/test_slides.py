@@ -141,7 +141,7 @@ def test_deck_of_a_chapter_that_was_not_executed_lacks_its_charts_and_says_so(de
     assert text_of(slides(decks, "fr")[2].select_one("h2")) == "L'interruption"
 
 
-def test_page_needs_nothing_outside_it(decks: Decks) -> None:
+def test_slide_deck_is_self_contained(decks: Decks) -> None:
     page = BeautifulSoup((decks.directory / "en" / "07_loss.html").read_text(encoding="utf-8"), "html.parser")
     assert page.select("script[src], link[rel=stylesheet], img[src^=http], iframe") == []
     assert [path for path in FILES if f"/* {path} */" not in str(page)] == []

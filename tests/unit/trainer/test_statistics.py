@@ -79,7 +79,7 @@ def test_skipped_chapter_is_not_a_failure_cause() -> None:
     assert summarise([run(chapter("skipped", reason="it builds on 04"))], planned=1).causes == ()
 
 
-def test_runs_that_were_not_made_are_not_passed() -> None:
+def test_runs_that_never_started_do_not_count_as_passed() -> None:
     assert not summarise([run(chapter())], planned=2).passed
     assert summarise([run(chapter()), run(chapter())], planned=2).passed
 
