@@ -82,7 +82,8 @@ bootstrap:
     failsafe_mode: true
 
     # An automatic failover loses no acknowledged commit; each commit waits for a round trip (chapter 11). With no standby
-    # left, the primary commits alone, so alert on that (chapter 23). Strict mode stops writes instead (chapter 15).
+    # left, the primary commits alone, so alert on that (chapter 23). Strict mode stops writes instead, unless another
+    # replication client, such as a logical consumer, confirms them (chapter 15).
     synchronous_mode: true
     synchronous_mode_strict: false
     check_timeline: true
