@@ -8,7 +8,8 @@
 # The rules are not for a standby cluster, which has no primary.
 #
 # Give the Patroni targets of a cluster without synchronous_mode the label "replication: asynchronous".
-# Replace https://docs.example.com with the address of your copy of Patroni Workshop's documentation.
+# In the links, replace REPOSITORY_URL with the address at which a Git forge shows the files of Patroni Workshop, such as
+# https://git.example.com/ops/patroni-workshop/blob/main. The rest of a link is the page's path in a clone.
 #
 # A target that does not answer has no series except "up", and a comparison with a missing series never fires.
 # So the rules for availability read "what should exist, unless it is known to be good".
@@ -23,7 +24,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The probe cannot commit on {{ $labels.scope }}. Read its log: journalctl -u postgres-probe"
-          runbook_url: https://docs.example.com/alerts.html#writeprobefailing
+          runbook_url: REPOSITORY_URL/docs/alerts.md#writeprobefailing
 
       # Keep "for" above the time of a failover: ttl, plus the promotion.
       # patroni_primary alone can stay at 1 while PostgreSQL is down.
@@ -33,7 +34,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No member of {{ $labels.scope }} reports a running primary. Run patronictl list, and check etcd."
-          runbook_url: https://docs.example.com/runbooks/manual-failover.html
+          runbook_url: REPOSITORY_URL/docs/runbooks/manual-failover.md
 
       # An etcd leader steps down when it loses the majority.
       - alert: EtcdNoQuorum
@@ -42,7 +43,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No etcd member reports a leader. Without failsafe mode, Patroni demotes the primary."
-          runbook_url: https://docs.example.com/runbooks/restore-etcd.html
+          runbook_url: REPOSITORY_URL/docs/runbooks/restore-etcd.md
 
       # The probe asks PostgreSQL itself, because the old primary's Patroni is usually dead or hung. It cannot count a
       # primary that it does not reach: with several sites, run a probe on each.
@@ -52,7 +53,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.scope }} has {{ $value }} primaries. Do not start Patroni before you have saved the rows."
-          runbook_url: https://docs.example.com/runbooks/split-brain.html
+          runbook_url: REPOSITORY_URL/docs/runbooks/split-brain.md
 
   - name: redundancy
     rules:
@@ -65,7 +66,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "etcd refuses writes, so no failover is possible. Do not restart Patroni. Run etcdctl alarm list."
-          runbook_url: https://docs.example.com/alerts.html#etcdnospace
+          runbook_url: REPOSITORY_URL/docs/alerts.md#etcdnospace
 
       # This also fires if somebody turns synchronous_mode off. Keep "for" above the time that Patroni needs to replace
       # a synchronous standby: the longer of ttl and wal_sender_timeout, plus two HA loop cycles.
@@ -75,7 +76,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.scope }} has no synchronous standby: losing the primary now can lose commits."
-          runbook_url: https://docs.example.com/alerts.html#nosynchronousstandby
+          runbook_url: REPOSITORY_URL/docs/alerts.md#nosynchronousstandby
 
       - alert: MemberDown
         expr: up{job="patroni"} == 0
@@ -83,7 +84,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Patroni does not answer at {{ $labels.instance }}."
-          runbook_url: https://docs.example.com/alerts.html#memberdown
+          runbook_url: REPOSITORY_URL/docs/alerts.md#memberdown
 
       - alert: EtcdMemberUnhealthy
         expr: up{job="etcd"} unless on (job, instance) etcd_server_has_leader == 1
@@ -91,7 +92,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "etcd at {{ $labels.instance }} does not answer, or has no leader."
-          runbook_url: https://docs.example.com/runbooks/replace-etcd-member.html
+          runbook_url: REPOSITORY_URL/docs/runbooks/replace-etcd-member.md
 
       # Patroni omits patroni_postgres_streaming while PostgreSQL is down.
       - alert: ReplicaNotStreaming
@@ -100,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not streaming. Read its PostgreSQL log."
-          runbook_url: https://docs.example.com/runbooks/replace-replica.html
+          runbook_url: REPOSITORY_URL/docs/runbooks/replace-replica.md
 
       # Bytes not replayed yet. The members are scraped at different moments, so the threshold must exceed the WAL
       # that you write in one scrape interval. Exclude replicas that are delayed on purpose.
@@ -110,7 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize }}B of WAL to replay."
-          runbook_url: https://docs.example.com/alerts.html#replicalagging
+          runbook_url: REPOSITORY_URL/docs/alerts.md#replicalagging
 
   - name: maintenance
     rules:
@@ -122,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The slot {{ $labels.slot }} of {{ $labels.scope }} retains {{ $value | humanize }}B of WAL."
-          runbook_url: https://docs.example.com/alerts.html#slotretainswal
+          runbook_url: REPOSITORY_URL/docs/alerts.md#slotretainswal
 
       # Unlike a count of failures, this also detects an archive_command that hangs. It is silent if archive_mode is off.
       - alert: ArchivingStalled
@@ -131,7 +132,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "WAL of {{ $labels.scope }} has waited {{ $value | humanizeDuration }} to be archived."
-          runbook_url: https://docs.example.com/alerts.html#archivingstalled
+          runbook_url: REPOSITORY_URL/docs/alerts.md#archivingstalled
 
       - alert: PendingRestart
         expr: patroni_pending_restart == 1
@@ -139,4 +140,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has a changed parameter that its next restart will apply."
-          runbook_url: https://docs.example.com/runbooks/configuration-change.html
+          runbook_url: REPOSITORY_URL/docs/runbooks/configuration-change.md

@@ -24,7 +24,7 @@ def test_each_alerting_rule_is_tested_with_an_incident() -> None:
 @pytest.mark.parametrize("name", RULES)
 def test_rule_links_to_a_runbook_that_the_index_names_for_it(name: str) -> None:
     docs = clone_root() / "docs"
-    link = RULES[name]["annotations"]["runbook_url"].removeprefix("https://docs.example.com/").replace(".html", ".md")
+    link = RULES[name]["annotations"]["runbook_url"].removeprefix("REPOSITORY_URL/docs/")
     page, _, anchor = link.partition("#")
     text = (docs / page).read_text(encoding="utf-8")
     assert not anchor or f"## {anchor}" in text.lower().splitlines()

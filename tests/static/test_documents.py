@@ -12,6 +12,7 @@ ROOT = Path(__file__).parents[2]
 DOCUMENTS = sorted(str(path.relative_to(ROOT)) for path in (*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")))
 PATH = re.compile(r"(?<![\w/.-])(?:labhelpers|tests|notebooks|benchmarks)/[\w/.-]*[\w/]")
 LINK = re.compile(r"\]\((?!https?:)([^)#]+)[^)]*\)")
+FENCED_CODE = re.compile(r"^```.*?^```$", re.M | re.S)
 MODULE = re.compile(r"python -m ((?:labhelpers|tests|benchmarks)[\w.]*)")
 MADE_BY_READER = ("notebooks/mine", "NN")
 """In the names of files that a reader makes."""
@@ -21,7 +22,7 @@ MADE_BY_READER = ("notebooks/mine", "NN")
 def test_every_path_and_module_named_in_the_documentation_exists(document: str) -> None:
     text = (ROOT / document).read_text(encoding="utf-8")
     paths = [(path, ROOT / path) for path in PATH.findall(text)]
-    paths += [(link, (ROOT / document).parent / link) for link in LINK.findall(text)]
+    paths += [(link, (ROOT / document).parent / link) for link in LINK.findall(FENCED_CODE.sub("", text))]
     missing = [name for name, path in paths if not path.exists() and not any(part in name for part in MADE_BY_READER)]
     assert missing == []
     assert [module for module in sorted(set(MODULE.findall(text))) if find_spec(module) is None] == []

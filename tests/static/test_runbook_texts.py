@@ -10,6 +10,7 @@ import pytest
 from tests.support.runbook_text import Block, blocks_of, runbook_texts
 
 ROOT = Path(__file__).parents[2]
+PAGES = ROOT / "docs" / "runbooks"
 ENGLISH, FRENCH = runbook_texts("en"), runbook_texts("fr")
 SECTIONS = ["Setup", "Preconditions", "Steps", "Verification", "Rollback", "Downtime"]
 PREPARES_THE_SHELL = re.compile(r"cat > /root/runbook\.sh .*|((\. /root/runbook\.sh |\w+=)[^\n]*\n)+", re.S)
@@ -77,6 +78,18 @@ def test_each_runbook_is_executed_by_a_test(name: str) -> None:
 
 
 @each_runbook
-def test_index_links_to_each_runbook(name: str) -> None:
-    assert f"]({name}.md)" in (ROOT / "docs/runbooks/index.md").read_text()
-    assert (ROOT / f"docs/runbooks/{name}.md").read_text() == f"<!-- generated: runbook {name} -->\n"
+def test_index_links_to_each_runbook_with_its_chapter(name: str) -> None:
+    [number] = re.findall(r"From \[chapter (\d\d)", (PAGES / f"{name}.md").read_text())
+    assert re.search(rf"\]\({name}\.md\)( \| | \(){number}", (PAGES / "index.md").read_text())
+
+
+@each_runbook
+def test_page_has_each_block_and_links_to_the_shell_functions(name: str) -> None:
+    page = (PAGES / f"{name}.md").read_text()
+    missing = [block.script.partition(" <<")[0] for block in blocks_of(ENGLISH[name]) if block.script not in page]
+    assert missing == ["cat > /root/runbook.sh"]
+    assert "](../../notebooks/src/shared/runbook.sh)" in page
+
+
+def test_each_page_has_a_runbook() -> None:
+    assert {path.stem for path in PAGES.glob("*.md")} == {"index", *ENGLISH}

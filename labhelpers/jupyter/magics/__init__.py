@@ -32,16 +32,8 @@ def load(ipython: Any) -> None:
     from labhelpers.common.logs import configure_logging
     from labhelpers.jupyter.flow import remember_steps
     from labhelpers.jupyter.magics.base import NotebookSession, is_typed
-    from labhelpers.jupyter.magics.chapter import CourseMagics
     from labhelpers.jupyter.magics.completion import make_matcher
     from labhelpers.jupyter.magics.errors import explain_cell_errors
-    from labhelpers.jupyter.magics.file import FileMagics
-    from labhelpers.jupyter.magics.practice import ChallengeMagics
-    from labhelpers.jupyter.magics.predict import PredictionMagics
-    from labhelpers.jupyter.magics.shell.magic import CommandMagics
-    from labhelpers.jupyter.magics.sql.magic import SqlMagics
-    from labhelpers.jupyter.magics.task import ExerciseMagics
-    from labhelpers.jupyter.magics.watch import WatchMagics
     from labhelpers.lab import progress
 
     configure_logging()
@@ -53,9 +45,7 @@ def load(ipython: Any) -> None:
     session = getattr(ipython, "workshop_session", None) or NotebookSession()
     ipython.workshop_session = session
     magics_by_name: dict[str, Any] = {}
-    node_magics = (CommandMagics, FileMagics, SqlMagics, WatchMagics)
-    course_magics = (CourseMagics, ExerciseMagics, ChallengeMagics, PredictionMagics)
-    for magics_type in (*node_magics, *course_magics):
+    for magics_type in magic_classes():
         magics = magics_type(ipython, session)
         ipython.register_magics(magics)
         for names in magics.magics.values():
@@ -63,6 +53,22 @@ def load(ipython: Any) -> None:
     matchers = ipython.Completer.custom_matchers
     matchers[:] = [matcher for matcher in matchers if getattr(matcher, "matcher_identifier", "") != "workshop"]
     matchers.append(make_matcher(magics_by_name))
+
+
+def magic_classes() -> tuple[Any, ...]:
+    """Import and return the classes that define the magics."""
+    from labhelpers.jupyter.magics.chapter import CourseMagics
+    from labhelpers.jupyter.magics.file import FileMagics
+    from labhelpers.jupyter.magics.practice import ChallengeMagics
+    from labhelpers.jupyter.magics.predict import PredictionMagics
+    from labhelpers.jupyter.magics.shell.magic import CommandMagics
+    from labhelpers.jupyter.magics.sql.magic import SqlMagics
+    from labhelpers.jupyter.magics.task import ExerciseMagics
+    from labhelpers.jupyter.magics.watch import WatchMagics
+
+    node_magics = (CommandMagics, FileMagics, SqlMagics, WatchMagics)
+    course_magics = (CourseMagics, ExerciseMagics, ChallengeMagics, PredictionMagics)
+    return (*node_magics, *course_magics)
 
 
 def _without_loading(lines: list[str]) -> list[str]:
