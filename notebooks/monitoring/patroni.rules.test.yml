@@ -109,3 +109,16 @@ tests:
           - {labels: '{alertname="SlotRetainsWal", slot="forgotten"}', value: 1}
           - {labels: '{alertname="ArchivingStalled"}', value: 1}
           - {labels: '{alertname="PendingRestart", instance="pg-1"}', value: 1}
+
+  - name: cluster a stays paused, and loses a member meanwhile; b is resumed after 50 minutes
+    interval: 1m
+    input_series:
+      - {series: 'patroni_is_paused{scope="a", instance="pg-1"}', values: 1x30 stale}
+      - {series: 'patroni_is_paused{scope="a", instance="pg-2"}', values: 1x70}
+      - {series: 'patroni_is_paused{scope="a", instance="pg-3"}', values: 1x70}
+      - {series: 'patroni_is_paused{scope="b", instance="pg-4"}', values: 1x49 0x20}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 59m, exp_samples: []}
+      - expr: count by (alertname, scope) (ALERTS{alertstate="firing"})
+        eval_time: 61m
+        exp_samples: [{labels: '{alertname="ClusterPaused", scope="a"}', value: 1}]

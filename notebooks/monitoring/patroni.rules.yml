@@ -141,3 +141,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a changed parameter that its next restart will apply."
           runbook_url: REPOSITORY_URL/docs/runbooks/configuration-change.md
+
+      # A paused cluster works normally, but does not fail over. Keep "for" above your longest planned maintenance.
+      - alert: ClusterPaused
+        expr: max by (scope) (patroni_is_paused) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.scope }} is still in maintenance mode, so it has no automatic failover."
+          runbook_url: REPOSITORY_URL/docs/alerts.md#clusterpaused

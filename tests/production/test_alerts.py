@@ -107,6 +107,16 @@ def test_alert_fires_when_the_last_synchronous_standby_is_lost_although_a_replic
         lab.nodes[standby].run(f"systemctl start {UNIT}")
 
 
+def test_forgotten_pause_fires_one_alert_for_the_cluster(lab: Lab) -> None:
+    enable_mode(lab, "sync")
+    lab.nodes["pg-1"].run("patronictl pause --wait", user="postgres")
+    try:
+        alerts.wait_for(lab, "ClusterPaused")
+        assert alerts.values(lab, 'count(ALERTS{alertstate="firing"})') == [1]
+    finally:
+        lab.nodes["pg-1"].run("patronictl resume --wait", user="postgres")
+
+
 def test_etcd_quota_alert_fires_until_the_documented_repair(lab: Lab) -> None:
     enable_mode(lab, "sync")
     lab.nodes["e3"].run(FILL_ETCD)

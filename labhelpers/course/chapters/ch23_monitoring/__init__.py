@@ -17,7 +17,7 @@ from labhelpers.course.toolkit.tasks import LookupTask, on, question, script_out
 from labhelpers.lab.lab import Lab
 
 _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"
-_RULE_TEST_CASES = Path(__file__).with_name("maintenance_rule_test.yml").read_text(encoding="utf-8")
+_RULE_TEST_CASES = Path(__file__).with_name("failsafe_rule_test.yml").read_text(encoding="utf-8")
 _RULE_TEST = f"promtool test rules /dev/stdin <<<{shlex.quote(_RULE_TEST_CASES)}"
 
 
@@ -87,8 +87,8 @@ def _describe_rule(lab: Lab) -> str:
     if "SUCCESS" not in script_output(lab, "backup", "promtool check rules /etc/prometheus/local.rules.yml"):
         return tr("the file is missing, or promtool check rules rejects it")
     if "count(ALERTS" in script_output(lab, "backup", f"{_RULE_TEST} 2>&1 | grep -m 1 expr:"):
-        return tr("after 65 minutes of maintenance mode, there is no alert, or more than one")
-    return tr("an alert fires although maintenance mode has not lasted an hour")
+        return tr("after seven minutes of failsafe mode, there is no alert, or more than one")
+    return tr("an alert fires although failsafe mode has not been active for five minutes")
 
 
 CHAPTER = ChapterSpec(
@@ -117,8 +117,8 @@ CHAPTER = ChapterSpec(
             explain=_explain_time,
         ),
         task(
-            "maintenance-rule",
-            LazyText("One alert fires after an hour of maintenance mode"),
+            "failsafe-rule",
+            LazyText("One alert fires after five minutes of failsafe mode"),
             on("backup", _RULE_TEST),
             LazyText("Find the metric at /metrics. patroni.rules.yml shows a file's structure, and how to aggregate."),
             "promtool check rules /etc/prometheus/local.rules.yml",
