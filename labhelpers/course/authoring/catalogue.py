@@ -67,7 +67,7 @@ def notebooks_directory() -> Path:
     """
     directory = clone_root() / "notebooks"
     if not (directory / "src").is_dir():
-        raise NotebooksMissingError(directory / "src")
+        raise NotebooksMissingError
     return directory
 
 

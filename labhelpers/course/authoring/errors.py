@@ -73,12 +73,16 @@ class NothingToResumeError(UsageError):
 class NotebooksMissingError(LabError):
     """The package was installed without its clone, or the notebooks were not generated.
 
-    Attributes:
-        path: The missing file or directory.
+    Args:
+        notebook: The notebook that was not generated; None if there are no sources to generate it from.
     """
 
-    def __init__(self, path: Path) -> None:
-        self.path = path
-        super().__init__(
-            tr("{path} does not exist. The course runs from its clone: cd there, then ./workshop notebooks", path=path)
-        )
+    def __init__(self, notebook: Path | None = None) -> None:
+        if notebook:
+            message = tr("{path} does not exist. Generate the notebooks: ./workshop notebooks", path=notebook)
+        else:
+            message = tr(
+                "The course needs a clone of its repository, because the installed package has no notebooks. Clone "
+                "the repository, and type ./workshop there. Without a clone, you can use: workshop simulate"
+            )
+        super().__init__(message)
