@@ -95,7 +95,7 @@ def test_switchover_as_planned(begin: Begin, lab: Lab) -> None:
     expect(trainee.type(task, AS_POSTGRES + "patronictl list")).to_contain_text("Leader")
     trainee.answer(task, lab.topology.node("pg-1").address)
     trainee.finish(task)
-    expect(trainee.notebook).not_to_contain_text("Output of the solution")  # it would repeat the trainee's own
+    expect(trainee.notebook).not_to_contain_text("The solution, and its output")  # it would repeat the trainee's own
     photograph(trainee.stop("open", "by 1"), "05-prediction")
     trainee.predict("by 1")
     trainee.type(task := trainee.task(2), SWITCH_OVER + "pg-2")

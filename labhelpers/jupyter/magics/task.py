@@ -24,7 +24,7 @@ from labhelpers.jupyter.flow import Action, current_step
 from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_comment
 from labhelpers.jupyter.magics.base import NotebookSession, WorkshopMagics, is_typed
 from labhelpers.jupyter.magics.task_card import TaskView
-from labhelpers.jupyter.widgets.display import MUTED, STATUS, NotebookCanvas, card, escape
+from labhelpers.jupyter.widgets.display import MONO, MUTED, STATUS, NotebookCanvas, card, escape
 from labhelpers.lab import progress
 from labhelpers.lab.nodes.topology import load_topology
 
@@ -154,7 +154,7 @@ class ExerciseMagics(WorkshopMagics):
             if action != "solve":
                 shown.card.finish()
         if must_solve or (is_question and not self._has_just_run(solution)):
-            _show_note(NotebookCanvas(), tr("Output of the solution:"))
+            _show_solution(solution)
             if is_done:  # the text below may refer to this output
                 self._run(solution)
             elif isinstance(check, QuestionCheck):
@@ -247,3 +247,10 @@ def _not_done_error(view: TaskView, *, has_card: bool) -> TaskNotDoneError:
 
 def _show_note(canvas: NotebookCanvas, text: str, report: object = None) -> None:
     canvas.draw(card(f'<span style="{MUTED}">{escape(text)}</span>'), text, report=report)
+
+
+def _show_solution(solution: str) -> None:
+    """Show the commands whose output follows, because their cell is hidden."""
+    title, code = tr("The solution, and its output:"), solution.strip()
+    listing = f'<div style="white-space:pre-wrap;{MONO}">{escape(code)}</div>'
+    NotebookCanvas().draw(card(f'<span style="{MUTED}">{escape(title)}</span>{listing}'), f"{title}\n{code}")

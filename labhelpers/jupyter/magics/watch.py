@@ -25,7 +25,7 @@ from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.shell.host import run_on_host
 from labhelpers.jupyter.magics.shell.magic import host_name
-from labhelpers.jupyter.magics.shell.output import Block, note
+from labhelpers.jupyter.magics.shell.output import Block, command_html, note
 from labhelpers.jupyter.magics.watch_conditions import find_obstacle, observe, parse_conditions
 from labhelpers.jupyter.widgets.display import GOOD, WARN, Canvas, NotebookCanvas, colour_of
 
@@ -85,14 +85,14 @@ def watch(
                 block = _frame(lab, node, command, user)
             failed = block.failed
             block.failure_expected = failed and until is not None and "failed" in until
-            _draw(canvas, block, _progress(time.monotonic() - started_at, limit_seconds, goal))
+            _draw(canvas, command, block, _progress(time.monotonic() - started_at, limit_seconds, goal))
             observation = observe(lab, command_failed=failed) if conditions else None
             unmet = [condition for condition in conditions if observation and not condition.holds(observation)]
             elapsed = time.monotonic() - started_at
             if conditions and not unmet:
                 if only_last_run or not failed:  # the shown output is older than the condition: show what made it true
                     block = _frame(lab, node, command, user)
-                _draw(canvas, block, tr("✓ after {took}: {goal}", goal=goal, took=in_seconds(elapsed)), GOOD)
+                _draw(canvas, command, block, tr("✓ after {took}: {goal}", goal=goal, took=in_seconds(elapsed)), GOOD)
                 return elapsed
             obstacle = observation and find_obstacle(unmet, observation, started_on_clock)
             if not obstacle:
@@ -101,11 +101,11 @@ def watch(
                 if only_last_run:
                     block = _frame(lab, node, command, user)
                 if observation is None:
-                    _draw(canvas, block, tr("watched for {elapsed}", elapsed=in_seconds(elapsed, 0)))
+                    _draw(canvas, command, block, tr("watched for {elapsed}", elapsed=in_seconds(elapsed, 0)))
                     return elapsed
                 missing = ", ".join(condition.description for condition in unmet)
                 message = tr("Gave up after {took} of waiting until {goal}.", took=in_seconds(elapsed, 0), goal=missing)
-                _draw(canvas, block, f"✗ {message}", WARN)
+                _draw(canvas, command, block, f"✗ {message}", WARN)
                 last_state = tr("Last seen: {state}.", state=observation.cluster or observation.reason)
                 raise LabError(f"{message} {obstacle or last_state}")
             frame_seconds = time.monotonic() - frame_started_at
@@ -114,7 +114,7 @@ def watch(
             time.sleep(max(every - frame_seconds, frame_seconds))
     except KeyboardInterrupt:
         block.state = "interrupted"
-        _draw(canvas, block, tr("stopped by you"), WARN)
+        _draw(canvas, command, block, tr("stopped by you"), WARN)
         raise CellInterruptedError([node]) from None
 
 
@@ -139,8 +139,10 @@ def _progress(elapsed: float, limit_seconds: float, goal: str) -> str:
     return tr("watching, {elapsed} of {bound} at most", elapsed=elapsed_text, bound=bound)
 
 
-def _draw(canvas: Canvas, block: Block, text: str, colour: str | None = None) -> None:
-    canvas.draw(block.as_html() + note(text, colour or block.colour), f"{block.as_text(len(block.name))}\n{text}")
+def _draw(canvas: Canvas, command: str, block: Block, text: str, colour: str | None = None) -> None:
+    # The cell is usually hidden, so its command is a part of the output.
+    html = command_html(command) + block.as_html() + note(text, colour or block.colour)
+    canvas.draw(html, f"$ {command}\n{block.as_text(len(block.name))}\n{text}")
 
 
 @magics_class

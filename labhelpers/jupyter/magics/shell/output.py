@@ -264,6 +264,16 @@ def _lines_html(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> s
     return pre("\n".join(render(*line) for line in lines), size)
 
 
+def command_html(command: str) -> str:
+    """Render a command after a prompt, to stand above its output.
+
+    Args:
+        command: The command, as plain text.
+    """
+    prompt = f'<span style="{MUTED}">$</span>'
+    return f'<div style="margin:0 0 3px 0;white-space:pre-wrap;{MONO}">{prompt} {escape(command)}</div>'
+
+
 def note(text: str, colour: str) -> str:
     """Render a muted line between or below the blocks.
 
