@@ -178,6 +178,42 @@ def test_an_interrupt_ends_the_command_and_leaves_kernel_and_node_usable(
     assert notebook.run("%%on e1 e2\necho again").text.count("again") == 2
 
 
+SLOW_DELETE = "delete from interrupted where (select pg_sleep(30)) is not null"
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        f"%%sql leader\n{SLOW_DELETE}",
+        f"%%sql leader --as-postgres --database app\n{SLOW_DELETE}",
+        f"%%on leader --user postgres\npsql app -c '{SLOW_DELETE}'\npsql app -c 'delete from interrupted'",
+        f"%%on leader\nsudo -iu postgres psql app <<< '{SLOW_DELETE};\ndelete from interrupted;'",
+        f"%%on leader\nsu - postgres -c \"psql app -c '{SLOW_DELETE}'; psql app -c 'delete from interrupted'\"",
+        f"%%on leader --user postgres --input y\npsql app -c '{SLOW_DELETE}'",
+    ],
+    ids=["sql", "sql as postgres", "on", "sudo", "su", "with a terminal"],
+)
+def test_interrupt_cancels_the_statement_and_the_rest_of_the_cell(notebook: Notebook, lab: Lab, code: str) -> None:
+    leader = lab.patroni.wait_for_leader()
+
+    def value(sql: str) -> str:
+        return lab.nodes[leader].run("psql -XAt app", input=sql, user="postgres").stdout.strip()
+
+    def is_sleeping() -> bool:
+        return value("select count(*) from pg_stat_activity where wait_event = 'PgSleep'") != "0"
+
+    lab.postgres.query(leader, "drop table if exists interrupted; create table interrupted as select 1")
+    message = notebook.start(code)
+    wait_until(is_sleeping, goal="the statement", timeout=20)
+    notebook.manager.interrupt_kernel()
+    output = notebook.finish(message, timeout=30)
+    assert output.error is not None and output.error[0] == "CellInterruptedError"
+    assert "canceling statement due to user request" in output.text + output.error[1]
+    assert not is_sleeping()
+    assert value("select count(*) from interrupted") == "1"
+    lab.postgres.query(leader, "drop table interrupted")
+
+
 def test_an_interrupt_ends_a_command_of_this_machine(notebook: Notebook) -> None:
     message = notebook.start("%%host\nsleep 274 & sleep 275")
     pgrep = ["pgrep", "-fx", "sleep 275"]
@@ -192,6 +228,7 @@ def test_a_watch_leaves_one_frame_and_the_time(notebook: Notebook) -> None:
     output = notebook.run("%watch pg-1 --until healthy --timeout 30 -- hostname; date +%s%N")
     assert output.error is None
     assert len(output.outputs) == 1
+    assert output.text.startswith("$ hostname; date +%s%N\n")
     assert ": the cluster is healthy" in output.text
 
 

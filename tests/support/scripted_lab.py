@@ -59,7 +59,6 @@ class ScriptedNodes:
     topology: Topology
     replies: Mapping[str, Reply] | Callable[[str, str], Reply]
     asked: list[dict[str, Any]] = field(default_factory=list)
-    interrupt_at: int | None = None
 
     def __getitem__(self, name: str) -> SimpleNamespace:
         return SimpleNamespace(try_run=lambda command, **options: self.try_run([name], command, **options)[0])
@@ -77,8 +76,6 @@ class ScriptedNodes:
         input: str | None = None,
     ) -> list[CommandResult]:
         self.asked.append({"nodes": list(names), "command": command, "user": user, "env": dict(env or {})})
-        if self.interrupt_at is not None and len(self.asked) == self.interrupt_at:
-            raise KeyboardInterrupt
         results = []
         for name in self.topology.expand(self.asked[-1]["nodes"]):
             replies = self.replies

@@ -30,9 +30,11 @@ class KernelSpec:
     def spec(self) -> dict[str, Any]:
         """Return the contents of ``kernel.json``, for the running Python interpreter."""
         # The log level hides a warning about unencrypted TCP: kernels listen on loopback and sign their messages.
-        options = ["--IPKernelApp.log_level=40", "--ext=labhelpers.jupyter.reminder"]
+        options = ["--IPKernelApp.log_level=40", "--IPKernelApp.ignore_cwd=True"]
+        options += ["--ext=labhelpers.jupyter.safeguards", "--ext=labhelpers.jupyter.reminder"]
         return {
-            "argv": [sys.executable, "-m", "ipykernel_launcher", "-f", "{connection_file}", *options],
+            # With -P and ignore_cwd, a file beside the notebook is never imported in place of a module.
+            "argv": [sys.executable, "-P", "-m", "ipykernel_launcher", "-f", "{connection_file}", *options],
             "display_name": self.display_name,
             "language": "python",
             # The second variable silences a warning that the debugger prints at every start.

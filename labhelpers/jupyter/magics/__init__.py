@@ -30,6 +30,7 @@ def load(ipython: Any) -> None:
         ipython: The kernel's interactive shell.
     """
     from labhelpers.common.logs import configure_logging
+    from labhelpers.jupyter import safeguards
     from labhelpers.jupyter.flow import remember_steps
     from labhelpers.jupyter.magics.base import NotebookSession, is_typed
     from labhelpers.jupyter.magics.completion import make_matcher
@@ -39,6 +40,7 @@ def load(ipython: Any) -> None:
     configure_logging()
     if is_typed(ipython):
         progress.begin()
+    safeguards.load_ipython_extension(ipython)  # the kernel may not be one of the course's
     explain_cell_errors(ipython)
     remember_steps(ipython)
     ipython.input_transformers_cleanup.append(_without_loading)

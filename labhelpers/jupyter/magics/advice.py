@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import keyword
 import re
+import shutil
 from collections.abc import Sequence
 
 from labhelpers.common.i18n import tr
@@ -14,7 +16,7 @@ FIRST_LINES = {
     "%%on e1": r"etcdctl|etcdutl",
     "%%on pg-1": (
         r"sudo|su|systemctl|journalctl|curl|apt|dpkg|grep|tail|ps|ss|ip|nft|ping|kill|hostname|uname|getent|echo|sed"
-        r"|jq|df|du|vim?|nano|patroni"
+        r"|jq|df|du|vim?|nano|patroni|rm|rmdir|ls|ll|cat|cd|cp|mv|mkdir|pwd|less|more|man|pip|export|source"
     ),
 }
 """The first line that a cell needs, and a pattern for the commands that need it."""
@@ -36,22 +38,33 @@ def first_line_advice(code: str) -> str | None:
         return None
     if SQL.match(command):
         return tr("This is a Python cell. To run SQL, make %%sql leader its first line, or %%sql and a node's name.")
-    for first_line, pattern in FIRST_LINES.items():
-        if re.match(rf"({pattern})(?!\w)", command):
-            return tr(
-                "This is a Python cell. To run a shell command, add a first line such as: {first_line}",
-                first_line=first_line,
-            )
-    return None
+    first_line = next((line for line, names in FIRST_LINES.items() if re.match(rf"({names})(?!\w)", command)), None)
+    if first_line is None and not _is_other_command(command):
+        return None
+    return tr(
+        "This is a Python cell. To run a shell command, add a first line such as: {first_line}",
+        first_line=first_line or "%%on pg-1",
+    )
 
 
-def output_advice(results: Sequence[CommandResult], *, user: str | None, has_answers: bool) -> str | None:
-    """Explain the output of a script that needs another user or a terminal.
+def _is_other_command(line: str) -> bool:
+    """Return whether a line is a shell's loop or condition, or calls a program of this machine with arguments."""
+    if re.search(r"; *(do|then)\b", line):
+        return True
+    call = re.match(r"([a-z][\w.-]*) +(?:[\w'\"$~]|[-/+.]+\w)", line)
+    return call is not None and not keyword.iskeyword(call[1]) and shutil.which(call[1]) is not None
+
+
+def output_advice(
+    results: Sequence[CommandResult], *, user: str | None, has_answers: bool, timeout: float
+) -> str | None:
+    """Explain the output of a script that needs another user, a terminal or more time.
 
     Args:
         results: The script's result on each node.
         user: The user who ran the script; None for root.
         has_answers: True if the cell supplied answers to prompts.
+        timeout: The seconds that the script was allowed.
 
     Returns:
         A translated sentence, or None if the output shows none of these mistakes.
@@ -72,6 +85,11 @@ def output_advice(results: Sequence[CommandResult], *, user: str | None, has_ans
         return tr(
             "The command asked a question, and a cell cannot answer it: run the command in a terminal, or give the "
             "answers as options and add --force. Its --help lists the options."
+        )
+    if any(result.exited is None and result.seconds >= timeout and "psql" in result.command for result in results):
+        return tr(
+            "The cell reached its time limit. A statement that psql had sent may still run and commit: look for it in "
+            "pg_stat_activity before you run the cell again, with a longer --timeout."
         )
     if has_failed and "Editor exited with return code" in errors:
         return tr(

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import linecache
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from types import TracebackType
 from typing import Any
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.jupyter.flow import current_step
 from labhelpers.jupyter.magics.advice import first_line_advice
 from labhelpers.jupyter.widgets.display import NotebookCanvas
@@ -18,19 +19,18 @@ class CellInterruptedError(LabError):
     """A person stopped a running cell.
 
     Args:
-        nodes: The nodes on which the command was stopped.
+        nodes: The nodes on which the cell was running.
+        outcome: What is known to have happened there, as a translated sentence.
+        results: The command's result on each node; empty if they are not known.
     """
 
-    def __init__(self, nodes: Iterable[str]) -> None:
-        self.nodes = tuple(nodes)
-
-        super().__init__(
-            tr(
-                "Interrupted: the command was stopped on {listed}. The nodes and the notebook still work; try "
-                "again when you like.",
-                listed=", ".join(self.nodes),
-            )
+    def __init__(self, nodes: Iterable[str], outcome: str | None = None, results: Sequence[CommandResult] = ()) -> None:
+        self.nodes, self.results = tuple(nodes), results
+        outcome = outcome or tr(
+            "What the command has already done is not undone, and work that it started in a service or on another "
+            "node may continue: check before you run the cell again."
         )
+        super().__init__(tr("Interrupted on {nodes}. {outcome}", nodes=", ".join(self.nodes), outcome=outcome))
 
 
 class WrongStateError(LabError):
@@ -60,12 +60,13 @@ def _show_cell_error(
             except SyntaxError:
                 ipython.showsyntaxerror()  # it shows the exception that is being handled
             return None
-    elif isinstance(error, NameError) and _is_raised_in_cell(ipython, trace):
-        if current_step(ipython) and not first_line_advice(error.name or ""):
+    elif isinstance(error, NameError) and (line := _failed_line(ipython, trace)) is not None:
+        name = error.name or str(error)
+        advice = first_line_advice(line) or first_line_advice(name)
+        if current_step(ipython) and not advice:
             show_missing_result(error.name)
             return []
-        name = error.name or str(error)
-        message = first_line_advice(name) or tr(
+        message = advice or tr(
             "NameError: this notebook has no {name} yet. A cell above makes it: run that one first, then this one.",
             name=name,
         )
@@ -90,8 +91,9 @@ def show_missing_result(name: str | None) -> None:
     )
 
 
-def _is_raised_in_cell(ipython: Any, trace: TracebackType) -> bool:
-    """Return whether the cell itself raised the error. Otherwise a traceback has to show where it was."""
+def _failed_line(ipython: Any, trace: TracebackType) -> str | None:
+    """Return the cell's line that raised the error; None if other code raised it, which a traceback has to show."""
     while trace.tb_next is not None:
         trace = trace.tb_next
-    return trace.tb_frame.f_globals is ipython.user_ns
+    frame = trace.tb_frame
+    return linecache.getline(frame.f_code.co_filename, trace.tb_lineno) if frame.f_globals is ipython.user_ns else None

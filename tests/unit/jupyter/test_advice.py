@@ -26,6 +26,9 @@ def shell() -> InteractiveShell:
         ("patronictl --help", "%%on pg-1 --user postgres"),
         ("# who leads?\nsudo -iu postgres patronictl list", "%%on pg-1"),
         ("sudo lxc-freeze -n pg-1", "%%host"),
+        ("chown postgres /tmp/none", "%%on pg-1"),
+        ("touch /tmp/none", "%%on pg-1"),
+        ("for node in e1 e2; do echo $node; done", "%%on pg-1"),
         ("SELECT\n  * FROM pg_stat_replication;", "%%sql leader"),
         ("select pg_is_in_recovery()", "%%sql leader"),
     ],
@@ -38,7 +41,7 @@ def test_shell_or_sql_in_a_python_cell_gets_one_sentence_and_fails(
     assert sentence.startswith("This is a Python cell") and first_line in sentence
 
 
-@pytest.mark.parametrize("code", ["print(1 2)", "ip = (", "show(1 2)"])
+@pytest.mark.parametrize("code", ["print(1 2)", "ip = (", "show(1 2)", "import os sys", "sum + (1 2)"])
 def test_a_mistake_in_python_keeps_pythons_message(
     shell: InteractiveShell, code: str, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -5,11 +5,10 @@ from __future__ import annotations
 import pytest
 
 from labhelpers.common.errors import CommandFailedError, CommandSucceededError, UsageError
-from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.shell.magic import conceal, run_on_nodes, secrets_of
 from labhelpers.jupyter.magics.shell.output import FEWEST_LINES, FOLD_ABOVE, FOLDED_LINES, KEPT_LINES, Block, lines_each
 from labhelpers.jupyter.widgets.display import strip_terminal
-from tests.support.scripted_lab import RecordingCanvas, ScriptedNodes, lab
+from tests.support.scripted_lab import RecordingCanvas, lab
 
 
 def test_blocks_are_in_node_order_whoever_answers_first() -> None:
@@ -92,18 +91,6 @@ def test_a_malformed_secret_is_reported(word: str) -> None:
 
 def test_output_is_unchanged_without_secrets_to_mask() -> None:
     assert conceal("a b", [""]) == "a b"
-
-
-def test_an_interrupt_ends_the_command_and_says_where() -> None:
-    fake_lab = lab({})
-    nodes: ScriptedNodes = fake_lab.nodes
-    nodes.interrupt_at = 1
-    canvas = RecordingCanvas()
-    with pytest.raises(CellInterruptedError) as error:
-        run_on_nodes(fake_lab, ["e1", "e2"], "sleep 100", canvas)
-    assert error.value.nodes == ("e1", "e2")
-    assert "interrupted" in canvas.plain
-    assert "kill -TERM" in nodes.asked[1]["command"]
 
 
 def test_a_long_output_is_folded_to_its_last_lines() -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import uuid
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
@@ -18,6 +17,7 @@ from labhelpers.jupyter.magics.advice import output_advice
 from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
+from labhelpers.jupyter.magics.interruption import run_interruptibly
 from labhelpers.jupyter.magics.shell.host import run_on_host
 from labhelpers.jupyter.magics.shell.output import Block, BlocksView
 from labhelpers.jupyter.magics.shell.prompts import typed
@@ -91,8 +91,6 @@ def run_on_nodes(
     """
     secret_values = list((secrets or {}).values())
     blocks = [Block(name, colour_of(name, lab.topology), failure_expected=failure_expected) for name in names]
-    mark = f"workshop-{uuid.uuid4().hex[:12]}"
-    script = f"export WORKSHOP_RUN={mark}; {script}\n# {mark}"
     command = typed(script, answers) if answers is not None else script
     with BlocksView(canvas, blocks, quiet=quiet) as view:
 
@@ -100,42 +98,21 @@ def run_on_nodes(
             view.add(node, conceal(line, secret_values), stream)
 
         try:
-            results = lab.nodes.try_run(
-                names, command, user=user, login=True, timeout=timeout, env=dict(secrets or {}), on_line=on_line
+            results = run_interruptibly(
+                lab, names, command, user=user, login=True, timeout=timeout, env=dict(secrets or {}), on_line=on_line
             )
-        except KeyboardInterrupt:
-            running_nodes = view.interrupt()
-            lab.nodes.try_run(running_nodes, end_marked(mark), timeout=5)
-            raise CellInterruptedError(running_nodes) from None
+        except CellInterruptedError:
+            view.interrupt()
+            raise
         for result in results:
             view.finish(result.node, result.exited, result.error, result.seconds)
-    advice = None if failure_expected else output_advice(results, user=user, has_answers=answers is not None)
+    has_answers = answers is not None
+    advice = None if failure_expected else output_advice(results, user=user, has_answers=has_answers, timeout=timeout)
     if advice and any(result.failed for result in results):
         raise UsageError(advice)
     if advice:  # patronictl exits with 0 when it has no configuration
         NotebookCanvas().draw(card(escape(advice), WARN), advice)
     _raise_on_unexpected_result(results, failure_expected)
-
-
-def end_marked(mark: str) -> str:
-    """Return a script that terminates all processes of one run of ``%%on``.
-
-    When the connection closes, the node ends the script's own processes. Those that changed their user or got their own
-    terminal may run on until the timeout.
-
-    Args:
-        mark: The run's marker. The shell has it in its last line, its children have it in their environment.
-
-    Returns:
-        The shell script.
-    """
-    pattern = f"{mark[:-1]}[{mark[-1]}]"  # so that this script does not find itself
-    return (
-        f"pkill -TERM -f '{pattern}'\n"
-        "for process in /proc/[0-9]*; do\n"
-        f"  grep -qsz 'WORKSHOP_RUN={pattern}' $process/environ && kill -TERM ${{process#/proc/}}\n"
-        "done 2>/dev/null; true"
-    )
 
 
 def _raise_on_unexpected_result(results: Sequence[CommandResult], failure_expected: bool) -> None:

@@ -54,4 +54,4 @@ def typed(script: str, answers: Sequence[str]) -> str:
     Returns:
         A shell script that runs the driver.
     """
-    return f"exec python3 -c {shlex.quote(DRIVER)} {shlex.quote(json.dumps([script, list(answers)]))}"
+    return f"exec python3 -I -c {shlex.quote(DRIVER)} {shlex.quote(json.dumps([script, list(answers)]))}"

@@ -9,10 +9,12 @@ from __future__ import annotations
 import re
 import secrets
 import shlex
-from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from decimal import Decimal
 from typing import Any
 
@@ -22,7 +24,8 @@ from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.jupyter.magics.errors import CellInterruptedError
-from labhelpers.lab.clients.postgres import answer_within
+from labhelpers.jupyter.magics.interruption import CANCEL_SECONDS, run_interruptibly
+from labhelpers.lab.clients.postgres import GRACE_SECONDS, answer_within
 
 STATEMENT_TIMEOUT_SECONDS = 60.0
 """The time limit for a cell's statements. Connecting has the client's own, shorter limit."""
@@ -123,6 +126,8 @@ def ask_all_over_tcp(
     Raises:
         CellInterruptedError: A person stopped the cell.
     """
+    connections: dict[str, psycopg.Connection[Any]] = {}
+    interrupted = threading.Event()
 
     def execute(node: str) -> NodeRows:
         notices: list[str] = []
@@ -131,18 +136,44 @@ def ask_all_over_tcp(
                 lab.postgres.connect(node, user=user, dbname=database) as connection,
                 answer_within(connection, node, timeout),
             ):
+                connections[node] = connection
+                if interrupted.is_set():
+                    return NodeRows(node, reason=tr("the statement was not sent"))
                 connection.add_notice_handler(lambda notice: notices.append(f"{notice.severity}: {_message(notice)}"))
                 return NodeRows(node, _last_result(connection.execute(sql)), notices=notices)
         except (psycopg.Error, LabError) as error:
             return NodeRows(node, reason=_reason(error), notices=notices)
 
     pool = ThreadPoolExecutor(len(nodes))
+    runs = {node: pool.submit(execute, node) for node in nodes}
+    pool.shutdown(wait=False)
     try:
-        return list(pool.map(execute, nodes))
+        return [run.result() for run in runs.values()]
     except KeyboardInterrupt:
-        raise CellInterruptedError(nodes) from None
-    finally:
-        pool.shutdown(wait=False)
+        interrupted.set()
+        _cancel(runs, connections)
+        raise _interruption(nodes, [run.result() for run in runs.values() if run.done()]) from None
+
+
+def _cancel(runs: Mapping[str, Future[NodeRows]], connections: Mapping[str, psycopg.Connection[Any]]) -> None:
+    """Send cancel requests until the statements end. A server ignores a request that arrives before the statement."""
+    deadline = time.monotonic() + CANCEL_SECONDS
+    while True:
+        for node, run in runs.items():
+            if node in connections and not run.done():
+                with suppress(psycopg.Error):  # the outcome on that node is then reported as unknown
+                    connections[node].cancel_safe(timeout=CANCEL_SECONDS)
+        if not wait(runs.values(), timeout=0.2).not_done or time.monotonic() > deadline:
+            return
+
+
+def _interruption(nodes: Sequence[str], results: Sequence[NodeRows]) -> CellInterruptedError:
+    """Return the error for a stopped cell, with each server's answer."""
+    answers = dict.fromkeys(nodes, tr("the outcome is unknown: the statement may still run, or have been committed"))
+    for result in results:
+        answers[result.node] = " ".join([result.reason or tr("the statement was completed"), *result.notices[-1:]])
+    details = "; ".join(answer if len(nodes) == 1 else f"{node}: {answer}" for node, answer in answers.items())
+    return CellInterruptedError(nodes, tr("Result of the cancel request: {details}", details=details))
 
 
 def _last_result(cursor: psycopg.Cursor[Any]) -> list[Column]:
@@ -200,14 +231,23 @@ def ask_through_psql(
 
     Returns:
         One result for each node. A failure is recorded in it, not raised.
+
+    Raises:
+        CellInterruptedError: A person stopped the cell.
     """
     markers = Markers.random()
     argv = ["psql", "-X", "--no-align", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose", "-d", database, "-c", sql]
     argv += [f"--pset={name}={marker}" for name, marker in asdict(markers).items()]
     script = f"LC_ALL=C PGCLIENTENCODING=UTF8 {shlex.join(argv)}"  # libpq would translate the labels of the fields
-    return [
-        _read_psql(result, markers) for result in lab.nodes.try_run(nodes, script, user="postgres", timeout=timeout)
-    ]
+    # The server enforces the limit: it would continue a statement whose client was terminated.
+    script = f"PGOPTIONS='-c statement_timeout={int(timeout * 1000)}' {script}"
+    try:
+        results = run_interruptibly(lab, nodes, script, user="postgres", timeout=timeout + GRACE_SECONDS)
+    except CellInterruptedError as error:
+        # psql's exit status is lost with its shell, so only an error from the server proves an outcome.
+        failures = [replace(result, exited=1) for result in error.results if "\nERROR:  " in f"\n{result.stderr}"]
+        raise _interruption(nodes, [_read_psql(result, markers) for result in failures]) from None
+    return [_read_psql(result, markers) for result in results]
 
 
 def _read_psql(result: CommandResult, markers: Markers) -> NodeRows:

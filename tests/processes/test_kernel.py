@@ -1,0 +1,92 @@
+"""A mistake in a cell has no effect on this machine. The kernel is the course's own, and there is no lab."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from jupyter_client.blocking.client import BlockingKernelClient
+from jupyter_client.manager import KernelManager
+
+from labhelpers.course.execution.kernels import ensure_kernels, with_private_sockets
+
+SHADOWED_MODULES = ("yaml", "ipykernel_launcher", "json", "pty", "numexpr")
+"""Modules of the course, of the kernel, of the prompts' driver, and one that pandas imports if it exists."""
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("notebooks")
+    for name in SHADOWED_MODULES:
+        (folder / f"{name}.py").write_text(f"open('{folder}/{name}.imported', 'w')")
+    (folder / "victim").mkdir()
+    return folder
+
+
+@pytest.fixture(scope="module")
+def kernel(folder: Path) -> Iterator[BlockingKernelClient]:
+    ensure_kernels()
+    manager = with_private_sockets(KernelManager)(kernel_name="workshop-en")
+    manager.start_kernel(cwd=str(folder))
+    client = manager.client()
+    client.start_channels()
+    try:
+        client.wait_for_ready(timeout=300)
+        assert error_of(client, "rm -rf victim") and (folder / "victim").exists(), "before the chapter's first cell"
+        assert error_of(client, "%load_ext labhelpers") is None
+        yield client
+    finally:
+        client.stop_channels()
+        manager.shutdown_kernel(now=True)
+
+
+def error_of(kernel: BlockingKernelClient, code: str) -> str | None:
+    """Run a cell, and return the error that the notebook shows."""
+    messages: list[dict[str, Any]] = []
+    kernel.execute_interactive(code, timeout=300, output_hook=messages.append)
+    errors = [message["content"]["traceback"] for message in messages if message["msg_type"] == "error"]
+    return "\n".join(errors[0]) if errors else None
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "rm -rf victim",
+        "rm -rf ./victim/*",
+        "rmdir victim",
+        "mv victim other",
+        "cp -r victim other",
+        "mkdir other",
+        "cd victim",
+        "cat /etc/hostname",
+        "ls",
+        "pip install --dry-run nothing",
+        "env PGHOST=pg-1 psql",
+        "# tidy up\nrm -rf victim",
+    ],
+)
+def test_shell_command_in_a_python_cell_runs_nowhere(kernel: BlockingKernelClient, folder: Path, command: str) -> None:
+    assert (error_of(kernel, command) or "").startswith("This is a Python cell")
+    assert error_of(kernel, f"import os; assert os.getcwd() == {str(folder)!r}") is None
+    assert (folder / "victim").exists() and not (folder / "other").exists()
+
+
+@pytest.mark.parametrize("prefix", ["!", "%%host\n"])
+def test_explicit_command_runs_on_this_machine(kernel: BlockingKernelClient, tmp_path: Path, prefix: str) -> None:
+    assert error_of(kernel, f"{prefix}touch {tmp_path}/made") is None
+    assert (tmp_path / "made").exists()
+
+
+def test_file_beside_the_notebook_is_not_imported(kernel: BlockingKernelClient, folder: Path) -> None:
+    assert error_of(kernel, "import pandas, yaml; yaml.safe_load") is None
+    assert error_of(kernel, "%%host --input y\necho -n '? '; read answer") is None
+    assert list(folder.glob("*.imported")) == []
+
+
+@pytest.mark.parametrize("above", ["# my note", "open('other', 'w')", "# one\n\n# two"])
+def test_cell_magic_below_the_first_line_is_explained(kernel: BlockingKernelClient, folder: Path, above: str) -> None:
+    error = error_of(kernel, f"{above}\n%%on pg-1\nsudo -iu postgres psql -c 'select 1'") or ""
+    assert "%%on must be the first line" in error
+    assert len(error.splitlines()) == 1 and not (folder / "other").exists()
