@@ -46,12 +46,13 @@ class LabChange:
         return tr("The recording ended when the lab was put into another state (goto).")
 
 
-def take_lock(directory: Path, lab: str) -> IO[bytes]:
+def take_lock(directory: Path, lab: str, name: str = "recording") -> IO[bytes]:
     """Take the lock for recording a lab.
 
     Args:
         directory: The directory of the lab's recordings.
         lab: The lab's name, for the error message.
+        name: The recording's name, which ``other_recording`` gives to other processes.
 
     Returns:
         The lock file. The lock is held until this file is closed or the process exits.
@@ -59,7 +60,7 @@ def take_lock(directory: Path, lab: str) -> IO[bytes]:
     Raises:
         BusyError: Another recording holds the lock.
     """
-    lock = take(directory / LOCK, "recording")
+    lock = take(directory / LOCK, name)
     if lock is None:
         raise BusyError(
             tr(
@@ -71,14 +72,14 @@ def take_lock(directory: Path, lab: str) -> IO[bytes]:
     return lock
 
 
-def is_recorded_elsewhere(directory: Path) -> bool:
-    """Return whether another process is recording a lab.
+def other_recording(directory: Path) -> str | None:
+    """Return the name of the recording that another process is making of a lab, or None if there is none.
 
     Args:
         directory: The directory of the lab's recordings.
     """
     holder = holder_of(directory / LOCK)
-    return holder is not None and holder.process.pid != os.getpid()
+    return holder.doing if holder is not None and holder.process.pid != os.getpid() else None
 
 
 def end_recording(directory: Path, command: Command) -> None:

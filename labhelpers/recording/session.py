@@ -89,7 +89,7 @@ class Session:
         directory.mkdir(parents=True, exist_ok=True)
         self.path = directory / f"{self.name}-{time.strftime('%Y%m%d-%H%M%S')}.jsonl"
         with contextlib.ExitStack() as on_failure:
-            self._lock = take_lock(directory, lab.name)
+            self._lock = take_lock(directory, lab.name, self.name)
             on_failure.callback(self._lock.close)
             self._lab_changes = LabChangeWatch(lab.paths.recordings)
             on_failure.callback(leave_client_network, lab)

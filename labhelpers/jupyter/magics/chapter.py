@@ -41,7 +41,7 @@ from labhelpers.jupyter.widgets.display import GOOD, MUTED, WARN, NotebookCanvas
 from labhelpers.lab import progress
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lifecycle.snapshots.results import unfinished_text
-from labhelpers.recording.lock import is_recorded_elsewhere
+from labhelpers.recording.lock import other_recording
 
 SETTLE_SECONDS = 20.0
 """Seconds that a cluster which was just started gets to become healthy before ``%chapter`` reports it."""
@@ -80,14 +80,14 @@ def start_state(lab: Any, chapter: str) -> list[CheckResult]:
 
 
 def wrong_state(
-    chapter: str, results: Sequence[CheckResult], *, has_experiment: bool = False
+    chapter: str, results: Sequence[CheckResult], *, experiment: str | None = None
 ) -> WrongStateError | None:
     """Return the error that says what a chapter's start state lacks, and how to get there.
 
     Args:
         chapter: The chapter's number.
         results: The results of ``start_state``.
-        has_experiment: True if another process is recording the lab.
+        experiment: The name of the recording that another process is making of the lab, such as ``07-freeze``.
 
     Returns:
         The error for the first finding, or None if there is no finding.
@@ -104,10 +104,11 @@ def wrong_state(
             chapter=chapter,
             goto=goto,
         )
-    elif has_experiment and results[-1].check.name in ("start.nodes", "start.healthy"):
+    elif experiment and results[-1].check.name in ("start.nodes", "start.healthy"):
         message = tr(
-            "Another chapter is running an experiment on this lab. Finish that chapter first, or prepare the lab "
-            "({goto} in a terminal), which ends the experiment.",
+            "The experiment {name!r} is running on this lab, in another notebook or terminal. Finish it first, or "
+            "prepare the lab ({goto} in a terminal), which ends the experiment.",
+            name=experiment,
             goto=goto,
         )
     elif first.key in PERSISTENT_FINDINGS:
@@ -139,15 +140,19 @@ def wrong_state(
     return WrongStateError(message)
 
 
-def start_warning(results: Sequence[CheckResult], *, has_experiment: bool) -> str | None:
+def start_warning(results: Sequence[CheckResult], *, experiment: str | None) -> str | None:
     """Return what may get in the way of a chapter that goes on nevertheless, or None.
 
     Args:
         results: The results of the start checks. In a resumed chapter, the trainee's own work may make one fail.
-        has_experiment: True if another process is recording the lab.
+        experiment: The name of the recording that another process is making of the lab, such as ``07-freeze``.
     """
-    if has_experiment:
-        return tr("Another chapter is running an experiment on this lab. Finish it before you begin one here.")
+    if experiment:
+        return tr(
+            "The experiment {name!r} is running on this lab, in another notebook or terminal. Finish it before you "
+            "begin one here.",
+            name=experiment,
+        )
     first = next((finding for result in results for finding in result.findings), None)
     if first is None or first.key == ALREADY_DONE:
         return None
@@ -229,9 +234,9 @@ class CourseMagics(WorkshopMagics):
         step = current_step(self.shell)
         is_resumed = step is not None and step.is_resumed  # the trainee's own work has changed the lab since
         results = start_results(lab, number) if is_resumed else start_state(lab, number)
-        has_experiment = is_recorded_elsewhere(lab.paths.recordings)
-        error = None if is_resumed else wrong_state(number, results, has_experiment=has_experiment)
-        warning = None if error else start_warning(results, has_experiment=has_experiment and has_cluster)
+        experiment = other_recording(lab.paths.recordings)
+        error = None if is_resumed else wrong_state(number, results, experiment=experiment)
+        warning = None if error else start_warning(results, experiment=experiment if has_cluster else None)
         node_states = list(lab.containers.states().values())
         running, total = node_states.count("running"), len(node_states)
         nodes = tr("lab {lab}, {running} of {total} nodes running", lab=lab.topology.lab, running=running, total=total)

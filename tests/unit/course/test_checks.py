@@ -160,15 +160,15 @@ def test_stopped_node_is_reported_first() -> None:
 
 def test_node_stopped_by_another_chapters_experiment_gets_no_start_command() -> None:
     results = start_results(lab(containers=ScriptedContainers({"pg-2": "stopped"})), "25")
-    message = str(wrong_state("25", results, has_experiment=True))
-    assert "Another chapter is running an experiment" in message and "lxc-start" not in message
+    message = str(wrong_state("25", results, experiment="07-freeze"))
+    assert "The experiment '07-freeze' is running" in message and "lxc-start" not in message
 
 
 def test_resumed_chapter_warns_of_missing_prerequisites_but_not_of_its_own_changes() -> None:
     lacking = start_results(lab(containers=ScriptedContainers({"pg-2": "stopped"})), "07")
-    assert "start the chapter again" in str(start_warning(lacking, has_experiment=False))
+    assert "start the chapter again" in str(start_warning(lacking, experiment=None))
     begun = start_results(lab(answering(etcd="/usr/bin/etcd")), "03")
-    assert not begun[-1].passed and start_warning(begun, has_experiment=False) is None
+    assert not begun[-1].passed and start_warning(begun, experiment=None) is None
 
 
 def test_paused_cluster_is_reported_with_the_resume_command() -> None:
@@ -181,7 +181,7 @@ def test_wrong_state_names_the_prerequisite_and_the_diagnosis_only_in_a_batch(mo
     finding = Finding("diverged", "pg-1", "timeline 2 at 0/5000001", "", "")
     results = [CheckResult(find_check("start.healthy"), (finding,))]
     monkeypatch.setenv("WORKSHOP_BATCH", "0")
-    for message in (str(wrong_state("06", results)), str(start_warning(results, has_experiment=False))):
+    for message in (str(wrong_state("06", results)), str(start_warning(results, experiment=None))):
         assert "a leader and two streaming replicas" in message and "0/5000001" not in message
     monkeypatch.setenv("WORKSHOP_BATCH", "1")
     assert "pg-1: timeline 2 at 0/5000001" in str(wrong_state("06", results))

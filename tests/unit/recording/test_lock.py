@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 import threading
 from pathlib import Path
 
 import pytest
 
-from labhelpers.recording.lock import LabChange, LabChangeWatch, end_recording, take_lock
+from labhelpers.recording.lock import LabChange, LabChangeWatch, end_recording, other_recording, take_lock
 
 
 def test_lab_change_waits_for_the_recording_to_end(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -22,6 +24,13 @@ def test_lab_change_waits_for_the_recording_to_end(tmp_path: Path, capsys: pytes
     mover.join(30)
     assert watch.change() == LabChange("goto", done=True)
     assert capsys.readouterr().err.count("in progress") == 1
+
+
+def test_only_other_processes_get_the_name_of_a_running_recording(tmp_path: Path) -> None:
+    code = "import sys, pathlib, labhelpers.recording.lock as r; print(r.other_recording(pathlib.Path(sys.argv[1])))"
+    with take_lock(tmp_path, "scripted", "07-freeze"):
+        assert other_recording(tmp_path) is None
+        assert subprocess.check_output([sys.executable, "-c", code, tmp_path], text=True, timeout=120) == "07-freeze\n"
 
 
 def test_finished_recording_detects_a_later_lab_change(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
