@@ -50,7 +50,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     from labhelpers.course.authoring.catalogue import chapter_numbers
     from labhelpers.course.authoring.errors import UnknownChapterError
     from labhelpers.course.challenges.state import require_no_challenge
-    from labhelpers.course.changes import describe_changes, note_passed_chapter
+    from labhelpers.course.changes import describe_changes
     from labhelpers.course.checks import chapters, nothing_to_check
     from labhelpers.lab import progress
     from labhelpers.lab.lab import open_lab
@@ -84,9 +84,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
                 _print(number, results, level, only_failed=not selected, lab=lab)
             if not all_passed:
                 break
-        if all_passed:
-            note_passed_chapter(opened_lab)
-        elif not as_json:
+        if not all_passed and not as_json:
             for line in describe_changes(opened_lab, run_checks=False):
                 click.echo(line)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import tr
@@ -10,16 +11,16 @@ from labhelpers.common.output_buffer import shortened
 from labhelpers.course.challenges.state import reminder
 from labhelpers.course.checks import run_check
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
-from labhelpers.lab.configuration.baseline import LONGEST_CHANGE, changes_since, read_baseline, record_baseline
+from labhelpers.lab.configuration.baseline import LONGEST_CHANGE, changes_since, read_baseline
+from labhelpers.lab.configuration.files import TIMEOUT_SECONDS
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.network import may_send
-from labhelpers.lifecycle.status import lab_status
 
 SHOWN_LINES = 6
 
 
 def describe_changes(lab: Lab, *, run_checks: bool = True) -> list[str]:
-    """Describe how the configuration differs from the last one that is known to have worked.
+    """Describe how the configuration differs from the last one with which the nodes have started.
 
     Args:
         run_checks: Whether to run the configuration checks of chapters 03 and 04 if the lab has no baseline.
@@ -39,7 +40,9 @@ def describe_changes(lab: Lab, *, run_checks: bool = True) -> list[str]:
 
 
 def _check_configuration(lab: Lab) -> list[str]:
-    findings = (finding for name in ("03.config", "04.config") for finding in run_check(lab, name).findings)
+    checks = (("03.config", lab.topology.etcd, "etcd"), ("04.config", lab.topology.postgres, "patroni"))
+    names = [name for name, nodes, program in checks if _is_installed(lab, nodes, program)]
+    findings = (finding for name in names for finding in run_check(lab, name).findings)
     lines = [
         shortened(printable(f"{finding.summary} ({tr('expected:')} {finding.expected})"), LONGEST_CHANGE)
         for finding in findings
@@ -48,18 +51,10 @@ def _check_configuration(lab: Lab) -> list[str]:
     return _section(tr("The configuration differs from that of chapters 03 and 04:"), lines)
 
 
+def _is_installed(lab: Lab, nodes: Sequence[str], program: str) -> bool:
+    return any(result.ok for result in lab.nodes.try_run(nodes, f"command -v {program}", timeout=TIMEOUT_SECONDS))
+
+
 def _section(heading: str, lines: list[str]) -> list[str]:
     more = [tr("    … and {more} more", more=len(lines) - SHOWN_LINES)] if len(lines) > SHOWN_LINES else []
     return [heading, *(f"  {line}" for line in lines[:SHOWN_LINES]), *more] if lines else []
-
-
-def note_passed_chapter(lab: Lab) -> None:
-    """Record the baseline after a chapter's checks have passed, unless ``status`` finds a problem that they miss."""
-    if any(lab.containers.state(node) != "running" for node in lab.topology.names) or reminder(lab):
-        return
-    baseline = read_baseline(lab)
-    if baseline and not changes_since(lab, baseline)[0]:
-        return
-    status = lab_status(lab.topology)
-    if status.cluster and not status.problems:
-        record_baseline(lab)

@@ -9,12 +9,13 @@ import pytest
 
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.changes import describe_changes, note_passed_chapter
+from labhelpers.course.changes import describe_changes
 from labhelpers.lab import exam
 from labhelpers.lab.configuration.baseline import record_baseline
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
 from tests.support.cluster_lab import cluster_lab, replica_of
+from tests.support.this_machine import workshop
 
 pytestmark = pytest.mark.live
 
@@ -73,19 +74,21 @@ def test_changes_come_from_chapter_checks_until_a_baseline_exists(lab: Lab) -> N
     lab.paths.baseline.unlink()
     with changed(lab, "pg-3", "echo 'name: x' >>$file", "sed -i '$d' $file"):
         assert "  pg-3: name: x (expected: name: pg-3)" in describe_changes(lab)
-    note_passed_chapter(lab)
-    assert lab.paths.baseline.exists()
 
 
-def test_firewall_between_members_is_a_warning_and_no_good_state(lab: Lab) -> None:
+def test_passed_check_keeps_a_latent_fault_in_the_list_of_changes(lab: Lab) -> None:
+    with changed(lab, "pg-3", "chown root $file", "chown postgres $file"):
+        assert workshop("check", "03", "--lab", lab.name).returncode == 0
+        _, line = describe_changes(lab)
+    assert "owner and mode" in line and "→ root:" in line
+
+
+def test_firewall_between_members_is_a_warning(lab: Lab) -> None:
     rule = f"ip saddr {lab.topology.node('pg-1').address} tcp dport 8008 reject"
     block = f"nft 'table ip test {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}'"
-    lab.paths.baseline.unlink()
     with changed(lab, "pg-3", block, "nft delete table ip test"):
         [problem] = lab_status(lab.topology).problems
-        note_passed_chapter(lab)
     assert problem.node == "pg-3" and problem.is_warning and "reached from pg-1," in problem.text
-    assert not lab.paths.baseline.exists()
 
 
 def test_heal_does_not_repair_the_unit_of_a_manually_started_patroni(lab: Lab) -> None:

@@ -25,7 +25,7 @@ from labhelpers.course.authoring.catalogue import chapter_numbers
 from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.challenges.state import current as current_challenge
 from labhelpers.course.challenges.state import require_no_challenge
-from labhelpers.course.changes import describe_changes, note_passed_chapter
+from labhelpers.course.changes import describe_changes
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.chapters.start_states import ALREADY_DONE, no_patroni
 from labhelpers.course.checks import Check, CheckFailedError, CheckResult, checks_of, find_check, start_results
@@ -300,8 +300,6 @@ class CourseMagics(WorkshopMagics):
             error = CheckFailedError(results)
             error.brief = tr("Correct this, then try again.") if is_step else None
             raise error
-        if "." not in (name or ""):
-            note_passed_chapter(lab)
 
     @with_arguments
     @argument(

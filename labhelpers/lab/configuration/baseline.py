@@ -44,9 +44,12 @@ class Baseline:
 
 
 def record_baseline(lab: Lab) -> None:
-    """Make the present configuration the baseline. The previous one stays if anything can't be read or written."""
+    """Make the present configuration the baseline. The previous one stays if anything can't be read or written.
+
+    Call this only after all nodes have started with it: a running service does not show a mistake in its files.
+    """
     salt, nodes = secrets.token_hex(16), lab.topology.names
-    with suppress_and_log(LabError, OSError):  # a goto or a check has succeeded nevertheless
+    with suppress_and_log(LabError, OSError):  # the goto has succeeded nevertheless
         files, errors = read_files(lab, nodes, salt)
         if errors:
             raise LabError(str(errors))

@@ -18,11 +18,14 @@ MASK = "***"
 LONGEST_LINE = 300
 MOST_LINES = 500
 
-_SECRET = re.compile(
-    r"""((?:pas+w[a-z]*d|passphrase|secret|(?<!cluster_)token|-pass|-key|\bauth)["']?[\s:=]+|(?:--user|\s-u)[ =])\S.*"""
-    r"|(://[^/:\s]*:)\S+(?=@)",
-    re.IGNORECASE,
+_SECRET_NAME = (
+    r"(?:pas+w[a-z]*d(?!_encryption)|passphrase|secret|credential|(?<!cluster_)token)[\w-]*"
+    r"|[_-](?:pass|pwd|key)|\bauth"
 )
+_SECRET = re.compile(
+    rf"""((?:{_SECRET_NAME})["']?[\s:=]+|(?:--user|\s-u)[ =])\S.*|(://[^/:\s]*:)\S+(?=@)""", re.IGNORECASE
+)
+_SECRET_SECTION = re.compile(rf"(?:{_SECRET_NAME})$", re.IGNORECASE)
 _PUBLIC_IN_AUTHENTICATION = re.compile(r"\s*(username|ssl(mode|cert|key|rootcert)|\w+:$)")
 _SETTING = re.compile(r"(\s*([\w.-]+)(?:\s*=\s*|:\s+))(.+)")
 _FIRST_WORD = re.compile(r"\s*[\w.-]+[\s:=]+|\s*")
@@ -70,7 +73,7 @@ def split_lines(content: str, salt: str) -> tuple[Line, ...]:
 
 
 def _masked(text: str, section: str) -> str:
-    if section.endswith("password"):  # the value is on its own line
+    if _SECRET_SECTION.search(section):  # the value is on its own line
         return MASK
     if "authentication" in section and not _PUBLIC_IN_AUTHENTICATION.match(text):
         return _without_value(text)

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
+import stat
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from labhelpers.lab.configuration.baseline import Baseline, changes_since
+from labhelpers.lab.configuration.baseline import Baseline, changes_since, read_baseline, record_baseline
 from labhelpers.lab.configuration.files import read_dynamic_configuration, read_files
 from labhelpers.lab.configuration.lines import differences, split_lines
 from tests.support import scripted_lab
@@ -30,6 +31,8 @@ def compared(before: str, after: str) -> list[str]:
         ("ETCD_NAME=e1", "ETCD_NAME=e2", ["ETCD_NAME e1 → e2"]),
         ("ssl = on\t\t# why", "ssl = off\t# why not", ["ssl on → off"]),
         ("local all all peer", "host  all all all reject\nlocal all all peer", ["added `host all all all reject`"]),
+        ("password_encryption = md5", "password_encryption = on", ["password_encryption md5 → on"]),
+        ("ssl_key_file = a", "ssl_key_file = b", ["ssl_key_file a → b"]),
         ("a = 1", "# note\n\na = 1 ", []),
     ],
 )
@@ -46,6 +49,11 @@ def test_changed_line_is_shown_in_any_format(before: str, after: str, changes: l
         "repo1-cipher-pass={}",
         "Environment=PATRONI_SUPERUSER_PASSWORD={}",
         "primary_conninfo = 'host=a password={}'",
+        "Environment=AWS_SECRET_ACCESS_KEY={}",
+        "ssl_passphrase_command = 'echo {}'",
+        "ssl_passphrase_command: >\n  echo {}",
+        "API_KEY={}",
+        "SetCredential=superuser:{}",
         "url: https://me:{}@e1",
     ],
 )
@@ -88,3 +96,22 @@ def test_node_that_cannot_be_read_has_not_lost_its_files() -> None:
     baseline = baseline_of(lab)
     lab.nodes.replies["pg-1"] = (127, "", "python3: command not found")
     assert changes_since(lab, baseline) == ([], ["Not compared: pg-1 (python3: command not found)"])
+
+
+@pytest.mark.usefixtures("state")
+def test_baseline_is_readable_only_by_its_owner() -> None:
+    lab = lab_with("a = 1")
+    lab.paths.root.mkdir(parents=True)
+    record_baseline(lab)
+    assert stat.S_IMODE(lab.paths.baseline.stat().st_mode) == 0o600
+
+
+@pytest.mark.usefixtures("state")
+def test_previous_baseline_stays_if_a_node_cannot_be_read() -> None:
+    lab = lab_with("a = 1")
+    lab.paths.root.mkdir(parents=True)
+    record_baseline(lab)
+    previous = read_baseline(lab)
+    lab.nodes.replies["pg-1"] = (None, "", "")
+    record_baseline(lab)
+    assert previous and read_baseline(lab) == previous
