@@ -38,6 +38,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
+from labhelpers.lifecycle.snapshots.records import Snapshot
 from labhelpers.lifecycle.snapshots.results import RestoreResult, naming_kept_snapshot, notify
 from labhelpers.recording.impact import Cost, cost_of
 from labhelpers.recording.session import Session
@@ -119,11 +120,7 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
         raise LabNotFoundError(lab.name)
     if reason := load_chapter(challenge.chapter).why_unavailable(lab.topology.edition):
         raise LabError(reason)
-    failure = _obstacle(lab, challenge, progress)
-    snapshot = operations.keep_to_return(lab, progress=progress)
-    if failure:
-        with naming_kept_snapshot(lab.paths, snapshot):
-            _prepare(lab, challenge, failure, progress)
+    snapshot = _keep_and_prepare(lab, challenge, progress)
     seed = secrets.randbelow(10_000) if seed is None else seed
     leader = lab.patroni.known_leader()
     record = ChallengeRecord(
@@ -149,18 +146,41 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
     return record
 
 
-def _prepare(lab: Lab, challenge: Challenge, failed_check: CheckResult, progress: ProgressCallback) -> None:
-    """Make the challenge's checks pass: by a switchover, else in a start state, else by executing the chapter."""
+def _keep_and_prepare(lab: Lab, challenge: Challenge, progress: ProgressCallback) -> Snapshot:
+    """Make the challenge's checks pass, and return the snapshot of the lab as it was before."""
+    failure = _obstacle(lab, challenge, progress)
+    if failure is None:
+        return operations.keep_to_return(lab, progress=progress)
+    if failure.findings[0].key in OTHER_LEADER:
+        snapshot = operations.keep_to_return(lab, progress=progress)
+        with naming_kept_snapshot(lab.paths, snapshot):
+            with suppress_and_log(LabError):  # the start state is tried next
+                lab.patroni.switchover(lab.topology.postgres[0])
+                lab.patroni.wait_for_healthy()
+            if _obstacle(lab, challenge, progress):
+                _goto_start(lab, challenge, progress)
+                _complete_chapter(lab, challenge, progress)
+        return snapshot
+    # The goto keeps the present state without starting it again, which may be slow or impossible.
+    present = operations.present_snapshot(lab)
+    automatic = _goto_start(lab, challenge, progress).automatic
+    kept = automatic or present or operations.keep_to_return(lab, progress=progress)
+    with naming_kept_snapshot(lab.paths, kept):
+        _complete_chapter(lab, challenge, progress)
+    return kept
+
+
+def _goto_start(lab: Lab, challenge: Challenge, progress: ProgressCallback) -> RestoreResult:
     from labhelpers.course.execution import start_states
 
-    if failed_check.findings[0].key in OTHER_LEADER:
-        with suppress_and_log(LabError):  # the start state is tried next
-            lab.patroni.switchover(lab.topology.postgres[0])
-            lab.patroni.wait_for_healthy()
-        if _obstacle(lab, challenge, progress) is None:
-            return
     notify(tr("This challenge needs another state of the lab. You can return to the present one afterwards."))
-    start_states.goto_start(lab, start_states.first_with_work_of(challenge.chapter), progress=progress)
+    return start_states.goto_start(lab, start_states.first_with_work_of(challenge.chapter), progress=progress)
+
+
+def _complete_chapter(lab: Lab, challenge: Challenge, progress: ProgressCallback) -> None:
+    """Execute the challenge's chapter, unless its checks pass already."""
+    from labhelpers.course.execution import start_states
+
     if _obstacle(lab, challenge, progress) is None:
         return
     start_states.execute_chapter(lab, challenge.chapter, progress=progress)

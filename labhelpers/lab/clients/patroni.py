@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 import httpx
 
 from labhelpers.common.errors import LabError, PatroniRefusedError, PatroniUnreachableError
-from labhelpers.common.i18n import plural, tr
+from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients import patroni_responses as responses
 from labhelpers.lab.clients.transport import Service, is_of_tls, patroni_service
@@ -369,10 +369,31 @@ class Patroni:
         if replicas is None:
             description = tr("the cluster {scope} to be healthy", scope=self.scope)
         else:
-            description = plural(
-                "a leader with {count} streaming replica", "a leader with {count} streaming replicas", replicas
-            )
+            description = tr("every listed member to lead or stream (replicas: at least {count})", count=replicas)
         return self._wait_for(healthy, description, timeout)
+
+    def wait_for_replicas(self, count: int, timeout: float = 60) -> Cluster:
+        """Wait until a leader has enough streaming replicas, whatever state the other members are in.
+
+        Args:
+            count: The least number of replicas that stream on the leader's timeline.
+            timeout: Seconds to wait.
+
+        Returns:
+            The cluster, whose leader and streaming replicas have confirmed their state.
+
+        Raises:
+            WaitTimeoutError: There are too few after ``timeout``.
+        """
+
+        def with_enough(cluster: Cluster) -> Cluster | None:
+            state = health(cluster, ())
+            if state.leader is None or not self._confirms(state.leader):
+                return None
+            return cluster if sum(map(self._confirms, state.streaming)) >= count else None
+
+        description = tr("a leader and its streaming replicas (at least {count}) to confirm their state", count=count)
+        return self._wait_for(with_enough, description, timeout)
 
     def _wait_for(self, condition: Callable[[Cluster], T | None], description: str, timeout: float) -> T:
         """Return the first result of ``condition`` for the cluster. A timeout reports its last state or error."""

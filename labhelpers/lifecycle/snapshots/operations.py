@@ -102,6 +102,12 @@ def _finish(lab: Lab, name: str, progress: ProgressCallback) -> Snapshot | None:
     return None
 
 
+def present_snapshot(lab: Lab) -> Snapshot | None:
+    """Return the snapshot that has the lab's present state, or None if the lab has changed since."""
+    position = read_position(lab.paths)
+    return find(lab, position.snapshot_id if position else FRESH) if is_kept(lab) else None
+
+
 def keep_to_return(lab: Lab, *, progress: ProgressCallback = no_progress) -> Snapshot:
     """Return a snapshot of the present state, taking one only if necessary.
 
@@ -116,9 +122,8 @@ def keep_to_return(lab: Lab, *, progress: ProgressCallback = no_progress) -> Sna
     """
     with locked(lab.name, say_waiting):
         resume(lab, progress)
-        position = read_position(lab.paths)
-        if position and is_kept(lab):
-            return find(lab, position.snapshot_id)
+        if snapshot := present_snapshot(lab):
+            return snapshot
         name = records.automatic_name(snapshot.name for snapshot in read_snapshots(lab.paths))
     new_snapshot = Transition(lab, progress).take(name, "automatic").snapshot
     assert new_snapshot is not None

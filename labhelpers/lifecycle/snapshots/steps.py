@@ -327,7 +327,7 @@ class Transition:
                 _connect(lab, lab.topology.names)
                 wait_until(lambda: _streaming(lab) >= replicas, goal=goal, timeout=READY_SECONDS, every=POLL_SECONDS)
             with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
-                lab.patroni.wait_for_healthy(timeout=READY_SECONDS, replicas=replicas)
+                lab.patroni.wait_for_replicas(replicas, READY_SECONDS)
         self._ready_at = time.monotonic()
 
     # --- helpers of the phases ----------------------------------------------------------------------------------------

@@ -35,11 +35,14 @@ from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.chapter import CourseMagics
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.lifecycle.playbook import no_progress
+from labhelpers.lifecycle.snapshots import operations
 from labhelpers.recording.impact import Cost, pauses
 from labhelpers.recording.records import Attempt, AttemptOutcome
 from labhelpers.recording.session import Session
 from labhelpers.recording.storage import Recording
 from tests.support.scripted_lab import ScriptedNodes
+from tests.unit.lifecycle.test_records import SNAPSHOT
 
 LAB = "test-x"
 MODULES = [shared_faults, *map(importlib.import_module, loader.MODULES.values())]
@@ -267,3 +270,11 @@ def test_a_chapters_symptoms_are_wrapped_between_words(english: None, monkeypatc
     text = symptoms("06")
     assert max(map(len, text.splitlines())) <= 40
     assert f"noon-reboot {CHALLENGES['noon-reboot'].symptom({})}" in " ".join(text.split())
+
+
+def test_lab_that_a_challenge_replaces_is_not_restarted_first(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    obstacles = iter([SimpleNamespace(findings=[SimpleNamespace(key="node-frozen")]), None])
+    monkeypatch.setattr(engine, "_obstacle", lambda *_: next(obstacles))
+    monkeypatch.setattr(engine, "_goto_start", lambda *_: SimpleNamespace(automatic=SNAPSHOT))
+    monkeypatch.setattr(operations, "keep_to_return", lambda *_, **__: pytest.fail("it restarts the nodes"))
+    assert engine._keep_and_prepare(lab, CHALLENGES["silent-replica"], no_progress) == SNAPSHOT

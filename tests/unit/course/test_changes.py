@@ -41,7 +41,8 @@ def test_passed_chapter_keeps_a_change_in_the_list(lab: Any, monkeypatch: pytest
     edited.close = lambda: None
     monkeypatch.setattr("labhelpers.lab.lab.open_lab", lambda _: edited)
     monkeypatch.setattr(check, "_run_checks", lambda *_: [])
-    assert main(["check", "03", "--json", "--lab", lab.name]) == 0
+    with pytest.raises(SystemExit, match="0"):
+        main(["check", "03", "--json", "--lab", lab.name])
     assert describe_changes(edited)[1:] == ["  pg-1, pg-2 /postgresql.conf: a 1 → 2"]
 
 

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import httpx
 import pytest
 
-from labhelpers.common.errors import PatroniRefusedError, PatroniUnreachableError
+from labhelpers.common.errors import PatroniRefusedError, PatroniUnreachableError, WaitTimeoutError
 from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.cluster import Member
 from labhelpers.lab.nodes.topology import load_topology
+from tests.support.scripted_driver import HEALTHY
 
 
 class PartitionedCluster(Patroni):
@@ -140,3 +143,16 @@ def test_member_is_found_where_it_runs(name: str, api_host: str, postgres_host: 
             return {"patroni": {"name": name}} if node == "pg-2" and answers else None
 
     assert OneMember(topology).leader() == "pg-2"
+
+
+def test_wait_for_replicas_ignores_a_listed_member_that_does_not_stream(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = replace(HEALTHY, members=(*HEALTHY.members[:2], Member("pg-3", "replica", "running", 2)))
+    replica = {"state": "running", "role": "replica", "timeline": 3, "replication_state": "streaming"}
+    statuses = {"pg-1": {**replica, "role": "primary"}, "pg-2": replica}
+    patroni = Patroni(load_topology("test-unit"))
+    monkeypatch.setattr(patroni, "cluster", lambda: cluster)
+    monkeypatch.setattr(patroni, "node_status", statuses.get)
+    assert patroni.wait_for_replicas(1, timeout=0) == cluster
+    del statuses["pg-2"]
+    with pytest.raises(WaitTimeoutError):
+        patroni.wait_for_replicas(1, timeout=0)
