@@ -18,6 +18,7 @@ from labhelpers.common.suggested_commands import command_hint
 def doctor(lab: str, as_json: bool) -> int:
     from labhelpers.lab.diagnosis.network import network_problems
     from labhelpers.lab.nodes.containers import Containers
+    from labhelpers.lab.nodes.firewall import rules_are_loaded
     from labhelpers.lab.nodes.topology import load_topology
     from labhelpers.lifecycle.doctor import MachineFact, examine_machine, print_facts
     from labhelpers.lifecycle.playbook import ssh_answers
@@ -27,6 +28,11 @@ def doctor(lab: str, as_json: bool) -> int:
     problems = {problem.node: problem for problem in network_problems(topology, states)}
     lab_is_up = "running" in states.values()
     facts = list(examine_machine(lab, lab_is_up=lab_is_up))
+    # The firewall was examined only if this user can list its rules.
+    firewall = next((fact for fact in facts if fact.subject == tr("firewall") and not fact.remedy), None)
+    if firewall and lab_is_up and not rules_are_loaded(topology):
+        finding = tr("the lab's rules are not loaded; was the firewall reloaded?")
+        facts[facts.index(firewall)] = MachineFact(firewall.subject, finding, command_hint("up", lab))
     facts += [MachineFact(node or tr("network"), problem.text, problem.remedy) for node, problem in problems.items()]
     if lab_is_up and None not in problems:
         for node in topology.nodes:

@@ -1,4 +1,4 @@
-"""The actions that incidents consist of, each with its inverse.
+"""The actions that incidents consist of, each with its inverse and its detection.
 
 **Invariant.** ``undo`` may be repeated, also if ``inject`` never happened, was interrupted, or was already repaired by
 hand: it first looks at the state and changes only what is wrong. An action is plain data, so that the journal can store
@@ -14,13 +14,14 @@ from __future__ import annotations
 import shlex
 import time
 from collections.abc import Sequence
+from dataclasses import dataclass
 from datetime import datetime
 from typing import ClassVar, TypeAlias, cast, get_args
 
 import msgspec
 
 from labhelpers.common.errors import CommandFailedError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.driver import LabDriver
@@ -51,6 +52,19 @@ def run_on(driver: LabDriver, node: str, script: str) -> None:
         CommandFailedError: The script failed or timed out.
     """
     driver.nodes.run([node], script, timeout=SCRIPT_SECONDS)
+
+
+def run_on_host(driver: LabDriver, node: str, script: str) -> None:
+    """Run a short script as root on the machine that hosts the lab.
+
+    Args:
+        node: The node whose interface on this machine is ``$link`` in the script. A stopped node's does not exist.
+        script: Shell code for ``sh``.
+
+    Raises:
+        HostError: The script failed or timed out.
+    """
+    driver.network.run({node: script})
 
 
 def start_or_thaw(driver: LabDriver, nodes: Sequence[str]) -> None:
@@ -94,21 +108,43 @@ def wait_until_reachable(nodes: Nodes, *names: str) -> None:
     wait_until(all_answer, goal=description, timeout=REACH_SECONDS, every=0.3, last_state=reasons)
 
 
+@dataclass(frozen=True, slots=True)
+class Detection:
+    """How healing finds an action's effect without the journal. It then calls ``undo`` of ``TheAction(node)``.
+
+    Attributes:
+        kind: The name of the leftover, one word.
+        description: The leftover for the user, such as "replay paused".
+        shell_test: A shell command that succeeds only while a node is affected.
+        on_host: Whether the test runs as in ``run_on_host``, once for each node. Otherwise it runs on each node.
+    """
+
+    kind: str
+    description: LazyText
+    shell_test: str
+    on_host: bool = False
+
+
 class _Action(msgspec.Struct, frozen=True, tag_field="do"):
     """One change to the lab and its inverse, as data. The field ``do`` identifies the class in the journal.
 
-    Subclasses define ``inject`` and ``undo``. Both take the lab's driver, and the incident's id as ``tag``.
+    Subclasses define ``inject``, ``undo`` and ``detection``. Both methods take the lab's driver, and the incident's id
+    as ``tag``.
 
     Attributes:
+        detection: How healing finds the effect. None only if healing looks for it whatever its cause: a node that is
+            frozen, stopped or partitioned, a link or a service that is down, or a suspended process.
         holds_data: Whether data of the node's PostgreSQL is only in memory until the action is undone.
     """
 
+    detection: ClassVar[Detection | None]
     holds_data: ClassVar[bool] = False
 
-    def gone(self, driver: LabDriver, since: datetime) -> bool:
+    def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
         """Return whether somebody else has already undone the action, or it has ended by itself.
 
         Args:
+            tag: The incident's id.
             since: A time before the action was injected.
 
         Returns:
@@ -168,6 +204,8 @@ class Freeze(_Action, frozen=True, tag="freeze"):
         nodes: The nodes to freeze.
     """
 
+    detection = None
+
     nodes: tuple[str, ...]
 
     @property
@@ -183,7 +221,7 @@ class Freeze(_Action, frozen=True, tag="freeze"):
         """Thaw the nodes, or start them if they have stopped."""
         start_or_thaw(driver, self.nodes)
 
-    def gone(self, driver: LabDriver, since: datetime) -> bool:
+    def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
         """Return whether none of the nodes is frozen."""
         states = driver.containers.states()
         return all(states.get(node) != "frozen" for node in self.nodes)
@@ -194,6 +232,8 @@ class PowerCut(_NodeAction, frozen=True, tag="power-cut"):
 
     The link goes down first, because killed processes would still close their sockets, which a power cut does not do.
     """
+
+    detection = None
 
     def inject(self, driver: LabDriver, tag: str) -> float:
         """Take the link down, and kill the node.
@@ -210,13 +250,15 @@ class PowerCut(_NodeAction, frozen=True, tag="power-cut"):
         """Start the node, and wait until it accepts commands."""
         self._start(driver)
 
-    def gone(self, driver: LabDriver, since: datetime) -> bool:
+    def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
         """Return whether the node runs and its link is not down."""
         return self._runs(driver) and driver.network.is_up(self.node) is not False
 
 
 class Shutdown(_NodeAction, frozen=True, tag="shutdown"):
     """An action that runs ``systemctl poweroff`` on a node: services stop in order and the leader key is released."""
+
+    detection = None
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Begin the shutdown, without waiting for its end."""
@@ -239,6 +281,8 @@ class Shutdown(_NodeAction, frozen=True, tag="shutdown"):
 class CrashPostgres(_NodeAction, frozen=True, tag="crash-postgres"):
     """An action that kills the postmaster with SIGKILL. Patroni restarts it, so there is nothing to undo."""
 
+    detection = None
+
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Kill the postmaster."""
         script = f'pid=$(head -n 1 "{driver.topology.data_directory}/postmaster.pid") || exit 3\n'
@@ -248,7 +292,7 @@ class CrashPostgres(_NodeAction, frozen=True, tag="crash-postgres"):
         """Only make sure that the node runs."""
         self._ensure_running(driver)
 
-    def gone(self, driver: LabDriver, since: datetime) -> bool:
+    def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
         """Return whether PostgreSQL has started again after ``since``."""
         # Not from the cluster's list: the DCS still says "running" for some seconds after the crash.
         started_at = driver.cluster.postgres_started(self.node)
@@ -264,6 +308,8 @@ pkill -{signal} -P "$pid" || true
 
 class HangPostgres(_NodeAction, frozen=True, tag="hang-postgres"):
     """An action that suspends the postmaster and its children with SIGSTOP, like a disk that no longer answers."""
+
+    detection = None
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Send SIGSTOP to the postmaster and its children."""
@@ -289,6 +335,8 @@ class CrashPatroni(_NodeAction, frozen=True, tag="crash-patroni"):
     Debian's unit has ``Restart=no`` and ``KillMode=process``, so PostgreSQL continues.
     """
 
+    detection = None
+
     def fault_on(self, driver: LabDriver) -> Fault:
         """Return the fault, which lasts only a moment if systemd restarts Patroni on this node."""
         command = f"systemctl show --value -p Restart {driver.topology.patroni_unit}"
@@ -309,6 +357,8 @@ class CrashPatroni(_NodeAction, frozen=True, tag="crash-patroni"):
 
 class StopPatroni(_NodeAction, frozen=True, tag="stop-patroni"):
     """An action that suspends only Patroni with SIGSTOP: it loses its lease without noticing."""
+
+    detection = None
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Send SIGSTOP to Patroni's main process."""
@@ -363,6 +413,10 @@ sql 'select pg_wal_replay_resume()' >/dev/null || [ "$(sql 'select pg_get_wal_re
 
 A promotion that has waited for the startup process ends the pause too, at any moment after SIGCONT.
 """
+_IS_PAUSED = (
+    "pgrep -x postgres >/dev/null && timeout 3 sudo -u postgres psql -XAtqc "
+    "'select 1 where pg_is_in_recovery() and pg_is_wal_replay_paused()' 2>/dev/null </dev/null | grep -q 1"
+)
 
 
 class PauseReplay(_NodeAction, frozen=True, tag="pause-replay"):
@@ -371,6 +425,8 @@ class PauseReplay(_NodeAction, frozen=True, tag="pause-replay"):
     A pause alone does not last: Patroni 4 resumes it in its next HA loop cycle (``handle_parameter_change``, PostgreSQL
     14 and later). So the startup process is suspended during the pause, between two records and without a lock.
     """
+
+    detection = Detection("replay-paused", LazyText("replay paused"), _IS_PAUSED)
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Pause the replay, and suspend the startup process."""
@@ -458,6 +514,7 @@ class SmallDisk(_NodeAction, frozen=True, tag="small-disk"):
         megabytes: The size of the disk.
     """
 
+    detection = Detection("small-disk", LazyText("small disk for the WAL"), f'grep -q "^{SMALL_DISK} " /proc/mounts')
     holds_data: ClassVar[bool] = True
 
     megabytes: int = SMALL_DISK_MEGABYTES
@@ -492,6 +549,10 @@ class WriteWal(_NodeAction, frozen=True, tag="write-wal"):
     checkpoint does not end it.
     """
 
+    detection = Detection(
+        "wal-writer", LazyText("job that writes WAL continuously"), f"systemctl is-active -q {WAL_WRITER}"
+    )
+
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Start the writer as a transient systemd unit."""
         _with_port(driver, self.node, _WRITE_WAL)
@@ -501,10 +562,13 @@ class WriteWal(_NodeAction, frozen=True, tag="write-wal"):
         self._ensure_running(driver)
         run_on(driver, self.node, _STOP_WAL_WRITER)
 
-    def gone(self, driver: LabDriver, since: datetime) -> bool:
+    def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
         """Return whether the writer has ended."""
         [answer] = driver.nodes.try_run([self.node], f"systemctl is-active {WAL_WRITER}", timeout=3)
         return answer.exited is not None and answer.stdout.strip() in ("inactive", "failed")
+
+
+_IS_SLOW = 'tc qdisc show dev "$link" 2>/dev/null | grep -q "^qdisc tbf"'
 
 
 class SlowLink(_NodeAction, frozen=True, tag="slow-link"):
@@ -514,15 +578,18 @@ class SlowLink(_NodeAction, frozen=True, tag="slow-link"):
         kilobits_per_second: The remaining bandwidth.
     """
 
+    detection = Detection("slow-link", LazyText("network link slowed"), _IS_SLOW, on_host=True)
+
     kilobits_per_second: int = SLOW_KILOBITS_PER_SECOND
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Limit the bandwidth."""
-        driver.network.slow(self.node, self.kilobits_per_second)
+        token_bucket = f"tbf rate {self.kilobits_per_second}kbit burst 16kb latency 400ms"
+        run_on_host(driver, self.node, f'tc qdisc replace dev "$link" root {token_bucket}')
 
     def undo(self, driver: LabDriver, tag: str) -> None:
-        """Remove the limit."""
-        driver.network.unslow(self.node)
+        """Remove the limit, if there is one."""
+        run_on_host(driver, self.node, f'if {_IS_SLOW}; then tc qdisc del dev "$link" root; fi')
 
 
 class Partition(_Action, frozen=True, tag="partition"):
@@ -535,6 +602,8 @@ class Partition(_Action, frozen=True, tag="partition"):
         groups: The node names on each side.
         one_way: If true, a group's messages do not reach the groups after it, but theirs still arrive.
     """
+
+    detection = None
 
     groups: tuple[tuple[str, ...], ...] = ()
     one_way: bool = False
@@ -551,6 +620,10 @@ class Partition(_Action, frozen=True, tag="partition"):
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Remove the nftables rules that have ``tag`` as their comment."""
         driver.network.unblock(tag)
+
+    def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
+        """Return whether the rules are no longer loaded, as after a reload of this machine's firewall."""
+        return not driver.network.blocks(tag)
 
 
 Action: TypeAlias = (

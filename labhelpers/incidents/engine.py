@@ -279,11 +279,11 @@ class Engine:
             Whether the entry was removed from the journal.
         """
         driver = self.driver.of_instance(entry.instance)
-        if not entry.act.gone(driver, entry.since):
+        if not entry.act.gone(driver, entry.id, entry.since):
             return False
         with self.journal.locked("close"):
             current = self.journal.find(entry.id)
-            if current is None or not current.act.gone(driver, current.since):
+            if current is None or not current.act.gone(driver, current.id, current.since):
                 return False
             self.journal.remove(entry.id)
         self.say(tr("{title}, {nodes}: ended", title=title_of(entry.kind), nodes=entry.where))

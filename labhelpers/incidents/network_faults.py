@@ -7,7 +7,7 @@ packets from this machine to a node do not, so SSH and the sampler still work.
 The table is of the family ``bridge``. A kernel without it (WSL2's) shows the bridge's packets to the family ``ip``, if
 br_netfilter is on. That is only the second choice, because it concerns every bridge of the machine.
 
-Syntax: https://wiki.nftables.org/wiki-nftables/index.php/Bridge_filtering and tc-tbf(8);
+Syntax: https://wiki.nftables.org/wiki-nftables/index.php/Bridge_filtering;
 https://docs.kernel.org/networking/ip-sysctl.html#proc-sys-net-bridge-variables
 """
 
@@ -15,10 +15,11 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cache, cached_property
 from typing import Any, TypeAlias
 
+from labhelpers.lab.nodes import firewall
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.network import link_is_detached, link_is_up
 from labhelpers.lab.nodes.topology import Topology
@@ -55,7 +56,7 @@ class HostNetwork:
 
     def __init__(self, topology: Topology) -> None:
         self._name = topology.group.replace("-", "_")
-        self._bridge = topology.bridge
+        self._topology, self._bridge = topology, topology.bridge
         self._links = {node.name: node.interface for node in topology.nodes}
         self._links[CLIENT] = client_link(topology)
         self._addresses = {node.name: node.address for node in topology.nodes}
@@ -116,6 +117,25 @@ class HostNetwork:
         elif handles:
             self._load([self._delete(handle) for handle in handles])
 
+    def blocks(self, tag: str) -> bool:
+        """Return whether a partition has a rule that is loaded.
+
+        Args:
+            tag: The incident's id, as given to ``block``.
+
+        Raises:
+            RootCommandFailedError: The rules can't be listed.
+        """
+        return f'comment "{tag}"' in as_root(["nft", "list", "ruleset"]).stdout
+
+    def lacks_lab_rules(self) -> bool:
+        """Return whether one of the firewall rules is missing that the lab needs at all times."""
+        return not firewall.rules_are_loaded(self._topology)
+
+    def load_lab_rules(self) -> None:
+        """Load the firewall rules that the lab needs at all times."""
+        firewall.load_rules(self._topology)
+
     def drop_table(self) -> None:
         """Remove all partitions. Declaring the table before deleting it makes this repeatable."""
         self._load([f"table {self.table}", f"delete table {self.table}"])
@@ -172,29 +192,17 @@ class HostNetwork:
         if self.is_up(node) == (not up):
             as_root(["ip", "link", "set", "dev", self._links[node], "up" if up else "down"])
 
-    def slow(self, node: str, kilobits_per_second: int) -> None:
-        """Slow down the traffic *to* a node with a token bucket.
+    def run(self, scripts: Mapping[str, str]) -> str:
+        """Run shell scripts on this machine as root, each with its node's interface in ``$link``.
 
         Args:
-            node: The receiving node.
-            kilobits_per_second: The remaining bandwidth.
+            scripts: The script for each node. They run in order, and the first that fails ends the run.
+
+        Returns:
+            Their output.
+
+        Raises:
+            RootCommandFailedError: A script failed.
         """
-        token_bucket = f"tbf rate {kilobits_per_second}kbit burst 16kb latency 400ms"
-        as_root(["tc", "qdisc", "replace", "dev", self._links[node], "root", *token_bucket.split()])
-
-    def unslow(self, node: str) -> None:
-        """Remove the bandwidth limit of a node, if it has one.
-
-        Args:
-            node: The receiving node.
-        """
-        if node in self.slow_nodes():
-            as_root(["tc", "qdisc", "del", "dev", self._links[node], "root"])
-
-    def slow_nodes(self) -> list[str]:
-        """Return the nodes whose traffic is slowed down, found with one command."""
-        listing = as_root(["tc", "qdisc", "show"], check=False).stdout
-        slow_links = {
-            line.split(" dev ")[1].split()[0] for line in listing.splitlines() if line.startswith("qdisc tbf")
-        }
-        return [node for node, link in self._links.items() if link in slow_links]
+        blocks = (f"(link={self._links[node]}\n{script}\n) || exit" for node, script in scripts.items())
+        return as_root(["sh", "-c", "\n".join(blocks)]).stdout

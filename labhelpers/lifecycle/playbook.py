@@ -26,6 +26,7 @@ from labhelpers.common.paths import STATE
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.firewall import ensure_rules
 from labhelpers.lab.nodes.host import network_is_up, require_sudo_did_not_refuse, root_argv
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lab.nodes.network import require_route
@@ -87,7 +88,7 @@ def report_during(work: Callable[[], T], report: Callable[[], None]) -> T:
 
 
 def ensure_network(topology: Topology, report: ProgressCallback = no_progress) -> None:
-    """Bring the lab's network up if this machine was rebooted.
+    """Bring the lab's network up if this machine was rebooted, and its firewall rules if they are missing.
 
     The nodes are not started, because a node with a broken disk must not prevent a ``goto``.
 
@@ -100,6 +101,8 @@ def ensure_network(topology: Topology, report: ProgressCallback = no_progress) -
     require_route(topology)
     if not network_is_up(topology):
         play("setup.yml", topology, report, without="start")
+    else:
+        ensure_rules(topology)
 
 
 def is_up(topology: Topology) -> bool:

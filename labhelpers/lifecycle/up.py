@@ -12,6 +12,7 @@ from labhelpers.incidents import auto_undo
 from labhelpers.lab.edition import Edition, lab_edition
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import locked
+from labhelpers.lab.nodes.firewall import ensure_rules
 from labhelpers.lab.nodes.host import network_is_up
 from labhelpers.lab.nodes.topology import LabConfigDamagedError, Topology, load_topology, read_lab_config
 from labhelpers.lifecycle.ownership import hand_over, is_mine
@@ -59,6 +60,8 @@ def ensure_up(
             play("setup.yml", topology, report)
             hand_over(load_topology(lab))
             has_changed = True
+        else:
+            has_changed = ensure_rules(topology) or has_changed
     return has_changed
 
 

@@ -104,13 +104,26 @@ class ScriptedNetwork:
         self.cuts: dict[str, set[Direction]] = {}
         self.down: set[str] = set()
         self.detached: set[str] = set()
-        self.slowed: set[str] = set()
+        self.has_lab_rules = True
+        self.scripts: list[tuple[str, str]] = []
+        """The scripts that were run on the host, each with its node."""
+        self.output = ""
+        """The output of any script on the host."""
 
     def block(self, tag: str, directions: Iterable[Direction]) -> None:
         self.cuts[tag] = set(directions)
 
     def unblock(self, tag: str) -> None:
         self.cuts.pop(tag, None)
+
+    def blocks(self, tag: str) -> bool:
+        return tag in self.cuts
+
+    def lacks_lab_rules(self) -> bool:
+        return not self.has_lab_rules
+
+    def load_lab_rules(self) -> None:
+        self.has_lab_rules = True
 
     def drop_table(self) -> None:
         self.cuts.clear()
@@ -133,14 +146,9 @@ class ScriptedNetwork:
     def set_link(self, node: str, *, up: bool) -> None:
         (self.down.discard if up else self.down.add)(node)
 
-    def slow(self, node: str, kilobits_per_second: int) -> None:
-        self.slowed.add(node)
-
-    def unslow(self, node: str) -> None:
-        self.slowed.discard(node)
-
-    def slow_nodes(self) -> list[str]:
-        return sorted(self.slowed)
+    def run(self, scripts: Mapping[str, str]) -> str:
+        self.scripts += scripts.items()
+        return self.output
 
 
 class ScriptedClientNetwork:

@@ -1,8 +1,8 @@
 """Heals the lab: undoes the incidents in the journal, repairs leftovers, and waits for a healthy cluster.
 
-A leftover is a difference from a healed lab, such as a frozen node; ``KINDS`` lists those that are detected. Healing
-and the check for a clean lab (``incidents.leftovers``) use the same inspection, ``survey``. Not every leftover has a
-repair: ``service-starting`` is only awaited, and reported if it remains.
+A leftover is a difference from a healed lab, such as a frozen node. ``KINDS`` lists those that are detected, including
+those that the actions declare. Healing and the check for a clean lab (``incidents.leftovers``) use the same inspection,
+``survey``. Not every leftover has a repair: ``service-starting`` is only awaited, and reported if it remains.
 
 While it waits for the cluster, healing also rebuilds diverged members from the leader, and keeps their old data
 (``rebuild``).
@@ -14,6 +14,8 @@ import time
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
+from functools import partial
+from typing import get_args
 
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import LazyText, in_seconds, tr
@@ -86,49 +88,46 @@ class LeftoverKind:
         description: The description shown to the user.
         repair: The repair. None: the leftover disappears when its node is brought back, or by itself.
         shell_test: A shell test that succeeds on an affected node, if such a test is enough to detect it.
+        on_host: Whether that test runs on this machine instead, once for each node.
     """
 
     description: LazyText
     repair: Callable[[LabDriver, Leftover], None] | None = None
     shell_test: str = ""
+    on_host: bool = False
 
 
-def _undoing(make_action: Callable[[str], actions.Action]) -> Callable[[LabDriver, Leftover], None]:
-    return lambda driver, leftover: make_action(leftover.place).undo(driver, "")
+def _kinds_of_actions() -> Iterator[tuple[str, LeftoverKind]]:
+    """Yield the kind of leftover that each action declares. Its repair is the action's inverse."""
+
+    def undo(action: Callable[[str], actions.Action], driver: LabDriver, leftover: Leftover) -> None:
+        action(leftover.place).undo(driver, "")
+
+    for action in get_args(actions.Action):
+        if detection := action.detection:
+            repair = partial(undo, action)
+            yield detection.kind, LeftoverKind(detection.description, repair, detection.shell_test, detection.on_host)
 
 
 def _running(script: str) -> Callable[[LabDriver, Leftover], None]:
     return lambda driver, leftover: actions.run_on(driver, leftover.place, script.format_map(asdict(leftover)))
 
 
-_IS_PAUSED = (
-    "pgrep -x postgres >/dev/null && timeout 3 sudo -u postgres psql -XAtqc "
-    "'select 1 where pg_is_in_recovery() and pg_is_wal_replay_paused()' 2>/dev/null </dev/null | grep -q 1"
-)
 KINDS: Mapping[str, LeftoverKind] = {
     "journal": LeftoverKind(LazyText("incident in the journal")),
     "rules": LeftoverKind(LazyText("nftables rules"), lambda driver, _: driver.network.drop_table()),
+    "firewall": LeftoverKind(
+        LazyText("the lab's firewall rules not loaded"), lambda driver, _: driver.network.load_lab_rules()
+    ),
     "namespace": LeftoverKind(LazyText("unused network namespace"), lambda driver, _: driver.client_network.remove()),
     "frozen": LeftoverKind(LazyText("frozen")),
     "stopped": LeftoverKind(LazyText("stopped")),
     "link-down": LeftoverKind(LazyText("network link down")),
     "link-detached": LeftoverKind(LazyText("network link outside the bridge")),
-    "slow-link": LeftoverKind(LazyText("network link slowed"), _undoing(actions.SlowLink)),
     "unreachable": LeftoverKind(LazyText("does not answer")),
     "suspended": LeftoverKind(LazyText("process suspended"), _running("kill -CONT {pid}")),
     "service-down": LeftoverKind(LazyText("service stopped"), _running("systemctl restart --no-block {detail}")),
     "service-starting": LeftoverKind(LazyText("service that does not come up")),
-    "small-disk": LeftoverKind(
-        LazyText("small disk for the WAL"),
-        _undoing(actions.SmallDisk),
-        f'grep -q "^{actions.SMALL_DISK} " /proc/mounts',
-    ),
-    "wal-writer": LeftoverKind(
-        LazyText("job that writes WAL continuously"),
-        _undoing(actions.WriteWal),
-        f"systemctl is-active -q {actions.WAL_WRITER}",
-    ),
-    "replay-paused": LeftoverKind(LazyText("replay paused"), _undoing(actions.PauseReplay), _IS_PAUSED),
     "watchdog": LeftoverKind(
         LazyText("watchdog device of the lab"),
         lambda driver, leftover: watchdog_device.remove_from(driver, leftover.place),
@@ -142,6 +141,7 @@ KINDS: Mapping[str, LeftoverKind] = {
         LazyText("etcd over its space quota, refusing writes"),
         lambda driver, _: driver.cluster.make_room_in_etcd(),
     ),
+    **dict(_kinds_of_actions()),
 }
 
 
@@ -255,6 +255,8 @@ def survey(driver: LabDriver) -> Survey:
     leftovers = []
     if driver.network.table_exists():
         leftovers.append(Leftover("rules", None, driver.network.table))
+    if driver.network.lacks_lab_rules():
+        leftovers.append(Leftover("firewall", None))
     if driver.client_network.is_left_behind():
         leftovers.append(Leftover("namespace", None))
     states = driver.containers.states()

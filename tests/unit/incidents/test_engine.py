@@ -52,7 +52,7 @@ def test_every_incident_is_undone_and_leaves_nothing(kind: str, engine: Engine, 
     engine.undo(entry.id)
     assert engine.active() == []
     assert set(driver.containers.states().values()) == {"running"}
-    assert not driver.network.cuts and not driver.network.slowed and not driver.network.down
+    assert not driver.network.cuts and not driver.network.down
 
 
 @pytest.mark.parametrize("kind", sorted(CATALOGUE))
@@ -321,7 +321,7 @@ def test_incidents_on_different_nodes_run_together_and_end_alone(engine: Engine,
     client = engine.inject("etcd-node-lost")
     engine.undo(partition.id)
     assert {entry.id for entry in engine.active()} == {lag.id, client.id}
-    assert not driver.network.table_exists() and driver.network.slowed
+    assert not driver.network.table_exists() and len(driver.network.scripts) == 1
 
 
 def heard(driver: ScriptedDriver, node: str) -> set[str]:
@@ -486,10 +486,10 @@ class LosePackets(actions._NodeAction, frozen=True, tag="packet-loss"):
     """An action for which the simulation has no fault."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
-        driver.network.slow(self.node, 1)
+        actions.run_on_host(driver, self.node, "lose")
 
     def undo(self, driver: LabDriver, tag: str) -> None:
-        driver.network.unslow(self.node)
+        actions.run_on_host(driver, self.node, "keep")
 
 
 def test_no_prediction_during_an_unsimulated_incident(engine: Engine, driver: ScriptedDriver) -> None:
@@ -498,7 +498,7 @@ def test_no_prediction_during_an_unsimulated_incident(engine: Engine, driver: Sc
     targets = engine.targets(spec, (), state)
     action = spec.action(driver.topology, *targets)
     action.inject(driver, "tag")
-    assert driver.network.slowed == set(*targets) and not spec.freezes
+    assert driver.network.scripts == [(*targets[0], "lose")] and not spec.freezes
     assert predict(spec.question(state, *targets)).mechanism == "unknown"
 
     running = new_incident(spec.id, targets, action, minutes=None, owner=None)

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The lab's network on this machine: bridge, way out, and a wall against the outside.   network.sh up|down
+# The lab's network on this machine: bridge, way out, and a wall against the outside.   network.sh up|rules|down
 # Each step may be repeated. An existing bridge that is not ours (lxc-net's) is used and left as it is.
 set -euo pipefail
 mark="patroni-workshop:$LAB"
@@ -29,18 +29,23 @@ create_bridge() {
 }
 
 up() {
-  local protected="$nodes"
   [ -d "/sys/class/net/$BRIDGE" ] || create_bridge
   if bridge_is_ours; then
     ip addr replace "$NETWORK.1/24" brd + dev "$BRIDGE"
     ip link set dev "$BRIDGE" up
-    protected="$subnet"
   fi
   # Without the bridge, no packet for a lab address may leave this machine: a real network may use them.
   ip route replace unreachable "$subnet" metric 4294967294
   sysctl -qw net.ipv4.ip_forward=1
   # All nodes of all labs count as one user: systemd alone takes several of these a node, and the default is 128.
   [ "$(sysctl -n fs.inotify.max_user_instances)" -ge 1024 ] || sysctl -qw fs.inotify.max_user_instances=1024
+  rules
+}
+
+# A reload of this machine's firewall removes these. lab/nodes/firewall.py checks whether they are loaded.
+rules() {
+  local protected="$nodes"
+  if bridge_is_ours; then protected="$subnet"; fi
   nft -f - <<NFT
 table ip $table
 delete table ip $table
