@@ -22,7 +22,7 @@ from labhelpers.lab.edition import OLD_POSTGRES_VERSION, Edition, lab_edition
 if TYPE_CHECKING:
     from labhelpers.incidents.journal import Incident
     from labhelpers.lab.lab import Lab
-    from labhelpers.lifecycle.status import LabStatus
+    from labhelpers.lifecycle.status import LabStatus, NodeStatus
 
 PACKAGE_NAMES = (f"postgresql-{OLD_POSTGRES_VERSION}", "patroni", "needrestart", "prometheus", "virtual-ip")
 STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "dim"}
@@ -260,9 +260,12 @@ def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:
 
     console = Console()
     title = tr("Lab {lab}, {subnet}", lab=lab_status.lab, subnet=lab_status.subnet)
-    nodes = Table(tr("Node"), tr("Role"), tr("Address"), tr("State"), title=title, title_justify="left")
+    nodes = Table(tr("Node"), tr("Role"), tr("Address"), tr("Container"), title=title, title_justify="left")
+    if any(node.service for node in lab_status.nodes):
+        nodes.add_column(tr("Service"))
     for node in lab_status.nodes:
-        nodes.add_row(node.name, node.role, node.address, f"[{STYLES[node.state]}]{state_text(node.state)}[/]")
+        container = f"[{STYLES[node.state]}]{state_text(node.state)}[/]"
+        nodes.add_row(node.name, node.role, node.address, container, *([_service_text(node)] if node.service else []))
     console.print(nodes)
     console.print(tr("Built for {edition}.", edition=lab_status.edition), highlight=False)
     if lab_status.cluster is None:
@@ -278,6 +281,13 @@ def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:
         incidents = [incident_text(incident, lab_status.lab) for incident in lab_status.incidents]
         for sentence in (*listed(lab_status.problems), *incidents):
             console.print(sentence, soft_wrap=True, markup=False, highlight=False)
+
+
+def _service_text(node: NodeStatus) -> str:
+    service = "etcd" if node.role == "etcd" else "Patroni"
+    if node.service == "answering":
+        return f"[green]{tr('{service} answers', service=service)}[/]"
+    return f"[red]{tr('{service} does not answer', service=service)}[/]"
 
 
 def incident_text(incident: Incident, lab: str) -> str:

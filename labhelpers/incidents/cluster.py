@@ -17,7 +17,8 @@ from labhelpers.incidents.prediction.inputs import read_member_details
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.incidents.reinit import steps
 from labhelpers.lab.cluster import Cluster
-from labhelpers.lab.diagnosis import Problem, failover_warnings, health_problems, rejoin, why_etcd_fails
+from labhelpers.lab.diagnosis import Problem, assess, failover_warnings, health_problems, rejoin, why_etcd_fails
+from labhelpers.lab.diagnosis.etcd_membership import read_membership
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.simulation.settings import Settings
@@ -104,6 +105,11 @@ class LiveCluster:
                     return node
         return None
 
+    def etcd_voters(self) -> dict[str, bool]:
+        """Return whether each voting member of etcd answers; nothing if etcd gives no member list."""
+        membership = read_membership(self._lab.etcd, self._lab.containers.states(), self._lab.topology)
+        return {voter: voter in membership.answering for voter in membership.voters} if membership.members else {}
+
     def settings(self) -> Settings:
         """Return the cluster's settings, read every few seconds; the last known ones if it does not answer."""
         now = time.monotonic()
@@ -131,6 +137,10 @@ class LiveCluster:
     def problems(self) -> list[Problem]:
         """Return the present problems of the cluster, after a test commit."""
         return health_problems(self._lab, self.look(), self._nodes)
+
+    def assess(self) -> list[Problem]:
+        """Return the present problems as ``status`` lists them: at least one for each member that does not work."""
+        return assess(self._lab, self.look(), self._nodes)
 
     def failover_warnings(self, cluster: Cluster, problems: Sequence[Problem]) -> list[Problem]:
         """Return what would keep the members that have none of these problems from taking over."""

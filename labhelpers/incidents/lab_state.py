@@ -31,6 +31,7 @@ class LabState:
         active: The running incidents, oldest first.
         settings: The dynamic configuration.
         details: What the PostgreSQL nodes report beyond the REST API, by node.
+        etcd_voters: Whether each voting member that etcd lists answers; empty if the members are unknown.
     """
 
     topology: Topology
@@ -40,6 +41,7 @@ class LabState:
     active: tuple[Incident, ...]
     settings: Settings = field(default_factory=Settings)
     details: Mapping[str, MemberDetails] = field(default_factory=dict)
+    etcd_voters: Mapping[str, bool] = field(default_factory=dict)
 
     @classmethod
     def of(cls, driver: LabDriver, active: Sequence[Incident], details_age_seconds: float = 0.0) -> LabState:
@@ -65,6 +67,7 @@ class LabState:
             active=tuple(active),
             settings=driver.cluster.settings() if running_postgres else Settings(),
             details=driver.cluster.details(sorted(running_postgres - slow), details_age_seconds),
+            etcd_voters=driver.cluster.etcd_voters(),
         )
 
     @property
@@ -130,7 +133,7 @@ class LabState:
         return PredictionInput(
             cluster,
             settings,
-            self.topology.etcd,
+            tuple(self.etcd_voters) or self.topology.etcd,
             self.etcd_leader,
             faults,
             original,
@@ -140,7 +143,10 @@ class LabState:
         )
 
     def _present_faults(self, cluster: Cluster) -> Iterator[Fault]:
-        """Yield the faults of nodes that were frozen or stopped by hand, then those of the incidents."""
+        """Yield the faults of nodes and etcd members that were stopped by hand, then those of the incidents."""
+        for voter, answers in self.etcd_voters.items():
+            if not answers and self.states.get(voter, "running") == "running" and self.entry_on(voter) is None:
+                yield Fault("freeze-dcs", (voter,), at=-LONG_AGO_SECONDS)
         for node in (*self.topology.etcd, *self.topology.postgres):
             if self.states.get(node) != "running" and self.entry_on(node) is None:
                 age = 1.0 if cluster.on(node) else LONG_AGO_SECONDS  # a member is listed until its lease ends

@@ -3,39 +3,57 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from dataclasses import asdict, dataclass, replace
+from itertools import compress
+from typing import Literal, TypeAlias
 
 from labhelpers.common import schemas
-from labhelpers.common.errors import EtcdUnreachableError, PatroniRefusedError, PatroniUnreachableError
-from labhelpers.common.i18n import tr
+from labhelpers.common.errors import (
+    EtcdRefusedError,
+    EtcdUnreachableError,
+    PatroniRefusedError,
+    PatroniUnreachableError,
+)
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import LabPaths
+from labhelpers.incidents.actions import Partition
 from labhelpers.incidents.journal import Incident, Journal
+from labhelpers.incidents.network_faults import HostNetwork
 from labhelpers.lab.clients.etcd import Etcd
-from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.clients.patroni import TIMEOUT, Patroni
 from labhelpers.lab.cluster import Cluster, Member
-from labhelpers.lab.diagnosis import Problem, failover_warnings, health_problems, pending_restarts
+from labhelpers.lab.diagnosis import Problem, assess, failover_warnings, pending_restarts
+from labhelpers.lab.diagnosis.etcd_membership import statuses_of
 from labhelpers.lab.edition import Edition
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.cgroups import State
 from labhelpers.lab.nodes.topology import Topology
 
+Service: TypeAlias = Literal["answering", "unreachable"]
+_OF_PARTITIONS = ("etcd-no-leader", "cannot-connect", "rest-unreached")
+"""The problems that a network partition causes also on nodes that are on none of its sides."""
+
 
 @dataclass(frozen=True, slots=True)
 class NodeStatus:
-    """A node and the state of its container.
+    """A node, with the state of its container and that of its service.
 
     Attributes:
         name: The node's name, such as ``pg-1``.
         role: ``etcd``, ``postgres`` or ``backup``.
         address: Its IPv4 address.
         state: The state of its container.
+        service: The state of its etcd or Patroni. None if the container does not run, the course has not set that
+            service up yet, or it was not asked.
     """
 
     name: str
     role: str
     address: str
     state: State
+    service: Service | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +112,7 @@ class LabStatus:
 def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
     """Collect the status of a lab.
 
-    Nothing is sent to the lab's addresses unless a PostgreSQL node runs.
+    Nothing is sent to the lab's addresses unless a node runs.
 
     Args:
         topology: The topology of the lab, which need not exist.
@@ -113,27 +131,24 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
         except PatroniUnreachableError as error:  # a Patroni that refuses gives its reason
             refusal = str(error) if isinstance(error, PatroniRefusedError) else ""
     others = _other_clusters(topology, running, states) if cluster else ()
+    incidents = Journal(LabPaths(topology.lab).journal).entries()
     problems: list[Problem] = []
-    if find_problems and running:
-        problems = health_problems(lab, cluster, lab.nodes)
-        problems += failover_warnings(lab, cluster, lab.nodes, problems) if cluster else []
-        lab.close()
-        # Not just any other scope: one that accepts writes beside the course's cluster may be a typing error.
-        is_standby = cluster is not None and cluster.is_standby
-        standing_by = {member.node for other in others if is_standby or other.is_standby for member in other.members}
-        moved = [node for node in running if node in standing_by and patroni.runs_another(node)]
-        problems = [problem for problem in problems if problem.node not in moved]
-        running = [node for node in running if node not in moved]
-        if cluster:
-            problems = _missing_leader(cluster, problems) + problems + pending_restarts(lab, cluster, problems, running)
+    services: dict[str, Service] = {}
+    if find_problems and "running" in states.values():
+        with closing(lab):
+            problems, services = _examine(lab, cluster, others, states)
+        incidents = [incident for incident in incidents if not _is_lifted(incident, topology)]
     return LabStatus(
         lab=topology.lab,
         edition=topology.edition,
         subnet=str(topology.subnet),
-        nodes=tuple(NodeStatus(node.name, node.role, node.address, states[node.name]) for node in topology.nodes),
+        nodes=tuple(
+            NodeStatus(node.name, node.role, node.address, states[node.name], services.get(node.name))
+            for node in topology.nodes
+        ),
         cluster=cluster,
-        incidents=tuple(Journal(LabPaths(topology.lab).journal).entries()),
-        problems=tuple(problems),
+        incidents=tuple(incidents),
+        problems=tuple(_without_remedies_for(incidents, problems)),
         refusal=refusal,
         others=others,
     )
@@ -149,12 +164,58 @@ def _largest_cluster(patroni: Patroni, running: Sequence[str]) -> Cluster:
     return cluster
 
 
-def _missing_leader(cluster: Cluster, problems: Sequence[Problem]) -> list[Problem]:
-    """Return the problem that there is no leader, unless one of the problems already says so."""
-    if cluster.leader or any(problem.kind.startswith("no-leader") for problem in problems):
-        return []
-    text = tr("there is no leader, so no client can write")
-    return [Problem("no-leader", None, text, affects_clients=True)]
+def _examine(
+    lab: Lab, cluster: Cluster | None, others: Sequence[Cluster], states: Mapping[str, str]
+) -> tuple[list[Problem], dict[str, Service]]:
+    """Return the lab's problems, and the state of each node's service."""
+    # Not just any other scope: one that accepts writes beside the course's cluster may be a typing error.
+    is_standby = cluster is not None and cluster.is_standby
+    standing_by = {member.node for other in others if is_standby or other.is_standby for member in other.members}
+    running = [node for node in lab.topology.postgres if states[node] == "running"]
+    moved = [node for node in running if node in standing_by and lab.patroni.runs_another(node)]
+    all_problems = assess(lab, cluster, lab.nodes)
+    problems = [problem for problem in all_problems if problem.node not in moved]
+    with ThreadPoolExecutor() as pool:  # the failover test mostly waits for the nodes
+        warnings = pool.submit(failover_warnings, lab, cluster, lab.nodes, all_problems) if cluster else None
+        services = _services(lab, states, problems)
+        restarts = pending_restarts(lab, cluster, problems, set(running) - set(moved)) if cluster else []
+        problems += [warning for warning in warnings.result() if warning.node not in moved] if warnings else []
+    return problems + restarts, services
+
+
+def _services(lab: Lab, states: Mapping[str, str], problems: Sequence[Problem]) -> dict[str, Service]:
+    """Ask etcd and Patroni on each running node. A service that neither answers nor fails anywhere is not set up."""
+
+    def answers(node: str) -> bool:
+        if node in lab.topology.postgres:
+            return lab.patroni.node_status(node, TIMEOUT) is not None or lab.patroni.refusal(node) is not None
+        statuses, errors = statuses_of(lab.etcd, [node])
+        return node in statuses or isinstance(errors[node], EtcdRefusedError)
+
+    services: dict[str, Service] = {}
+    for group in (lab.topology.etcd, lab.topology.postgres):
+        running = [node for node in group if states[node] == "running"]
+        with ThreadPoolExecutor() as pool:
+            answering = list(compress(running, pool.map(answers, running)))
+        if answering or any(problem.node in running for problem in problems):
+            services |= {node: "answering" if node in answering else "unreachable" for node in running}
+    return services
+
+
+def _is_lifted(incident: Incident, topology: Topology) -> bool:
+    """Return whether a partition has lost its rules, as when this machine's firewall is reloaded."""
+    is_injected = isinstance(incident.act, Partition) and incident.acted_monotonic is not None
+    return is_injected and not HostNetwork(topology).blocks(incident.id)
+
+
+def _without_remedies_for(incidents: Sequence[Incident], problems: Sequence[Problem]) -> list[Problem]:
+    """Remove the remedies for what an incident may have caused: undoing the incident comes first."""
+    nodes = {node for incident in incidents for node in incident.nodes}
+    kinds = _OF_PARTITIONS if any(isinstance(incident.act, Partition) for incident in incidents) else ()
+    return [
+        replace(problem, remedy="") if problem.node in nodes or problem.kind in kinds else problem
+        for problem in problems
+    ]
 
 
 def _other_clusters(topology: Topology, running: Sequence[str], states: Mapping[str, str]) -> tuple[Cluster, ...]:

@@ -15,6 +15,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
 from tests.support.instance import BIN, CONFIG, DATA, UNIT, VERSION
+from tests.support.this_machine import workshop
 
 pytestmark = pytest.mark.live
 
@@ -206,3 +207,44 @@ def test_etcd_nospace_alarm_is_reported_and_disarmed(lab: Lab) -> None:
     report = incidents.heal(lab)
     assert report.ok and report.repaired, report
     lab.nodes["e1"].run("etcdctl put workshop-test x && etcdctl del workshop-test")
+
+
+def test_etcd_member_that_never_started_is_reported_and_counts_in_the_prediction(lab: Lab) -> None:
+    add = f"etcdctl member add e4 --peer-urls=http://{lab.topology.network}.104:2380"
+    lab.nodes["e1"].run(f"until {add}; do sleep 0.5; done", timeout=30)
+    try:
+        problem = problem_of(lab, "etcd-member-absent")
+        assert "3 of 4" in problem.text and not incidents.heal(lab).ok
+        with incidents.incident(lab, "etcd-node-lost") as incident:
+            assert "2 of 4" in problem_of(lab, "etcd-no-majority").text
+        assert incident.prediction.mechanism == "read-only"
+    finally:
+        [member_id] = [member.id for member in lab.etcd.members() if not member.name]
+        lab.nodes["e1"].run(f"until etcdctl member remove {member_id}; do sleep 0.5; done", timeout=60)
+    assert incidents.heal(lab).ok
+
+
+def test_stopped_etcd_is_shown_apart_from_its_container(lab: Lab) -> None:
+    lab.nodes["e3"].run("systemctl stop etcd")
+    nodes = {node.name: (node.state, node.service) for node in lab_status(lab.topology).nodes}
+    assert incidents.heal(lab).ok
+    assert nodes["e3"] == ("running", "unreachable") and nodes["e1"] == nodes["pg-1"] == ("running", "answering")
+
+
+def test_consequences_of_a_lost_etcd_majority_get_no_remedy(lab: Lab) -> None:
+    leader = lab.patroni.wait_for_leader(timeout=60)
+    with incidents.incident(lab, "dcs-majority-lost"):
+        wait_until(lambda: eyes.sql(lab, leader, "select pg_is_in_recovery()") == "t", goal="a demotion", timeout=90)
+        problems = lab_status(lab.topology).problems
+    assert incidents.heal(lab).ok
+    assert problems[0].kind == "etcd-no-majority" and not any(problem.remedy for problem in problems)
+
+
+@pytest.mark.parametrize("command", ["up", "heal"])
+def test_missing_firewall_rules_are_noticed_by_doctor_and_restored(lab: Lab, command: str) -> None:
+    table = ("table", "ip", lab.topology.group.replace("-", "_"))
+    eyes.command("nft", "delete", *table).check_returncode()
+    doctor = workshop("doctor", "--lab", lab.name)
+    assert workshop(command, "--lab", lab.name).returncode == 0
+    assert doctor.returncode == 1 and "rules are not loaded" in doctor.stdout
+    assert "masquerade" in eyes.command("nft", "list", *table).stdout

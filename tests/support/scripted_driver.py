@@ -170,6 +170,7 @@ class ScriptedCluster:
         self.set_to = DEBIANS
         self.details_of: dict[str, MemberDetails] = {}
         self.etcd_leads: str | None = "e1"
+        self.voters: dict[str, bool] = {}
         self.confirmed_after = 0
         """The number of health checks in which the members still contradict the DCS."""
         self.refusal = ""
@@ -215,6 +216,9 @@ class ScriptedCluster:
     def etcd_leader(self) -> str | None:
         return self.etcd_leads
 
+    def etcd_voters(self) -> dict[str, bool]:
+        return self.voters
+
     def postgres_started(self, node: str) -> datetime | None:
         return self.started.get(node)
 
@@ -224,6 +228,9 @@ class ScriptedCluster:
         diverged_nodes = sorted((self.diverged - working_nodes) | self.with_foreign_wal)
         divergences = [Problem("diverged", node, "it has diverged", diverged=True) for node in diverged_nodes]
         return [*self.ails, *divergences]
+
+    def assess(self) -> list[Problem]:
+        return self.problems()
 
     def failover_warnings(self, cluster: Cluster, problems: Sequence[Problem]) -> list[Problem]:
         return self.warnings

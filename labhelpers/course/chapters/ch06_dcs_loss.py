@@ -16,7 +16,7 @@ from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
 from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.tasks import LookupTask, describe_leader, on, question, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
-from labhelpers.lab.diagnosis.etcd import statuses_of
+from labhelpers.lab.diagnosis.etcd_membership import statuses_of
 from labhelpers.lab.lab import Lab
 
 

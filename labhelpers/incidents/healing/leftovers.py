@@ -27,7 +27,7 @@ from labhelpers.incidents.catalogue import CATALOGUE, label_of
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncompleteError, LabBusyError
-from labhelpers.incidents.healing.recovery import Recovery, wait_for_health
+from labhelpers.incidents.healing.recovery import Recovery, wait_for_etcd, wait_for_health
 from labhelpers.incidents.journal import Incident
 from labhelpers.incidents.reinit.old_data import KEPT_COPIES
 from labhelpers.lab.clients.transport import yaml_document
@@ -73,7 +73,7 @@ class Leftover:
     @property
     def subject(self) -> tuple[str | None, str, object]:
         """What the leftover is about. This stays the same if a repair only changes how it looks."""
-        return (self.node, "service", self.detail) if self.kind in _NEEDS_CLUSTER else (self.node, self.kind, self.pid)
+        return (self.node, "service", self.detail) if self.kind in _OF_SERVICES else (self.node, self.kind, self.pid)
 
     def __str__(self) -> str:
         description = str(KINDS[self.kind].description)
@@ -225,7 +225,7 @@ done
 exit 0
 """
 _CONFIG = "config: "
-_NEEDS_CLUSTER = ("service-down", "service-starting")
+_OF_SERVICES = ("service-down", "service-starting")
 _OFFLINE = ("frozen", "stopped", "link-down", "link-detached")
 _REPAIRED_AT_ONCE = (*_OFFLINE, "etcd-full")
 """The kinds of leftover whose repair succeeds at once or not at all."""
@@ -239,11 +239,13 @@ class Survey:
         leftovers: All differences from a healed lab.
         members: The nodes on which Patroni is set up.
         silent: The units that are active, but whose own process listens on no port, each as node and unit.
+        has_etcd: Whether etcd is set up on a node.
     """
 
     leftovers: tuple[Leftover, ...]
     members: tuple[str, ...]
     silent: tuple[tuple[str, str], ...] = ()
+    has_etcd: bool = False
 
 
 def survey(driver: LabDriver) -> Survey:
@@ -264,18 +266,29 @@ def survey(driver: LabDriver) -> Survey:
     leftovers += [Leftover("link-down", node) for node in states if driver.network.is_up(node) is False]
     running = [node for node, state in states.items() if state == "running"]
     leftovers += [Leftover("link-detached", node) for node in running if driver.network.is_detached(node)]
-    leftovers += [Leftover("slow-link", node) for node in driver.network.slow_nodes()]
+    leftovers += _probe_host(driver)
     on_nodes = _probe_nodes(driver, running)
-    if not on_nodes.members:
+    if not on_nodes.members and not on_nodes.has_etcd:
         return Survey((*leftovers, *on_nodes.leftovers), ())
     etcd_problems = driver.cluster.etcd_problems()  # only these two kinds can be repaired without data loss
     removed = {problem.node: problem.line for problem in etcd_problems if problem.kind == "etcd-removed"}
-    leftovers += [
-        inner for inner in on_nodes.leftovers if inner.node not in removed or inner.kind not in _NEEDS_CLUSTER
-    ]
-    leftovers += [Leftover("etcd-removed", node, line) for node, line in removed.items()]
+    leftovers += [inner for inner in on_nodes.leftovers if inner.node not in removed or inner.kind not in _OF_SERVICES]
+    if on_nodes.members:  # without Patroni's keys, nothing tells which etcd cluster is the right one
+        leftovers += [Leftover("etcd-removed", node, line) for node, line in removed.items()]
     leftovers += [Leftover("etcd-full", None) for problem in etcd_problems if problem.kind == "etcd-full"]
-    return Survey(tuple(leftovers), on_nodes.members, on_nodes.silent)
+    return Survey(tuple(leftovers), on_nodes.members, on_nodes.silent, on_nodes.has_etcd)
+
+
+def _shell_tests(*, on_host: bool, suffix: str = "") -> str:
+    """Return a script that prints the name of each kind whose shell test succeeds, followed by ``suffix``."""
+    kinds = {name: kind for name, kind in KINDS.items() if kind.shell_test and kind.on_host == on_host}
+    return "\n".join(f"if ({kind.shell_test}) >/dev/null; then echo {name}{suffix}; fi" for name, kind in kinds.items())
+
+
+def _probe_host(driver: LabDriver) -> list[Leftover]:
+    """Find the leftovers of each node that are on this machine."""
+    scripts = {node: _shell_tests(on_host=True, suffix=f" {node}") for node in driver.topology.names}
+    return [Leftover(kind, node) for kind, node in map(str.split, driver.network.run(scripts).splitlines())]
 
 
 def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
@@ -283,8 +296,8 @@ def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
     leftovers: list[Leftover] = []
     members: list[str] = []
     silent: list[tuple[str, str]] = []
-    patroni = driver.topology.patroni_unit
-    tests = "\n".join(f"{kind.shell_test} && echo {name}" for name, kind in KINDS.items() if kind.shell_test)
+    patroni, has_etcd = driver.topology.patroni_unit, False
+    tests = _shell_tests(on_host=False)
     probe = _PROBE.format(
         own=patroni, config=driver.topology.patroni_config, mark=_CONFIG, tests=tests, listens=UNIT_LISTENS
     )
@@ -293,6 +306,7 @@ def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
         if ["answers"] not in words:
             leftovers.append(Leftover("unreachable", answer.node, answer.error or answer.stderr.strip()[-300:]))
             continue
+        has_etcd = has_etcd or ["has", "etcd"] in words
         for word, *rest in words:
             if word == "has" and rest == [patroni]:
                 if _scope(answer.stdout) in (None, driver.topology.scope):  # a chapter may run another cluster there
@@ -305,9 +319,9 @@ def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
                 leftovers.append(Leftover("suspended", answer.node, " ".join(rest), pid=int(rest[0])))
             elif word in KINDS:
                 leftovers.append(Leftover(word, answer.node))
-    if not members:  # while the course still builds the cluster, a service that is down is a step of a chapter
-        leftovers = [leftover for leftover in leftovers if leftover.kind not in _NEEDS_CLUSTER]
-    return Survey(tuple(leftovers), tuple(members), tuple(silent))
+    if not members:  # while the course's cluster is not set up, the Patroni of another one is its chapter's business
+        leftovers = [leftover for leftover in leftovers if not leftover.detail.startswith("patroni@")]
+    return Survey(tuple(leftovers), tuple(members), tuple(silent), has_etcd)
 
 
 def _scope(probe_output: str) -> str | None:
@@ -368,9 +382,13 @@ def heal(
         end_if_busy()
         if repairs and outcome.healthy is not None:
             latest = _survey_when_started(engine.driver, repairs, SETTLE_SECONDS if outcome.healthy else 0)
+    elif wait:
+        outcome = wait_for_etcd(engine.driver, SETTLE_SECONDS if repairs or report.undone else 0)
     report.unresolved += stuck.values()
     _add_repairs(report, repairs, latest, outcome)
-    if outcome:
+    if outcome and not latest.members:
+        _add_problems(report, outcome)
+    elif outcome:
         # The wait expected only the nodes that answered.
         missing = {leftover.node for leftover in latest.leftovers if leftover.kind in (*_OFFLINE, "unreachable")}
         outcome.healthy = outcome.healthy and missing.issubset(engine.driver.topology.backup)
@@ -555,12 +573,17 @@ def _add_recovery(report: HealReport, outcome: Recovery) -> None:
             tr("{node}: the older copy {path} was removed", node=node, path=copy)
             for copy in outcome.removed.get(node, ())
         ]
+    _add_problems(report, outcome)
+    report.cluster = str(outcome.cluster) if outcome.cluster else outcome.refused or tr("Patroni does not answer")
+
+
+def _add_problems(report: HealReport, outcome: Recovery) -> None:
+    """Add the diagnosis to the report, without what the report says already."""
     descriptions = listed(
         diagnosis
         for diagnosis in outcome.problems
         if not (diagnosis.node in outcome.rebuilt and diagnosis.kind in ("diverged", "busy"))
         and not (report.unresolved and diagnosis.kind in KINDS)
     )
-    (report.unresolved if report.healthy is False else report.notes).extend(descriptions)
-    report.has_warnings = report.healthy is not False and bool(descriptions)
-    report.cluster = str(outcome.cluster) if outcome.cluster else outcome.refused or tr("Patroni does not answer")
+    (report.unresolved if outcome.healthy is False else report.notes).extend(descriptions)
+    report.has_warnings = outcome.healthy is not False and bool(descriptions)

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from labhelpers.common.errors import LabError
+from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import timeout_factor, wait_until
@@ -76,16 +76,37 @@ def wait_for_health(
         wait.outcome.healthy = False
     outcome = wait.outcome
     if outcome.healthy is not None:
-        outcome.problems = rebuilder.with_obstacles(_problems_of(driver))
+        outcome.problems = rebuilder.with_obstacles(_problems_of(driver.cluster.assess))
     if outcome.healthy and outcome.cluster:
         outcome.problems += driver.cluster.failover_warnings(outcome.cluster, outcome.problems)
     outcome.refused = driver.cluster.refused() if outcome.cluster is None else ""
     return outcome
 
 
-def _problems_of(driver: LabDriver) -> list[Problem]:
+def wait_for_etcd(driver: LabDriver, timeout: float) -> Recovery:
+    """Wait until a lab whose Patroni is not set up has no problem. It has none before etcd is installed.
+
+    Args:
+        timeout: Seconds to wait.
+
+    Returns:
+        The result, also after a timeout.
+    """
+    outcome = Recovery()
+
+    def is_healthy() -> bool:
+        outcome.problems = _problems_of(driver.cluster.assess)
+        outcome.healthy = all(problem.is_warning for problem in outcome.problems)
+        return outcome.healthy
+
+    with suppress_and_log(WaitTimeoutError):  # the outcome has the problems
+        wait_until(is_healthy, goal="etcd", timeout=timeout, every=0.5)
+    return outcome
+
+
+def _problems_of(diagnose: Callable[[], list[Problem]]) -> list[Problem]:
     try:
-        return driver.cluster.problems()
+        return diagnose()
     except LabError as error:
         text = tr("the cluster could not be examined ({reason})", reason=error)
         return [Problem("diagnosis-failed", None, text, endangers_failover=True)]
@@ -117,7 +138,7 @@ class _Wait:
         outcome.cluster = cluster = self._driver.cluster.look()
         if cluster is not None and health(cluster, self._expected).ok:
             healthy = self._driver.cluster.is_healthy(self._expected)
-            self._problems = _problems_of(self._driver) if healthy else []
+            self._problems = _problems_of(self._driver.cluster.problems) if healthy else []
             if not any(problem.diverged for problem in self._problems):
                 self._rebuilder.observe(None, ())
                 dangers = [problem for problem in self._problems if problem.endangers_failover]
@@ -154,7 +175,7 @@ class _Wait:
 
     def _diagnose_and_rebuild(self) -> None:
         refused = self._driver.cluster.refused()
-        self._problems = _problems_of(self._driver) or (
+        self._problems = _problems_of(self._driver.cluster.problems) or (
             [Problem("refused", None, refused, is_permanent=True)] if refused else []
         )
         self._rebuilder.rebuild_overdue(self._problems)

@@ -46,11 +46,13 @@ class EtcdMember:
         id: Its id, in hexadecimal.
         name: Its name; empty until the member has started once.
         peer_urls: The URLs at which the other members reach it.
+        is_learner: Whether it is a learner, which does not vote.
     """
 
     id: str
     name: str
     peer_urls: tuple[str, ...]
+    is_learner: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,7 +185,12 @@ class Etcd:
         """
         answer = self._ask_any("cluster/member/list", {}, via)
         return tuple(
-            EtcdMember(_hex(member["ID"]), member.get("name", ""), tuple(member.get("peerURLs", ())))
+            EtcdMember(
+                _hex(member["ID"]),
+                member.get("name", ""),
+                tuple(member.get("peerURLs", ())),
+                bool(member.get("isLearner")),
+            )
             for member in answer.get("members", ())
         )
 

@@ -1,6 +1,7 @@
 """Finds out why a member does not follow the leader, why there is no leader, and why etcd fails.
 
 Start with ``health_problems``, which examines the whole cluster (``diagnose``) and tests it with a commit.
+``assess`` completes its result for the user.
 
 **Invariant.** Nothing here changes the lab's data, and nothing is guessed: each ``Problem`` is proved by the member
 list, by a log line, or by WAL positions and timelines. ``diverged`` is never set because of a log line: only for a
@@ -10,6 +11,7 @@ rebuilds a member for no other reason.
 
 from __future__ import annotations
 
+from labhelpers.lab.diagnosis.assessment import assess
 from labhelpers.lab.diagnosis.cluster import diagnose
 from labhelpers.lab.diagnosis.etcd import rejoin, why_etcd_fails
 from labhelpers.lab.diagnosis.failover import failover_warnings
@@ -24,6 +26,7 @@ from labhelpers.lab.diagnosis.unresponsive_postgres import without_answer
 __all__ = [
     "NodeReport",
     "Problem",
+    "assess",
     "diagnose",
     "failover_warnings",
     "health_problems",

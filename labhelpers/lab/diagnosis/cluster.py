@@ -12,6 +12,7 @@ from typing import Any
 from labhelpers.common.errors import LabError, rest_api_access_hint
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.clients.patroni_responses import HistoryLine, streamed_to
@@ -209,18 +210,31 @@ def _status(patroni: Patroni, leader: Member, topology: Topology) -> dict[str, A
 def _why_no_cluster(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Problem]:
     """Return why no Patroni lists the cluster: etcd's problems and, unless they halt Patroni, errors in its logs.
 
-    Until the course has set Patroni up, only a node that does not answer is a problem.
+    Until the course has set Patroni up, the only problems are etcd's, and a node that does not answer.
     """
     running = [node for node in topology.postgres if states.get(node) == "running"]
     node_reports = reports(nodes, running, topology)
     silent = [silent_node(node) for node in running if node not in node_reports]
     if not any(report.is_set_up for report in node_reports.values()):
-        return silent
+        return _why_etcd_fails_without_patroni(etcd, nodes, states, topology) + silent
     etcd_problems = why_etcd_fails(etcd, nodes, states, topology)
     if any(problem.halts_patroni for problem in etcd_problems):
         return etcd_problems + silent
     failing = (why_it_fails(report, topology) for report in node_reports.values())
     return [*etcd_problems, *silent, *([problem for problem in failing if problem] or _unreadable_logs(node_reports))]
+
+
+def _why_etcd_fails_without_patroni(
+    etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology
+) -> list[Problem]:
+    """Return etcd's problems in chapter 03. Healing joins a member only to a cluster that has Patroni's keys."""
+    if not any(states.get(node) == "running" for node in topology.etcd):
+        return []  # it is unknown whether etcd is installed
+    check = command_hint("check 03 --hint", topology.lab)
+    return [
+        replace(problem, remedy=check) if problem.kind == "etcd-removed" else problem
+        for problem in why_etcd_fails(etcd, nodes, states, topology)
+    ]
 
 
 def _misnamed_members(cluster: Cluster, topology: Topology) -> list[Problem]:

@@ -1,4 +1,4 @@
-"""Checks whether etcd works as Patroni needs it: three members that agree and accept writes.
+"""Checks whether etcd works as Patroni needs it: all its members answer, agree and accept writes.
 
 A cluster whose etcd accepts no writes looks healthy, because the leader can renew its lease. But no other member could
 take its place.
@@ -11,14 +11,15 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError
+from labhelpers.common.errors import EtcdUnreachableError, quoted
 from labhelpers.common.i18n import tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.tls_errors import tls_remedy
 from labhelpers.lab.clients.etcd import Etcd, EtcdMember, EtcdStatus
+from labhelpers.lab.diagnosis.etcd_membership import Membership, member_of, read_membership
 from labhelpers.lab.diagnosis.node_reports import Runs
 from labhelpers.lab.diagnosis.problem import Problem, joined, silent_node
 from labhelpers.lab.nodes.topology import Topology
@@ -59,11 +60,13 @@ class ServiceReport:
         enabled: Whether the systemd unit is enabled.
         active: The output of ``systemctl is-active``.
         line: The log line that best explains a failure; empty if there is none.
+        installed: Whether the systemd unit exists.
     """
 
     enabled: bool = False
     active: str = ""
     line: str = ""
+    installed: bool = False
 
     @property
     def is_outside(self) -> bool:
@@ -74,8 +77,8 @@ class ServiceReport:
 def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Problem]:
     """Return the problems of the etcd cluster and of its members.
 
-    Nodes that do not run are left out, because their state is explanation enough. An etcd that is not set up and
-    belongs to no cluster is not a problem but a step of a chapter.
+    Nodes that do not run are left out, because their state is explanation enough. An etcd that is installed on no
+    node is not a problem, and neither is a disabled one that the others have removed.
 
     Args:
         etcd: The client for the lab's etcd.
@@ -85,79 +88,80 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
     Returns:
         The problems; empty if none is found.
     """
-    running = [node for node in topology.etcd if states.get(node) == "running"]
-    statuses, errors = statuses_of(etcd, running)
-    refusals = {node: error.reason for node, error in errors.items() if isinstance(error, EtcdRefusedError)}
+    membership = read_membership(etcd, states, topology)
+    statuses, refusals = membership.statuses, membership.refusals
     leading = [status for status in statuses.values() if status.leader_id]
-    members = _members(etcd, leading)
-    problems = [*_cluster_problems(etcd, leading, topology)]
-    problems += [_refusal_problem(node if leading else None, reason, topology) for node, reason in refusals.items()]
+    members = tuple(membership.members.values()) if leading else ()
+    running = [node for node in topology.etcd if states.get(node) == "running"]
     unreachable = [node for node in running if node not in statuses and node not in refusals]
     service_reports = _reports(nodes, unreachable)
-    problems += [silent_node(node) for node in unreachable if node not in service_reports]
+    problems = [silent_node(node) for node in unreachable if node not in service_reports]
+    if service_reports and not (statuses or refusals or any(report.installed for report in service_reports.values())):
+        return problems
+    problems += _cluster_problems(etcd, leading, topology)
+    problems += [_refusal_problem(node if leading else None, reason, topology) for node, reason in refusals.items()]
     for node, report in service_reports.items():
-        if report.enabled or member_of(node, members, topology):
+        if report.enabled or node in membership.members or (report.installed and not members):
             problems.append(_unreachable_problem(node, report, members, topology))
+    problems += _absent_members(membership, topology)
     if leading:
-        cluster_id = _majority_cluster_id(leading)
-        problems += [
-            _separate_cluster_problem(node, topology)
-            for node, status in statuses.items()
-            if status.cluster_id != cluster_id
-        ]
-    elif 2 * len(statuses | refusals) <= len(topology.etcd):
-        problems.insert(0, _no_majority(list(statuses), topology))
-    elif not refusals:
-        node_list, doctor = joined(list(statuses)), command_hint("doctor", topology.lab)
-        problems.append(
-            Problem(
-                "etcd-no-leader",
-                None,
-                tr(
-                    "etcd answers on {who} but has no leader: an election is going on, or they do not reach each other",
-                    who=node_list,
-                ),
-                remedy=tr("if this lasts, see whether this machine's firewall separates them: {doctor}", doctor=doctor),
-                endangers_failover=True,
-            )
-        )
-    return problems
+        apart = [node for node, status in statuses.items() if status.cluster_id != membership.cluster_id]
+        return problems + [_separate_cluster_problem(node, topology) for node in apart]
+    if len(membership.answering) < membership.majority:
+        return [_no_majority(membership), *problems]
+    return problems if refusals else [*problems, _no_leader(list(statuses), topology)]
 
 
-def _no_majority(answering: Sequence[str], topology: Topology) -> Problem:
-    total = len(topology.etcd)
+def _no_majority(membership: Membership) -> Problem:
+    """Describe the lost majority. It has no remedy of its own: each member that is missing has one."""
+    text = tr(
+        "etcd has no majority: {answering} of {total} members answer. Until a majority is back, etcd accepts no "
+        "writes, and a Patroni leader demotes itself unless failsafe_mode is on",
+        answering=len(membership.answering),
+        total=len(membership.voters),
+    )
+    return Problem("etcd-no-majority", None, text, endangers_failover=True)
+
+
+def _no_leader(answering: Sequence[str], topology: Topology) -> Problem:
+    node_list, doctor = joined(answering), command_hint("doctor", topology.lab)
     return Problem(
-        "etcd-no-majority",
+        "etcd-no-leader",
         None,
         tr(
-            "etcd has no majority: {answering} of {total} members answer. Patroni's leader demotes itself when its "
-            "lease expires, and nobody can write until a majority is back",
-            answering=len(answering),
-            total=total,
+            "etcd answers on {who} but has no leader: an election is going on, or they do not reach each other",
+            who=node_list,
         ),
-        remedy=command_hint("heal", topology.lab),
+        remedy=tr("if this lasts, see whether this machine's firewall separates them: {doctor}", doctor=doctor),
         endangers_failover=True,
     )
 
 
-def statuses_of(etcd: Etcd, nodes: Iterable[str]) -> tuple[dict[str, EtcdStatus], dict[str, EtcdUnreachableError]]:
-    """Query the status of etcd on several nodes.
-
-    Args:
-        etcd: The client for the lab's etcd.
-        nodes: The names of the nodes to query.
-
-    Returns:
-        The statuses of the nodes that answer, and the errors of those that are unreachable or refuse, both by node
-        name.
-    """
-    statuses, errors = {}, {}
-    for node in nodes:
-        try:
-            statuses[node] = etcd.status(node)
-        except EtcdUnreachableError as error:
-            errors[node] = error
-    return statuses, errors
+def _absent_members(membership: Membership, topology: Topology) -> Iterator[Problem]:
+    """Yield a problem for each member that etcd lists beside its nodes of the lab, unless it answers."""
+    for key, member in membership.members.items():
+        if key in topology.etcd or key in membership.statuses:
+            continue
+        url = quoted(", ".join(member.peer_urls))
+        if member.name:
+            text = tr("etcd lists a member at {url} that answers on no node of the lab", url=url)
+        else:
+            text = tr("etcd lists a member at {url} that has not started", url=url)
+        if not member.is_learner:
+            text += tr(
+                ". It counts towards the majority, which is now {majority} of {total} members",
+                majority=membership.majority,
+                total=len(membership.voters),
+            )
+        yield Problem(
+            "etcd-member-absent",
+            key,
+            text,
+            remedy=tr("start that member, or remove it: etcdctl member remove {id}", id=member.id),
+            is_permanent=True,
+            endangers_failover=not member.is_learner,
+            is_warning=member.is_learner,
+        )
 
 
 def _refusal_problem(node: str | None, reason: str, topology: Topology) -> Problem:
@@ -177,37 +181,6 @@ def _refusal_problem(node: str | None, reason: str, topology: Topology) -> Probl
         endangers_failover=True,
         is_permanent=True,
     )
-
-
-def _majority_cluster_id(leading: Sequence[EtcdStatus]) -> str:
-    """Return the cluster id that most of the statuses report."""
-    clusters = [status.cluster_id for status in leading]
-    return max(clusters, key=clusters.count)
-
-
-def _members(etcd: Etcd, leading: Sequence[EtcdStatus]) -> tuple[EtcdMember, ...]:
-    """Return the members of the cluster that has a leader; empty if they are unknown."""
-    if not leading:
-        return ()
-    via = next(status.node for status in leading if status.cluster_id == _majority_cluster_id(leading))
-    try:
-        return etcd.members(via=via)
-    except EtcdUnreachableError:
-        return ()
-
-
-def member_of(node: str, members: Sequence[EtcdMember], topology: Topology) -> EtcdMember | None:
-    """Find a node in etcd's member list, by its peer URL.
-
-    Args:
-        node: The name of an etcd node.
-        members: The member list.
-
-    Returns:
-        The node's entry, or None if it is not a member.
-    """
-    url = peer_url(node, topology, members)
-    return next((member for member in members if url in member.peer_urls), None)
 
 
 def peer_url(node: str, topology: Topology, members: Sequence[EtcdMember] = ()) -> str:
@@ -303,7 +276,7 @@ def _unreachable_problem(
         text = tr("etcd keeps restarting, or waits for the other members")
     else:
         text = tr("etcd does not run ({active})", active=report.active or "?")
-    remedy = "systemctl restart etcd"
+    remedy = "systemctl restart --no-block etcd"  # without a majority, etcd's start does not end
     if report.active == "active":
         remedy = tr("check ETCD_LISTEN_CLIENT_URLS in /etc/default/etcd and the firewall, then: systemctl restart etcd")
     elif report.active == "failed" and report.line:
@@ -354,7 +327,8 @@ def read(output: str) -> ServiceReport:
     ]
     if not errors and facts.get("active") == "failed":  # etcd rejects a setting with a warning, or in plain text
         errors = [text for level, text in lines[-1:] if level != "info"]
-    return ServiceReport(facts.get("enabled") == "enabled", facts.get("active", ""), errors[-1] if errors else "")
+    unit_state, line = facts.get("enabled", ""), errors[-1] if errors else ""
+    return ServiceReport(unit_state == "enabled", facts.get("active", ""), line, unit_state not in ("", "not-found"))
 
 
 def _read_line(text: str) -> tuple[str, str]:

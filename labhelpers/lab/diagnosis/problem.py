@@ -14,7 +14,7 @@ class Problem:
 
     Attributes:
         kind: An identifier that is the same in every language, such as ``disk-full``.
-        node: The affected node, or None for the whole cluster.
+        node: The affected node, or None for the whole cluster. An etcd member that is on no node is ``etcd-ID``.
         text: The description, in the user's language.
         log: The log that ``line`` comes from.
         line: The log line that proves the problem; may be empty.

@@ -32,7 +32,7 @@ DOCUMENTS: dict[str, Any] = {
 
 PROMISED = {
     doctor.MachineFact: "subject found remedy",
-    status.NodeStatus: "name role address state",
+    status.NodeStatus: "name role address state service",
     Problem: "kind node text log line",
     labs.LabOnMachine: "name state size_bytes",
     Correction: "name given used",

@@ -13,7 +13,7 @@ from datetime import timedelta
 from itertools import accumulate
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, get_args
 
 import pytest
 
@@ -21,7 +21,7 @@ from labhelpers.common.errors import BusyError, LabError
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.common.processes import Owner
 from labhelpers.common.waiting import timeout_factor
-from labhelpers.incidents.actions import REACH_SECONDS
+from labhelpers.incidents.actions import REACH_SECONDS, Action
 from labhelpers.incidents.auto_undo import AutoUndo, ensure_running
 from labhelpers.incidents.catalogue import BY_HAND
 from labhelpers.incidents.engine import Engine
@@ -195,7 +195,7 @@ def test_residue_left_on_purpose_is_found(driver: ScriptedDriver) -> None:
     driver.nodes.answers["pg-1"] += f"down patroni@{driver.topology.instance}\n"
     driver.nodes.answers["pg-2"] += "suspended 412 patroni\n"
     driver.nodes.answers["pg-3"] += "replay-paused\nsmall-disk\nwal-writer\n"
-    driver.network.slow("e1", 256)
+    driver.network.output = "slow-link e1\n"
     driver.network.block("forgotten", [("pg-1", "e1")])
     driver.client_network.left = True
     assert sorted(kinds(driver)) == [
@@ -317,9 +317,49 @@ def test_node_of_another_cluster_is_known_by_its_scope(driver: ScriptedDriver, c
     assert ("pg-3" in survey(driver).members) is is_ours
 
 
-def test_service_that_a_chapter_has_not_set_up_yet_is_no_residue(driver: ScriptedDriver) -> None:
+def test_stopped_etcd_is_started_before_patroni_is_set_up(engine: Engine, driver: ScriptedDriver) -> None:
     driver.nodes.answers = {"e1": "has etcd\ndown etcd\n"}
-    assert survey(driver).leftovers == ()
+    report = heal(engine, progress=lambda _: driver.nodes.answers.update(e1="has etcd\n"))
+    assert report.ok and len(report.repaired) == 1
+    assert "systemctl restart --no-block etcd" in driver.nodes.scripts_on("e1")
+
+
+@pytest.mark.parametrize("kind", ["etcd-down", "etcd-removed"])
+def test_failing_etcd_is_reported_before_patroni_is_set_up(engine: Engine, driver: ScriptedDriver, kind: str) -> None:
+    driver.nodes.answers = {"e1": "has etcd\n"}
+    driver.cluster.ails = [etcd_ails(kind, "e1")]
+    report = heal(engine)
+    assert not report.ok and len(report.unresolved) == 1 and "what etcd says" in report.unresolved[0]
+
+
+def test_missing_firewall_rules_are_loaded_again(engine: Engine, driver: ScriptedDriver) -> None:
+    driver.network.has_lab_rules = False
+    assert len(heal(engine).repaired) == 1 and driver.network.has_lab_rules
+
+
+def test_partition_whose_rules_were_flushed_is_closed(engine: Engine, driver: ScriptedDriver) -> None:
+    entry = engine.inject("primary-cut-from-etcd")
+    assert not engine.close_if_gone(entry)
+    driver.network.drop_table()
+    assert engine.close_if_gone(entry) and engine.active() == []
+
+
+@pytest.mark.parametrize("action", [action for action in get_args(Action) if action.detection])
+def test_effect_that_an_action_declares_is_found_and_undone_without_the_journal(
+    engine: Engine, driver: ScriptedDriver, action: Any, clock: Clock
+) -> None:
+    detection = action.detection
+    if detection.on_host:
+        driver.network.output = f"{detection.kind} pg-3\n"
+    else:
+        driver.nodes.answers["pg-3"] += f"{detection.kind}\n"
+    commands = driver.network.scripts if detection.on_host else driver.nodes.said
+    action("pg-3").undo(driver, "")
+    undo = set(commands)
+    commands.clear()
+    report = heal(engine)
+    assert any(detection.shell_test in script for _, script in commands) and undo <= set(commands)
+    assert report.unresolved == [f"pg-3 {detection.description}"], "the scripted effect stays"
 
 
 def test_heal_does_not_wait_for_health_without_a_cluster(engine: Engine, driver: ScriptedDriver) -> None:

@@ -96,3 +96,18 @@ def test_the_journal_keeps_the_name_of_a_script_but_not_its_command(engine: Engi
     [entry] = engine.active()
     assert entry.prediction.short().endswith("Not simulated, and may change the result: pre_promote (pg-2).")
     assert "secret" not in repr(entry)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("absent", ["etcd-ff", "e2"], ids=["never started", "service stopped"])
+def test_prediction_counts_the_etcd_members_that_do_not_answer(
+    engine: Engine, driver: ScriptedDriver, absent: str
+) -> None:
+    driver.cluster.voters = {"e1": True, "e2": True, "e3": True, absent: False}
+    assert predict(CATALOGUE["etcd-node-lost"].question(engine.lab_state(), ("e3",))).mechanism == "read-only"
+
+
+def test_etcd_members_that_all_answer_leave_the_query_unchanged(engine: Engine, driver: ScriptedDriver) -> None:
+    query = CATALOGUE["etcd-node-lost"].question(engine.lab_state(), ("e3",))
+    driver.cluster.voters = dict.fromkeys(driver.topology.etcd, True)
+    assert CATALOGUE["etcd-node-lost"].question(engine.lab_state(), ("e3",)) == query

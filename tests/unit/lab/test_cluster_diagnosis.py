@@ -158,8 +158,9 @@ def test_etcd_refusing_all_clients_is_reported_as_the_root_cause() -> None:
     assert "refuses" in message and "CommonName" in message
 
 
-def test_before_the_course_has_set_patroni_up_nothing_is_wrong() -> None:
-    assert why(None, "unit inactive disabled\n", SmallEtcd("no")) == []
+def test_only_etcd_is_diagnosed_before_patroni_is_set_up() -> None:
+    assert why(None, "unit inactive disabled\n") == []
+    assert {problem.kind for problem in why(None, "unit inactive disabled\n", SmallEtcd("no"))} == {"etcd-refuses"}
 
 
 def test_member_that_holds_the_leader_key_and_is_not_promoted_says_why() -> None:

@@ -22,6 +22,7 @@ IDS = {"e1": 0xDC16EA1EE799AFE4, "e2": 0x3142DE1A58FB5BB4, "e3": 0xC04B23AFF9E4E
 NO_SPACE = "memberID:15859120556287307748 alarm:NOSPACE "
 NO_USER = '{"code":3, "message":"etcdserver: user name is empty"}'
 TOO_FULL = '{"code":8, "message":"etcdserver: mvcc: database space exceeded"}'
+UNSTARTED = {"ID": "255", "peerURLs": ["http://192.0.2.4:2380"]}
 REMOVED = """\
 enabled enabled
 active inactive
@@ -43,10 +44,12 @@ class RecordedEtcd(Etcd):
         errors: Sequence[str] = (),
         leader: str | None = "e1",
         refuses: Mapping[str, str] | None = None,
+        added: Mapping[str, Any] | None = None,
     ) -> None:
         super().__init__(TOPOLOGY)
         self.listed, self.silent, self.apart, self.errors = members, silent, apart, errors
         self.leads = str(IDS[leader]) if leader else "0"
+        self.added = [added] if added else []
         self.refuses = dict(refuses or {})
         self.calls: list[tuple[str, str, dict[str, Any]]] = []
 
@@ -59,11 +62,8 @@ class RecordedEtcd(Etcd):
             return {"header": header, "leader": self.leads, "errors": list(self.errors)}
         if call == "cluster/member/list":
             member_names = [node] if node in self.apart else self.listed
-            return {
-                "members": [
-                    {"ID": str(IDS[name]), "name": name, "peerURLs": [self.peer(name)]} for name in member_names
-                ]
-            }
+            members = [{"ID": str(IDS[name]), "name": name, "peerURLs": [self.peer(name)]} for name in member_names]
+            return {"members": [*members, *self.added]}
         if call == "maintenance/alarm" and body["action"] == "GET":
             return {"alarms": [{"memberID": str(IDS["e1"]), "alarm": "NOSPACE"}]}
         return {}
@@ -116,6 +116,33 @@ def test_lost_quorum_is_reported_with_its_consequence() -> None:
     )
     assert "1 of 3" in problems["etcd-no-majority"].text and problems["etcd-down"].node == "e3"
     assert list(why(RecordedEtcd(leader=None))) == ["etcd-no-leader"]
+
+
+def test_member_that_never_started_is_reported_with_the_majority_that_it_causes() -> None:
+    etcd = RecordedEtcd(added=UNSTARTED)
+    [problem] = why(etcd).values()
+    assert "192.0.2.4:2380 that has not started" in problem.text and "3 of 4" in problem.text
+    assert "member remove ff" in problem.remedy and problem.endangers_failover and not problem.halts_patroni
+    assert {node for node, _, _ in etcd.calls} == set(TOPOLOGY.etcd)
+
+
+@pytest.mark.parametrize(("is_learner", "kind"), [(False, "etcd-no-majority"), (True, "etcd-no-leader")])
+def test_majority_is_that_of_the_voters_that_etcd_lists(is_learner: bool, kind: str) -> None:
+    problems = why(RecordedEtcd(added={**UNSTARTED, "isLearner": is_learner}, leader=None), {"e3": "frozen"})
+    assert set(problems) == {kind, "etcd-member-absent"}
+    assert problems["etcd-member-absent"].is_warning is is_learner
+
+
+def test_member_with_a_host_name_in_its_peer_url_is_not_called_removed() -> None:
+    by_name = {"ID": str(IDS["e3"]), "name": "e3", "peerURLs": ["http://e3:2380"]}
+    etcd = RecordedEtcd(members=("e1", "e2"), added=by_name, silent=("e3",))
+    assert list(why(etcd, e3="enabled enabled\nactive inactive\n")) == ["etcd-down"]
+
+
+@pytest.mark.parametrize(("unit", "kinds"), [("not-found", []), ("disabled", ["etcd-no-majority", "etcd-down"])])
+def test_etcd_that_answers_nowhere_is_a_problem_once_it_is_installed(unit: str, kinds: list[str]) -> None:
+    reports = dict.fromkeys(TOPOLOGY.etcd, f"enabled {unit}\nactive inactive\n")
+    assert list(why(RecordedEtcd(silent=TOPOLOGY.etcd), None, **reports)) == kinds
 
 
 def test_etcd_member_in_a_separate_cluster_is_reported() -> None:

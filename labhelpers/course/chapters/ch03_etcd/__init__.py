@@ -22,7 +22,8 @@ from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, Repa
 from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
-from labhelpers.lab.diagnosis.etcd import LAST_RUN, OUTSIDE, member_of, peer_url, statuses_of
+from labhelpers.lab.diagnosis.etcd import LAST_RUN, OUTSIDE, peer_url
+from labhelpers.lab.diagnosis.etcd_membership import member_of, statuses_of
 from labhelpers.lab.lab import Lab
 
 COMMANDS = ("etcd", "etcdctl", "curl", "jq", "ping")

@@ -1,0 +1,127 @@
+"""Completes the diagnosis for the user. ``status`` and ``heal`` both list its result.
+
+**Invariant.** Each member that does not work has a problem, even if its cause is unknown. A problem that follows from
+another one is listed without a remedy: repairing its cause comes first, and is most often enough.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from labhelpers.common.i18n import state_text, tr
+from labhelpers.common.suggested_commands import command_hint
+from labhelpers.lab.cluster import Cluster
+from labhelpers.lab.diagnosis.health import health_problems
+from labhelpers.lab.diagnosis.log_messages import why_it_fails, with_unreadable_logs
+from labhelpers.lab.diagnosis.node_reports import Runs, reports
+from labhelpers.lab.diagnosis.problem import Problem, silent_node
+from labhelpers.lab.lab import Lab
+from labhelpers.lab.nodes.ssh import Nodes
+
+_NO_QUORUM = frozenset({"etcd-no-majority", "etcd-no-leader"})
+_NEED_NO_QUORUM = frozenset(
+    {"link-down", "link-detached", "frozen", "stopped", "absent", "disk-full", "postgres-hangs"}
+)
+"""The problems of PostgreSQL nodes that can be repaired while etcd has no quorum."""
+_NO_DCS = frozenset({"etcd-unreached", "etcd-login"})
+"""The problems for which a leader demotes itself."""
+_NO_CONNECTION = frozenset({"cannot-connect", "copy-failed"})
+"""The problems that every replica has if the leader is down."""
+_DOWN = frozenset({"leader-down", "link-down", "link-detached", "postgres-hangs", "disk-full"})
+
+
+def assess(lab: Lab, cluster: Cluster | None, nodes: Nodes) -> list[Problem]:
+    """Find the problems of a lab's etcd and Patroni, as far as the course has set them up.
+
+    Args:
+        cluster: The cluster as Patroni lists it, or None if no Patroni does.
+        nodes: Runs commands on the nodes.
+
+    Returns:
+        The problems and warnings; empty if every member works and a client can commit.
+    """
+    problems, states = health_problems(lab, cluster, nodes), lab.containers.states()
+    if any(problem.kind == "host-route" for problem in problems):
+        return problems
+    problems += _nodes_not_running(lab, states, problems)
+    if not any(problem.halts_patroni for problem in problems):  # otherwise the DCS says nothing about the members
+        problems += _unexplained_members(lab, cluster, nodes, states, problems)
+    if cluster and not cluster.leader and not any(problem.kind.startswith("no-leader") for problem in problems):
+        problems.insert(
+            0, Problem("no-leader", None, tr("there is no leader, so no client can write"), affects_clients=True)
+        )
+    leader = cluster.leader.node if cluster and cluster.leader else None
+    return without_remedies_for_consequences(problems, leader, lab.topology.postgres)
+
+
+def _explained(problems: Sequence[Problem]) -> set[str | None]:
+    return {problem.node for problem in problems if not problem.is_warning}
+
+
+def _nodes_not_running(lab: Lab, states: Mapping[str, str], problems: Sequence[Problem]) -> list[Problem]:
+    return [
+        Problem(
+            states[node],
+            node,
+            tr("the node is {state}", state=state_text(states[node])),
+            remedy=command_hint("up" if states[node] == "absent" else "heal", lab.name),
+        )
+        for node in (*lab.topology.etcd, *lab.topology.postgres)
+        if states[node] != "running" and node not in _explained(problems)
+    ]
+
+
+def _unexplained_members(
+    lab: Lab, cluster: Cluster | None, nodes: Runs, states: Mapping[str, str], problems: Sequence[Problem]
+) -> Iterator[Problem]:
+    """Yield a problem for each node whose Patroni is set up, does not work, and has no problem yet."""
+    topology = lab.topology
+    working = {member.node for member in cluster.members if member.works} if cluster else set()
+    if cluster and cluster.leader is None:  # no replica can stream
+        working = {member.node for member in cluster.members if member.runs}
+    suspects = [
+        node
+        for node in topology.postgres
+        if states[node] == "running"
+        and node not in working | _explained(problems)
+        and not lab.patroni.runs_another(node)
+        and not lab.patroni.refusal(node)  # the caller shows the refusal
+    ]
+    node_reports = reports(nodes, suspects, topology) if suspects else {}
+    for node in suspects:
+        if (report := node_reports.get(node)) is None:
+            yield silent_node(node)
+        elif report.is_set_up:
+            text = tr("it does not work as a member of the cluster; cause unknown")
+            remedy = tr("if this lasts, read its log: journalctl -u {unit} -n 20", unit=topology.patroni_unit)
+            unknown = with_unreadable_logs(Problem("cause-unknown", node, text, remedy=remedy), report)
+            yield why_it_fails(report, topology) or unknown
+
+
+def without_remedies_for_consequences(
+    problems: Sequence[Problem], leader: str | None, members: Sequence[str]
+) -> list[Problem]:
+    """Remove the remedy of each problem that follows from another one.
+
+    Args:
+        problems: All problems of the cluster.
+        leader: The node that holds the leader key, or None.
+        members: The PostgreSQL nodes.
+
+    Returns:
+        The same problems, in the same order.
+    """
+    lacks_quorum = any(problem.kind in _NO_QUORUM for problem in problems)
+    of_leader = {problem.kind for problem in problems if leader and problem.node == leader}
+
+    def is_consequence(problem: Problem) -> bool:
+        if lacks_quorum and (problem.node in members or problem.prevents_leader):
+            return problem.kind not in _NEED_NO_QUORUM
+        if problem.kind == "etcd-member-absent":
+            return lacks_quorum  # removing a member needs a quorum
+        if problem.kind == "leader-in-recovery":
+            return bool(of_leader & _NO_DCS)
+        return problem.kind in _NO_CONNECTION and bool(of_leader & _DOWN)
+
+    return [replace(problem, remedy="") if is_consequence(problem) else problem for problem in problems]
