@@ -93,6 +93,15 @@ def current_step(ipython: Any) -> Step | None:
     return Step(metadata["cellId"], step.get("action", "run"), step.get("isResumed", False), step.get("answer"))
 
 
+def current_cell_id(ipython: Any) -> str | None:
+    """Return the running cell's ID in the notebook; None in a batch.
+
+    Args:
+        ipython: The kernel's interactive shell.
+    """
+    return _request_metadata(ipython).get("cellId")
+
+
 def remember_steps(ipython: Any) -> None:
     """Keep the finished steps in the kernel, where a reloaded page finds those that it had not saved or seen end.
 

@@ -35,6 +35,7 @@ def load(ipython: Any) -> None:
     from labhelpers.jupyter.magics.base import NotebookSession, is_typed
     from labhelpers.jupyter.magics.completion import make_matcher
     from labhelpers.jupyter.magics.errors import explain_cell_errors
+    from labhelpers.jupyter.magics.failed_step import explain_failed_steps
     from labhelpers.lab import progress
 
     configure_logging()
@@ -44,8 +45,10 @@ def load(ipython: Any) -> None:
     explain_cell_errors(ipython)
     remember_steps(ipython)
     ipython.input_transformers_cleanup.append(_without_loading)
-    session = getattr(ipython, "workshop_session", None) or NotebookSession()
-    ipython.workshop_session = session
+    if not hasattr(ipython, "workshop_session"):
+        ipython.workshop_session = NotebookSession()
+        explain_failed_steps(ipython, ipython.workshop_session)
+    session = ipython.workshop_session
     magics_by_name: dict[str, Any] = {}
     for magics_type in magic_classes():
         magics = magics_type(ipython, session)

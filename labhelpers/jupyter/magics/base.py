@@ -33,6 +33,7 @@ class NotebookSession:
         chapter: The number of the chapter that ``%chapter`` opened.
         task: The name of the check of the task that the trainee works on.
         failed_check: The name of the check that has just failed, for ``%hint``.
+        skipped_tasks: The names of the checks of tasks that the trainee has left undone.
         answers: The trainee's last answer to each question, by the name of its check.
         predictions: The questions of ``%%predict``, by key.
         hints_given: The level of the last ``%hint``, by the name of its check.
@@ -42,6 +43,7 @@ class NotebookSession:
     chapter: str | None = None
     task: str | None = None
     failed_check: str | None = None
+    skipped_tasks: set[str] = field(default_factory=set)
     answers: dict[str, str] = field(default_factory=dict)
     predictions: dict[str, Quiz] = field(default_factory=dict)
     hints_given: dict[str, int] = field(default_factory=dict)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import linecache
+import traceback
 from collections.abc import Iterable, Sequence
 from types import TracebackType
 from typing import Any
@@ -12,7 +13,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.jupyter.flow import current_step
 from labhelpers.jupyter.magics.advice import first_line_advice
-from labhelpers.jupyter.widgets.display import NotebookCanvas
+from labhelpers.jupyter.widgets.display import NotebookCanvas, escape
 
 
 class CellInterruptedError(LabError):
@@ -33,6 +34,10 @@ class CellInterruptedError(LabError):
         super().__init__(tr("Interrupted on {nodes}. {outcome}", nodes=", ".join(self.nodes), outcome=outcome))
 
 
+class TaskNotDoneError(LabError):
+    """The trainee has reached the solution of a task without having done the task or asked for the solution."""
+
+
 class WrongStateError(LabError):
     """The lab is not in the state that the chapter starts from."""
 
@@ -40,12 +45,12 @@ class WrongStateError(LabError):
 def explain_cell_errors(ipython: Any) -> None:
     """From now on, show one sentence for a missing variable, and for shell or SQL in a Python cell.
 
-    Papermill and nbval still see the cell fail.
+    The traceback of a chapter's step is folded. Papermill and nbval still see the cell fail.
 
     Args:
         ipython: The kernel's interactive shell.
     """
-    ipython.set_custom_exc((NameError, SyntaxError), _show_cell_error)
+    ipython.set_custom_exc((Exception,), _show_cell_error)
 
 
 def _show_cell_error(
@@ -70,6 +75,10 @@ def _show_cell_error(
             "NameError: this notebook has no {name} yet. A cell above makes it: run that one first, then this one.",
             name=name,
         )
+    elif current_step(ipython) and not isinstance(error, LabError):
+        summary, details = tr("Traceback"), "".join(traceback.format_exception(error))
+        NotebookCanvas().draw(f"<details><summary>{summary}</summary><pre>{escape(details)}</pre></details>", summary)
+        message = f"{kind.__name__}: {error}"
     if message is None:
         ipython.showtraceback((kind, error, trace), tb_offset=tb_offset)
         return None

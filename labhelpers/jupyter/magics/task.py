@@ -20,9 +20,11 @@ from labhelpers.course.authoring.source import read_chapter
 from labhelpers.course.authoring.tasks import ChapterTask, tasks_of
 from labhelpers.course.checks import PROPAGATION_TIMEOUT_SECONDS, Check, CheckFailedError, find_check, run_check
 from labhelpers.course.toolkit.tasks import QuestionCheck
-from labhelpers.jupyter.flow import Action, current_step
+from labhelpers.jupyter.flow import Action, current_cell_id, current_step
 from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_comment
 from labhelpers.jupyter.magics.base import NotebookSession, WorkshopMagics, is_typed
+from labhelpers.jupyter.magics.errors import TaskNotDoneError
+from labhelpers.jupyter.magics.failed_step import checks_above
 from labhelpers.jupyter.magics.task_card import TaskView
 from labhelpers.jupyter.widgets.display import MONO, MUTED, STATUS, NotebookCanvas, card, escape
 from labhelpers.lab import progress
@@ -40,10 +42,6 @@ RUN_ALL_INTERVAL = datetime.timedelta(seconds=0.25)
 """A plain JupyterLab does not tell the kernel about "Run All", but it then sends the requests of all cells at once. A
 person needs longer than this to get from a task's card to its solution, which is two cells below."""
 TASK = argument("task", metavar="TASK", help="the task's number in the open chapter, or the name of a check")
-
-
-class TaskNotDoneError(LabError):
-    """The trainee has reached the solution of a task without having done the task or asked for the solution."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +68,7 @@ class ExerciseMagics(WorkshopMagics):
         self.session.task, self.session.failed_check, self._current = check.name, None, task
         step, previous = current_step(self.shell), self._cards.get(_key(check, task))
         self.session.answers.pop(check.name, None)
+        self.session.skipped_tasks.discard(check.name)
         lab = self.session.lab_for_checks()
         view = TaskView(run_check(lab, check.name), task)
         if in_batch():
@@ -80,7 +79,8 @@ class ExerciseMagics(WorkshopMagics):
 
         for shown in self._cards.values():
             shown.card.close()
-        task_card = TaskCard(view, lambda: Lab(lab.topology), self.log_progress, self.session.answers, step)
+        earlier = checks_above(self.session, current_cell_id(self.shell))
+        task_card = TaskCard(view, lambda: Lab(lab.topology), self.log_progress, self.session.answers, step, earlier)
         if step and previous and not previous.card.is_finished:  # the page was reloaded
             task_card.take_over(previous.card)
         self._cards[_key(check, task)] = _ShownCard(task_card, self._requested_at())
@@ -126,6 +126,8 @@ class ExerciseMagics(WorkshopMagics):
             canvas.draw("", "")
             raise _not_done_error(view, has_card=shown is not None)
         self.session.task = None
+        if shown:
+            shown.card.close()
         if not view.result.passed and not is_attended:  # otherwise the card has logged it
             self.log_progress(progress.SolutionEntry(check.name))
         if isinstance(check, QuestionCheck):
@@ -134,8 +136,6 @@ class ExerciseMagics(WorkshopMagics):
             canvas.draw_success(tr("Already done: the solution is not needed."))
         else:
             _show_note(canvas, tr("The task is not done yet: running the solution."), STATUS)
-            if shown:
-                shown.card.close()
             self._run(cell)
             self._require_done(check, task, SOLUTION_TIMEOUT_SECONDS)
 
@@ -146,6 +146,8 @@ class ExerciseMagics(WorkshopMagics):
         is_done = shown is not None and shown.card.view.result.passed
         if action == "solve" and not is_done and not is_question:
             is_done = self._inspect(check, task, 0.0).result.passed
+        if action == "skip" and not is_done:
+            self.session.skipped_tasks.add(check.name)
         must_solve = not is_done and (is_question or action == "solve")
         if must_solve and not (shown and shown.card.solution_requested):  # otherwise the card has logged it
             self.log_progress(progress.SolutionEntry(check.name))

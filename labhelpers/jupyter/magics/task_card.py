@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
@@ -14,7 +14,8 @@ import ipywidgets
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.tasks import ChapterTask
 from labhelpers.course.checks import run_check
-from labhelpers.course.toolkit.check import CheckResult
+from labhelpers.course.earlier_checks import first_failure
+from labhelpers.course.toolkit.check import Check, CheckResult
 from labhelpers.course.toolkit.tasks import WRONG_ANSWER, QuestionCheck
 from labhelpers.jupyter.flow import Action, Step
 from labhelpers.jupyter.magics.check_results import merged
@@ -123,6 +124,7 @@ class TaskCard:
         log_progress: Adds an entry to the progress log.
         answers: The notebook session's answers by check, which the card shares with ``%answer`` and ``%hint``.
         step: The card's cell, if the notebook waits there until the card tells it to go on.
+        earlier_checks: The checks that may explain why the lab has no answer to a question.
 
     Attributes:
         widget: The widget to display.
@@ -137,7 +139,9 @@ class TaskCard:
         log_progress: Callable[[progress.Line], None],
         answers: dict[str, str],
         step: Step | None = None,
+        earlier_checks: Sequence[Check] = (),
     ) -> None:
+        self._earlier_checks, self._was_done = earlier_checks, view.result.passed
         self.view, self._open_lab, self._log_progress = view, open_lab, log_progress
         self._name, self._hints_shown, self._answers = view.result.check.name, 0, answers
         self._is_question = isinstance(view.result.check, QuestionCheck)
@@ -163,7 +167,7 @@ class TaskCard:
         self.widget = ipywidgets.VBox([self._text, self._solution, controls], layout=layout)
         self.widget.add_class("workshop-task").add_class("workshop-card")
         self._draw()
-        if not view.result.passed and not self._is_question:
+        if not self._is_question:
             threading.Thread(target=self._watch, name="workshop-task", daemon=True).start()
 
     def display(self) -> None:
@@ -177,11 +181,11 @@ class TaskCard:
             previous: The card that this one replaces.
         """
         self._hints_shown, self.solution_requested = previous._hints_shown, previous.solution_requested
-        if previous.view.result.passed:
+        if self._is_question and previous.view.result.passed:
             self.view = previous.view
-            self._closed.set()
-        elif self.view.result.passed:
+        elif self.view.result.passed and not previous._was_done:
             self._log_progress(self.view.result.to_progress_entry())
+        self._was_done |= previous._was_done
         self._draw()
 
     def finish(self) -> None:
@@ -197,17 +201,17 @@ class TaskCard:
         self._draw()
 
     def show(self, result: CheckResult) -> None:
-        """Show a newer result of the card's check. A task that was done stays done.
+        """Show a newer result of the card's check. A right answer stays right, but a task can become undone.
 
         Args:
             result: The result of the card's check.
         """
-        if self.view.result.passed:
+        if self._is_question and self.view.result.passed:
             return
         self.view = replace(self.view, result=result)
-        if result.passed and not self._closed.is_set():
+        if result.passed and not self._was_done and not self._closed.is_set():
             self._log_progress(result.to_progress_entry())
-            self._closed.set()
+        self._was_done |= result.passed
         self._draw()
 
     def _request_button(self, label: str, action: Action, style: str = "") -> ipywidgets.Button:
@@ -221,14 +225,20 @@ class TaskCard:
         try:
             with closing(self._open_lab()) as lab:
                 while not self._closed.wait(POLL_SECONDS) and time.monotonic() < deadline:
-                    self.show(run_check(lab, self._name))
+                    result = run_check(lab, self._name)
+                    if not self._closed.is_set():  # the chapter may have changed the lab since
+                        self.show(result)
         finally:
             self.close()
 
     def _answer(self, text: str) -> None:
         self._answers[self._name] = text
         with closing(self._open_lab()) as lab:
-            self.show(run_check(lab, self._name, answers=self._answers))
+            result = run_check(lab, self._name, answers=self._answers)
+            is_judged = result.passed or not text or result.findings[0].key == WRONG_ANSWER
+            if not is_judged and (cause := first_failure(lab, self._earlier_checks)):
+                result = replace(result, findings=cause.findings)
+            self.show(result)
 
     def _give_hint(self) -> None:
         self._hints_shown += 1
@@ -246,6 +256,8 @@ class TaskCard:
             if self._step:
                 return tr("Last seen: {state}.", state=self.view.observed)
             return tr("Last seen: {observed}. Run this cell again to update the card.", observed=self.view.observed)
+        if self._was_done and self.view.observed:
+            return tr("This goal was reached, but no longer holds: {observed}.", observed=self.view.observed)
         return self.view.status
 
     def _offer(self) -> str:
@@ -279,7 +291,7 @@ class TaskCard:
                 (self._hint_button, self._hints_shown < len(hints)),
                 (self._solution_button, not self.solution_requested),
                 (self._solution, self.solution_requested),
-                (self._continue_button, self._step is not None and is_done),
+                (self._continue_button, self._step is not None and self._was_done),
                 (self._check_button, is_open and self._closed.is_set()),
                 (self._solve_button, is_open and self.solution_requested),
                 (self._skip_button, is_open and (self.solution_requested or self._is_question)),

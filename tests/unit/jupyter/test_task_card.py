@@ -123,6 +123,14 @@ def test_a_card_that_no_longer_polls_does_not_say_now(notebook: Notebook) -> Non
     assert "Now:" not in notebook.text and "Last seen: pg-1 is running." in notebook.text
 
 
+def test_a_green_card_says_when_its_goal_no_longer_holds(notebook: Notebook) -> None:
+    card, lab = notebook.magics._cards[1].card, notebook.magics.session.lab()
+    for state, text in [("frozen", "✓ Task"), ("stopped", "no longer holds: pg-1 is stopped"), ("frozen", "✓ Task")]:
+        notebook.states["pg-1"] = state
+        card.show(card.view.result.check.run(lab))
+        assert text in notebook.text and ("✓" in notebook.text) == (state == "frozen")
+
+
 def test_stepping_through_the_solution_does_the_task_only_after_it_was_requested(notebook: Notebook) -> None:
     for seconds in (1, 2):
         with pytest.raises(TaskNotDoneError, match=r"pg-1 is running.*Show solution"):

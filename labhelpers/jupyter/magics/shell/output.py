@@ -13,7 +13,7 @@ import threading
 import time
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from itertools import chain, repeat
+from itertools import chain, dropwhile, repeat
 from typing import Literal
 
 from labhelpers.common.i18n import in_seconds, tr
@@ -47,6 +47,7 @@ WRAP_ABOVE = 80
 """A line with more characters may be wrapped, unless it belongs to a table. The other lines are made to fit: without
 enough room, the node's name moves above them and the font gets smaller."""
 TABLE_LINE = re.compile(r"^[+|]|-\+-| \| ")
+TRACEBACK_FRAME = re.compile(r'  File ".*", line \d+')
 CODE_PIXELS, PIXELS_A_CHARACTER = 13, 7.9
 """JupyterLab's font size for code, and the width of a character in its widest font (DejaVu Sans Mono)."""
 SMALLEST_PIXELS = 10
@@ -162,6 +163,10 @@ class Block:
             The number, including discarded lines; 0 if the block is not folded.
         """
         count = len(self.lines) + self.dropped
+        frames = [index for index, (text, _) in enumerate(self.lines) if TRACEBACK_FRAME.match(text)]
+        if frames and self.failed and not self.failure_expected:  # only the exception's message helps a trainee
+            rest = self.lines[frames[-1] :]
+            most = len(list(dropwhile(lambda line: line[0].startswith(" "), rest))) or most
         hidden = count - min(FOLDED_LINES, most)
         return hidden if count > most and hidden >= FEWEST_HIDDEN else 0
 

@@ -1,0 +1,55 @@
+"""Finds the cause of a failed step: the first of the chapter's earlier checks that fails now."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Sequence
+
+from labhelpers.course.authoring.source import Cell
+from labhelpers.course.chapters.start_states import ALREADY_DONE
+from labhelpers.course.checks import find_check
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import TASK, Check, CheckResult
+from labhelpers.course.toolkit.tasks import QuestionCheck
+from labhelpers.lab.lab import Lab
+
+_CHECK_LINE = re.compile(r"(?m)^%(?:check|task) (\S+\.\S+)")
+
+
+def earlier_checks(chapter: ChapterSpec, cells: Sequence[Cell], skipped: Collection[str] = ()) -> list[Check]:
+    """Return the checks that should still hold after some cells of a chapter, from cause to consequence.
+
+    The chapter's own checks come first, and its preconditions last. A task's result, such as a frozen node, need not
+    last: its check is included only if the trainee skipped the task, or if no step has changed the lab since.
+
+    Args:
+        chapter: The chapter's declaration.
+        cells: The cells above the step that has failed.
+        skipped: The names of the checks of tasks that the trainee left undone.
+    """
+    names: list[str] = []
+    latest: list[str] = []
+    for cell in cells:
+        if cell.kind != "code" or "exercise" in cell.metadata.get("tags", ()):
+            continue
+        if not cell.is_automatic or "button" in cell.metadata:
+            latest = []
+        cell_names = _CHECK_LINE.findall(cell.text)
+        names += cell_names
+        latest += cell_names
+    tasks = [find_check(name) for name in dict.fromkeys(names) if name in latest or name in skipped]
+    return [
+        *(check for check in chapter.checks if check.name in names),
+        *(task for task in tasks if task.chapter == TASK and not isinstance(task, QuestionCheck)),
+        *map(find_check, chapter.requires),
+    ]
+
+
+def first_failure(lab: Lab, checks: Iterable[Check]) -> CheckResult | None:
+    """Run checks until one fails, and return its result; None if all pass.
+
+    Args:
+        checks: The result of :func:`earlier_checks`. That a chapter has been begun is no failure.
+    """
+    results = (check.run(lab) for check in checks)
+    return next((result for result in results if not result.passed and result.findings[0].key != ALREADY_DONE), None)

@@ -1,0 +1,105 @@
+"""Explains a step of a chapter that has failed: its command, then the first earlier check that fails now."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import language, tr
+from labhelpers.course.authoring.catalogue import chapter_files, choose
+from labhelpers.course.authoring.source import Cell, read_chapter
+from labhelpers.course.chapters.loader import load_chapter
+from labhelpers.course.checks import Check, CheckFailedError
+from labhelpers.course.earlier_checks import earlier_checks, first_failure
+from labhelpers.jupyter.flow import current_cell_id
+from labhelpers.jupyter.magics.base import NotebookSession
+from labhelpers.jupyter.magics.check_results import failed_html, folded_hints_html, result_text
+from labhelpers.jupyter.magics.errors import CellInterruptedError, TaskNotDoneError
+from labhelpers.jupyter.magics.shell.output import pre
+from labhelpers.jupyter.widgets.display import NotebookCanvas, card, escape
+from labhelpers.lab.nodes.topology import load_topology
+
+_SELF_EXPLANATORY = (KeyboardInterrupt, CellInterruptedError, TaskNotDoneError, NameError, SyntaxError)
+_COMMAND_MAGICS = ("%%on ", "%%host", "%%sql ", "%%file ")
+
+
+def explain_failed_steps(ipython: Any, session: NotebookSession) -> None:
+    """From now on, explain each step that fails for a person. A batch only reports the error.
+
+    Args:
+        ipython: The kernel's interactive shell.
+        session: The notebook's state.
+    """
+
+    def explain(result: Any) -> None:
+        error = result and result.error_in_exec
+        if error and not isinstance(error, _SELF_EXPLANATORY) and (cell_id := current_cell_id(ipython)):
+            explain_failure(session, cell_id, error)
+
+    ipython.events.register("post_run_cell", explain)
+
+
+def checks_above(session: NotebookSession, cell_id: str | None) -> list[Check]:
+    """Return the checks that should hold when a cell of the open chapter runs; none for a trainee's own cell.
+
+    Args:
+        session: The notebook's state.
+        cell_id: The cell's ID in the notebook.
+    """
+    cells = _cells_through(session, cell_id)
+    return earlier_checks(load_chapter(session.chapter or ""), cells[:-1], session.skipped_tasks) if cells else []
+
+
+def explain_failure(session: NotebookSession, cell_id: str, error: BaseException) -> None:
+    """Show a failed step's command if it is hidden, and then the first earlier check that fails now.
+
+    Args:
+        session: The notebook's state.
+        cell_id: The step's ID in the notebook.
+        error: The step's error. A check that it reports is not shown again.
+    """
+    cells = _cells_through(session, cell_id)
+    if not cells or "%chapter " in cells[-1].text or "exercise" in cells[-1].metadata.get("tags", ()):
+        return
+    if command := _hidden_command(cells[-1]):
+        heading = tr("This step ran:")
+        NotebookCanvas().draw(card(f"{escape(heading)}{pre(escape(command))}"), f"{heading}\n{command}")
+    checks = checks_above(session, cell_id)
+    if isinstance(error, CheckFailedError):
+        chapter_checks = load_chapter(session.chapter or "").checks
+        failed = error.results[0].check
+        # A failed check has its own diagnosis, so only one that the chapter declares before it can add to that.
+        checks = [check for check in checks if check in chapter_checks and check.name != failed.name]
+        if failed in chapter_checks:
+            checks = [check for check in checks if chapter_checks.index(check) < chapter_checks.index(failed)]
+    if not checks:
+        return
+    canvas = NotebookCanvas()
+    canvas.draw_card(tr("Checking the earlier steps …"))
+    try:
+        cause = first_failure(session.lab_for_checks(), checks)
+    except LabError as lab_error:
+        canvas.draw_card(str(lab_error))
+        return
+    if cause is None:
+        canvas.draw_card(tr("The checks of the earlier steps pass."))
+        return
+    session.failed_check = cause.check.name
+    advice = tr("This earlier check fails now. Unless the chapter has caused that on purpose, correct it first.")
+    html = card(escape(advice)) + failed_html(cause, hints=1) + folded_hints_html(cause)
+    canvas.draw(html, f"{advice}\n{result_text(cause, 1)}")
+
+
+def _cells_through(session: NotebookSession, cell_id: str | None) -> list[Cell]:
+    """Return the open chapter's cells up to and including this one; none if it is not the chapter's."""
+    if session.chapter is None or cell_id is None:
+        return []
+    [file] = choose([session.chapter], chapter_files())
+    cells = list(read_chapter(file.source, load_topology().edition).cells_in(language()))
+    return next((cells[: index + 1] for index, cell in enumerate(cells) if cell.id == cell_id), [])
+
+
+def _hidden_command(cell: Cell) -> str:
+    """Return the command that an automatic cell runs on the nodes or the host; empty for any other cell."""
+    code = cell.text.partition("\n")[2] if cell.text.startswith("%%solution ") else cell.text
+    return code if cell.is_automatic and code.startswith(_COMMAND_MAGICS) else ""

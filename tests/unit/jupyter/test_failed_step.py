@@ -1,0 +1,66 @@
+"""A failed step shows its command, and then the first earlier check that fails now."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from labhelpers.common.errors import LabError
+from labhelpers.course.authoring.catalogue import chapter_files, choose
+from labhelpers.course.authoring.source import read_chapter
+from labhelpers.jupyter.magics.base import NotebookSession
+from labhelpers.jupyter.magics.failed_step import checks_above, explain_failure
+from labhelpers.jupyter.magics.shell.output import Block
+from tests.support import scripted_lab
+
+PACKAGES = f"postgresql-{scripted_lab.topology().postgres_version} patroni python3-etcd pgbackrest less"
+DCS = "etcd3:\n  protocol: https\n  hosts: e1:2379,e2:2379,e3:2379"
+
+
+def cell_id(chapter: str, text: str) -> str:
+    [file] = choose([chapter], chapter_files())
+    return next(cell.id for cell in read_chapter(file.source).cells if cell.kind == "code" and text in cell.text)
+
+
+def names_above(chapter: str, text: str, *skipped: str) -> list[str]:
+    session = NotebookSession(chapter=chapter, skipped_tasks=set(skipped))
+    return [check.name for check in checks_above(session, cell_id(chapter, text))]
+
+
+def test_checks_above_a_step_leave_out_those_of_later_steps() -> None:
+    names = names_above("04", "--until leader")
+    assert {"04.dcs", "task.first-patroni", "start.etcd"} <= set(names)
+    assert not {"04.enabled", "04.cluster", "task.app-rule"} & set(names)
+
+
+def test_earlier_task_counts_only_if_it_was_skipped() -> None:
+    assert "task.pg-1-frozen" not in names_above("07", "%task task.rewind-rule")
+    assert "task.pg-1-frozen" in names_above("07", "%task task.rewind-rule", "task.pg-1-frozen")
+
+
+def test_trainees_own_cell_has_no_earlier_checks() -> None:
+    assert checks_above(NotebookSession(chapter="04"), "own") == []
+
+
+def test_hidden_step_shows_its_command_and_patronictls_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    def reply(node: str, command: str) -> scripted_lab.Reply:
+        failure = (124, "12:00:00 - ERROR - Failed to get list of machines") if node == "pg-2" else "[]"
+        facts: dict[str, Any] = {"installed": PACKAGES, "unmanaged": (1, ""), "dcs": DCS, "patronictl": failure}
+        return scripted_lab.probed(command, facts)
+
+    texts: list[str] = []
+    monkeypatch.setattr("IPython.display.display", lambda bundle, **_: texts.append(bundle["text/plain"]))
+    session = NotebookSession(chapter="04", lab=lambda: scripted_lab.lab(reply))
+    explain_failure(session, cell_id("04", "until psql -h"), LabError("timeout"))
+    assert "until psql -h" in texts[0]
+    assert "pg-2: patronictl cannot reach etcd with this file: ERROR - Failed to get list" in texts[-1]
+    assert session.failed_check == "04.dcs"
+
+
+def test_failed_commands_traceback_is_folded_to_its_message() -> None:
+    block = Block("pg-1", "red")
+    for line in ["Traceback (most recent call last):", *['  File "ctl.py", line 1', "    f()"] * 3, "ValueError: e1"]:
+        block.add(line, stderr=True)
+    block.finish(1, None, 0.0)
+    assert block.as_text(4).split("\n")[:2] == ["pg-1 … 7 lines before these", "     ValueError: e1"]
