@@ -22,6 +22,9 @@ from tests.support.labs import session_lab
 from tests.support.recount import lost_and_acknowledged
 from tests.support.this_machine import workshop
 from tests.support.trainee import Trainee
+from tests.wrong_states.case import Case
+from tests.wrong_states.catalogue import QUICK_CASES
+from tests.wrong_states.runner import try_case
 
 pytestmark = [pytest.mark.live, pytest.mark.filterwarnings("ignore")]
 
@@ -56,6 +59,12 @@ def test_chapter_passes_under_papermill(course: CourseLab, number: str, language
     course.prepare(number)
     record = course.execute(file, language, OUTPUT)
     assert record.outcome == "passed", (OUTPUT / f"{file.name}.log").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("case", QUICK_CASES, ids=lambda case: case.name)
+def test_checks_of_chapters_03_and_04_judge_a_trainees_attempt(lab: Lab, case: Case) -> None:
+    outcome = try_case(lab, case)
+    assert outcome.caught and outcome.restored, outcome.line()
 
 
 def test_frozen_primary_is_replaced_and_recorded(lab: Lab) -> None:

@@ -16,7 +16,7 @@ def test_every_check_has_a_wrong_state_or_a_reason() -> None:
 
 
 def test_cases_refer_to_existing_checks() -> None:
-    assert {case.check for case in CASES} <= CHECKS
+    assert {case.check for case in CASES} <= CHECKS | {check.name for check in checks_of("task")}
 
 
 def test_each_case_has_its_own_name() -> None:

@@ -7,6 +7,7 @@ from tests.wrong_states.case import Case, container, edited, faulty, on, put_asi
 
 ETC = "/etc/default/etcd"
 HOSTS = "/etc/hosts"
+OLD_WAL = "/var/lib/etcd/default/member/old.wal"
 
 
 def _set(variable: str, value: str) -> str:
@@ -50,6 +51,19 @@ CASES: tuple[Case, ...] = (
            _set("ETCD_ADVERTISE_CLIENT_URLS", "'http://$net.101:2379,http://$net.102:2379,http://$net.103:2379'")),
     wrong("clients are listened to at another port", "03.config", "config-listen", "e3",
           faulty(ch03_etcd.ANOTHER_PORT, node="e3", port="2378")),
+    _named("export before each variable", "config-missing", "e1", "sed -i 's/^ETCD/export &/' $f"),
+    _named("a host name to listen on", "config-listen", "e2", _set("ETCD_LISTEN_PEER_URLS", "http://e2:2380")),
+    _named("a retention that etcd cannot parse", "config-rejected", "e1", _set(ch03_etcd.RETENTION, "1hour")),
+    _named("a misspelt variable", "config-rejected", "e3", "sed -i 's/_CLUSTER_STATE/_CLUSTER_STATUS/' $f"),
+    _named("another data directory", "config-directory", "e2", _set("ETCD_DATA_DIR", "/srv/etcd")),
+    wrong("the two ports are swapped on e1", "task.first-etcd-member", "config-listen", "e1",
+          edited(ETC, "e1", "sed -i '/LISTEN_PEER/s/2380/2379/g; /LISTEN_CLIENT/s/2379/2380/g' $f")),
+    wrong("e1's file has no retention", "task.first-etcd-member", "config-compaction", "e1",
+          edited(ETC, "e1", "sed -i /RETENTION/d $f"), fast=True),
+    wrong("the WAL of the single-member cluster is left", "task.etcd-wiped", "etcd-old-files", "e2",
+          on("e2", f"echo http://localhost:2380 >{OLD_WAL}", f"rm -f {OLD_WAL}")),
+    right("no ETCD_NAME, which defaults to the host name", "03.config", edited(ETC, "e3", "sed -i /^ETCD_NAME/d $f")),
+    right("spaces around the equals signs", "03.config", edited(ETC, "e1", "sed -i 's/=/ = /' $f")),
     right("double quotes, other order, comments", "03.config",
           edited(ETC, "e2", "tac $f.before-wrong | tr \"'\" '\"' | sed '1i # the second etcd member' >$f"), fast=True),
     right("no quotes at all", "03.config", edited(ETC, "e1", "sed -i \"s/'//g\" $f")),
@@ -58,6 +72,9 @@ CASES: tuple[Case, ...] = (
                  "'/^ETCD_INITIAL_CLUSTER=/s/(e1=[^,]*),(e2=[^,]*),(e3=[^,\\x27]*)/\\3,\\1,\\2/' $f")),
     wrong("etcd keeps every old value", "03.compaction", "config-compaction", "e2",
           edited(ETC, "e2", "sed -i '/^ETCD_AUTO_COMPACTION_RETENTION=/d' $f")),
+    wrong("etcd was not restarted after the retention was set", "03.compaction", "compaction-not-applied", "e3",
+          on("e3", f"sed -i.kept /RETENTION/d {ETC}; systemctl restart etcd; mv {ETC}.kept {ETC}",
+             "systemctl restart etcd")),
     wrong("an etcd member is stopped", "03.cluster", "etcd-stopped", "e3", on("e3", "systemctl stop etcd",
         "systemctl start etcd"),
           fast=True),

@@ -16,11 +16,13 @@ from tests.wrong_states.case import (
     psql,
     put_aside,
     right,
+    stored,
     written,
     wrong,
 )
 
 DCS = "/etc/patroni/dcs.yml"
+MEMBERS = "e1:2379,e2:2379,e3:2379"
 PROFILE = "/var/lib/postgresql/.profile"
 
 
@@ -47,7 +49,11 @@ CASES: tuple[Case, ...] = (
     _dcs("dcs.yml is empty", "dcs-missing", "pg-2", ""),
     _dcs("dcs.yml is no YAML", "dcs-yaml", "pg-3", "etcd3:\n hosts: [e1:2379\n"),
     _dcs("the port of the peers", "dcs-hosts", "pg-2", "etcd3:\n  hosts: e1:2380, e2:2380, e3:2380\n"),
-    _dcs("one etcd member of three", "dcs-hosts", "pg-3", "etcd3:\n  host: e1:2379\n"),
+    _dcs("one etcd member of three", "dcs-hosts", "pg-3", "etcd3:\n  hosts: e1:2379\n"),
+    _dcs("host instead of hosts", "dcs-host", "pg-1", f"etcd3:\n  host: {MEMBERS}\n"),
+    _dcs("https without certificates", "dcs-unusable", "pg-2", f"etcd3:\n  protocol: https\n  hosts: {MEMBERS}\n"),
+    _dcs("a document marker in dcs.yml", "dcs-unusable", "pg-3", f"---\netcd3:\n  hosts: {MEMBERS}\n"),
+    right("etcd hosts without a port", "04.dcs", written(DCS, "pg-2", "etcd3:\n  hosts: e1, e2, e3\n")),
     _dcs("another kind of DCS", "dcs-none", "pg-1", "consul:\n  host: e1:8500\n"),
     right("the etcd members as a YAML list", "04.dcs", written(DCS, "pg-1",
         "etcd3:\n  hosts:\n  - e3:2379\n  - e1:2379\n  - e2:2379\n")),
@@ -58,6 +64,18 @@ CASES: tuple[Case, ...] = (
     _config("the address of another node", "config-address", "pg-2",
             "sed -i -E 's/(connect_address: [0-9.]*)[.]202:/\\1.201:/' $f"),
     _config("the v2 API in the configuration", "config-dcs", "pg-1", "sed -i 's/^etcd3:/etcd:/' $f"),
+    _config("a misspelt data_dir", "config-invalid", "pg-2", "sed -i 's/^  data_dir:/  datadir:/' $f"),
+    wrong("only root can read the configuration", "04.config", "config-unreadable", "pg-3",
+          on("pg-3", f"chown root: {CONFIG}", f"chown postgres: {CONFIG}")),
+    wrong("the first Patroni is not enabled", "task.first-patroni", "patroni-not-enabled", "pg-1",
+          on("pg-1", f"systemctl disable {UNIT}", f"systemctl enable {UNIT}")),
+    wrong("Patroni crashes on its configuration", "04.enabled", "config-dcs", "pg-3",
+          on("pg-3", f"systemctl stop {UNIT}", f"systemctl restart {UNIT}"),
+          edited(CONFIG, "pg-3", f"sed -i 's/^  hosts:/  host:/' $f; systemctl start {UNIT}")),
+    wrong("the dynamic configuration was replaced", "task.app-rule", "settings-lost", None,
+          stored({"ttl": None}, {"ttl": 30})),
+    wrong("the rule for app has another network", "task.app-rule", "hba-wrong", None,
+          faulty(ch04_patroni.ANOTHER_NETWORK, network="192.168.56.0/24")),
     wrong("the role has another name", "04.replication", "role-missing", None,
           psql("alter role replicator rename to replication_user", "alter role replication_user rename to replicator"),
           psql("alter role replication_user password 'rep-pass'", "select 1"),),

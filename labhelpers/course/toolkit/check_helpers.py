@@ -350,6 +350,15 @@ def on_cell(nodes: str, command: str, options: str = "") -> str:
     return f"%%on {nodes}{' ' + options if options else ''}\n{command}"
 
 
+def host_cell(command: str) -> str:
+    """Build the text of a ``%%host`` cell, for steps that several nodes must take in order.
+
+    Args:
+        command: The cell's body.
+    """
+    return f"%%host\n{command}"
+
+
 def postgres_cell(nodes: str, command: str, options: str = "") -> str:
     """Build the text of an ``%%on`` cell that runs as the user postgres.
 

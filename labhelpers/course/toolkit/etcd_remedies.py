@@ -10,14 +10,13 @@ from collections.abc import Iterable, Iterator
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
+from labhelpers.course.toolkit.check_helpers import host_cell, on_cell, run_probes
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.clients.etcd import EtcdMember
 from labhelpers.lab.diagnosis import Problem, rejoin
 from labhelpers.lab.diagnosis.etcd import DATA, SET_DATA_ASIDE
 from labhelpers.lab.lab import Lab
 
-RESTART_WITHOUT_DATA = f"systemctl stop etcd\n{SET_DATA_ASIDE}\nsystemctl start --no-block etcd"
 RECLAIM_SPACE = """\
 revision=$(etcdctl endpoint status -w json | jq '.[0].Status.header.revision')
 etcdctl compact --physical $revision
@@ -49,8 +48,13 @@ def rejoin_instructions(lab: Lab, node: str) -> tuple[str, str]:
         )
         command = on_cell("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager")
         return text.translate(listed=", ".join(holders)), command
-    remedy = tr("Only with an empty data directory. Stop all three, move their data away, then start them together.")
-    return remedy, on_cell("etcd", RESTART_WITHOUT_DATA)
+    remedy = tr(
+        "A member bootstraps only without data. Stop all three, move their data away, then start them together."
+    )
+    # A member that starts while another still runs finds the old cluster, so each step ends on all nodes first.
+    steps = ("systemctl stop etcd", SET_DATA_ASIDE, "systemctl start --no-block etcd")
+    nodes = " ".join(lab.topology.etcd)
+    return remedy, host_cell("\n".join(f"for node in {nodes}; do workshop ssh $node '{step}'; done" for step in steps))
 
 
 def _nodes_with_keys(lab: Lab) -> list[str]:

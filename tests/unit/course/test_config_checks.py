@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.course.chapters.ch02_infrastructure import parse_hosts
 from labhelpers.course.chapters.ch03_etcd.config import faults, parse_environment
 from labhelpers.course.chapters.ch04_patroni.config import (
     config_faults,
     dcs_faults,
-    hosts_of,
     read_yaml,
     replication_login,
 )
@@ -38,7 +36,8 @@ ETCD_ADVERTISE_CLIENT_URLS='http://{address}:2379'
 
 
 def judge(**changed: str) -> list[tuple[str, str]]:
-    files = {node: parse_environment(changed.get(node, right(node))) for node in ETCD}
+    texts = {node: changed.get(node, right(node)) for node in ETCD}
+    files = {node: parse_environment(text.replace("'", ""), text) for node, text in texts.items()}
     return [(fault.key, fault.node) for fault in faults(files, ADDRESSES, ETCD)]
 
 
@@ -49,16 +48,13 @@ def test_chapter_configuration_files_pass() -> None:
 @pytest.mark.parametrize(
     "change",
     [
-        lambda text: text.replace("'", '"'),
-        lambda text: text.replace("'", ""),
         lambda text: "\n".join(reversed(text.splitlines())),
-        lambda text: "# ours\n\n" + text.replace("http://10.0.3.102:2380'", "http://e2:2380'"),
+        lambda text: text.replace("PEER_URLS='http://10.0.3.102:2380'", "PEER_URLS='http://e2:2380'"),
         lambda text: text.replace("10.0.3.101:2380,e2=http://10.0.3.102", "e1:2380,e2=http://e2"),
         lambda text: text.replace("http://127.0.0.1:2380,http://10.0.3.102:2380'", "http://0.0.0.0:2380'"),
         lambda text: text.replace("ETCD_INITIAL_CLUSTER_TOKEN='etcd-cluster'\n", ""),
         lambda text: "ETCD_NAME='old'\n" + text,
         lambda text: text.replace(CLUSTER, ",".join(reversed(CLUSTER.split(",")))),
-        lambda text: text.replace("ETCD_INITIAL_CLUSTER='e1=", "ETCD_INITIAL_CLUSTER='e1=").replace(",e2=", ",\\\ne2="),
         lambda text: text.replace("http://10.0.3.102:2379", "https://10.0.3.102:2381") + "ETCD_CERT_FILE=/e2.pem\n",
     ],
 )
@@ -81,7 +77,8 @@ def test_members_may_use_tls_among_themselves() -> None:
         ("2380,e2=", "2380,\u200be2=", "config-space"),
         ("ETCD_INITIAL_CLUSTER=", "ETCD_INITIAL_CLUSTER+=", "config-plus"),
         ("ETCD_NAME='e2'", "ETCD_NAME='e1'", "config-name"),
-        ("ETCD_NAME='e2'\n", "", "config-name"),
+        ("2380,http://10.0.3.102:2380", "2380,http://e2:2380", "config-listen"),
+        ("http://127.0.0.1:2379,", "", "config-listen"),
         ("TOKEN='etcd-cluster'", "TOKEN='other'", "config-token"),
         (",e3=http://10.0.3.103:2380'", "'", "config-cluster"),
         ("e3=http://10.0.3.103:2380'", "e3=http://10.0.3.103:2379'", "config-cluster"),
@@ -150,7 +147,9 @@ def test_the_dcs_may_be_written_in_several_ways(text: str) -> None:
         ("zookeeper:\n  hosts: 127.0.0.1:2181\n", "dcs-none"),
         ("etcd3:\n  hosts: e1:2379, e2:2379\n", "dcs-hosts"),
         ("etcd3:\n  hosts: e1:2380, e2:2380, e3:2380\n", "dcs-hosts"),
-        ("etcd3:\n  host: e1:2379\n", "dcs-hosts"),
+        ("etcd3:\n  host: e1:2379,e2:2379,e3:2379\n", "dcs-host"),
+        ("etcd3:\n  hosts: http://e1:2379,http://e2:2379,http://e3:2379\n", "dcs-hosts"),
+        ("etcd3:\n  hosts: 2379\n", "dcs-hosts"),
         ("etcd3:\nhosts: e1:2379\n", "dcs-hosts"),
     ],
 )
@@ -205,16 +204,6 @@ def test_the_generated_configuration_is_right() -> None:
     assert list(config_faults(document, "pg-1", "17-main", ADDRESSES, ETCD)) == []
     assert replication_login(document) == ("replicator", "rep-pass")
     assert replication_login({"postgresql": None}) == ("", "")
-
-
-def test_hosts_file_is_read_as_the_resolver_does() -> None:
-    table = parse_hosts("127.0.0.1 localhost\n::1 e1\n10.0.3.101 e1 # first\n10.0.3.9 e1\n\n#10.0.3.102 e2\n")
-    assert table["e1"] == "10.0.3.101"
-    assert "e2" not in table
-
-
-def test_hosts_of_none_is_empty() -> None:
-    assert hosts_of(None) == []
 
 
 @pytest.mark.parametrize(

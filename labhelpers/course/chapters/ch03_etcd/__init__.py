@@ -10,12 +10,11 @@ from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch03_etcd.config import EtcdFault, faults, parse_environment
+from labhelpers.course.chapters.ch03_etcd.trial import DATA_DIRECTORY, ENVIRONMENT, etcd_objection, last_error
 from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS, change_etcd_file
-from labhelpers.course.chapters.shared_faults import change_patroni_file as change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, probe
-from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
 from labhelpers.course.toolkit.observations import listing
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest
@@ -33,6 +32,7 @@ RETENTION = "ETCD_AUTO_COMPACTION_RETENTION"
 
 See https://etcd.io/docs/v3.5/op-guide/maintenance/#auto-compaction
 """
+_LOCAL_MEMBERS = "systemctl is-active -q etcd && etcdctl --command-timeout 2s member list"
 TEMPLATE = """\
 ETCD_NAME='{{ node }}'
 ETCD_DATA_DIR='/var/lib/etcd/default'
@@ -69,16 +69,42 @@ def packages(lab: Lab) -> Findings:
 @check("03.config", title=LazyText("The three configurations describe one cluster"))
 def config(lab: Lab) -> Findings:
     """Check that ``/etc/default/etcd`` describes the same cluster on the three etcd nodes."""
-    facts = yield from probe(lab, lab.topology.etcd, file=f"cat {FILE}", state="systemctl is-active etcd")
-    files = {node: parse_environment(fact["file"]) for node, fact in facts.items()}
+    return _config_findings(lab, lab.topology.etcd)
+
+
+@check("task.first-etcd-member", title=LazyText("e1 has its configuration"))
+def first_member(lab: Lab) -> Findings:
+    """Check that the first etcd node has a configuration with which etcd starts, and that sets compaction."""
+    yield from _config_findings(lab, lab.topology.etcd[:1])
+    yield from _compaction_findings(lab, lab.topology.etcd[:1], in_service=False)
+
+
+def _config_findings(lab: Lab, nodes: Sequence[str]) -> Findings:
+    """Yield the mistakes in the nodes' files or, if none is known, the objections of etcd itself."""
+    facts = yield from probe(lab, nodes, variables=ENVIRONMENT, file=f"cat {FILE}", members=_LOCAL_MEMBERS)
+    files = {node: parse_environment(fact.require("variables"), fact["file"]) for node, fact in facts.items()}
     addresses = {spec.name: spec.address for spec in lab.topology.nodes}
-    for fault in faults(files, addresses, lab.topology.etcd):
-        yield _explain(fault)
+    mistakes = list(faults(files, addresses, lab.topology.etcd))
     # A member that joins a running cluster rightly has the state `existing`.
-    cluster_exists = any(fact["state"] == "active" for fact in facts.values())
+    cluster_exists = any(fact["members"] and not _is_alone(fact) for fact in facts.values())
     for node, file in files.items():
         if not cluster_exists and (state := file.get("ETCD_INITIAL_CLUSTER_STATE", "new")) != "new":
-            yield _explain(EtcdFault("config-state", node, "ETCD_INITIAL_CLUSTER_STATE", state, "new"))
+            mistakes.append(EtcdFault("config-state", node, "ETCD_INITIAL_CLUSTER_STATE", state, "new"))
+        if (directory := file.get("ETCD_DATA_DIR")).rstrip("/") != DATA_DIRECTORY:
+            mistakes.append(EtcdFault("config-directory", node, "ETCD_DATA_DIR", directory, DATA_DIRECTORY))
+    yield from map(_explain, mistakes)
+    for node, file in files.items():
+        if not mistakes and (objection := etcd_objection(lab, node, file.values)):
+            observed = tr("etcd rejects the configuration: {reason}", reason=objection)
+            hint = tr("Which line of {file} is the message about? Check its name and its value.", file=FILE)
+            remedy = tr("Correct that line. A comment needs a line of its own, and a duration is written as 1h.")
+            command = f"%%file {FILE} {node}\n{TEMPLATE}"
+            yield Finding("config-rejected", node, observed, tr("etcd starts with it"), hint, remedy, command)
+
+
+def _is_alone(fact: Facts) -> bool:
+    """Return whether the probe ``members`` shows the single-member cluster that the package has started."""
+    return "localhost:2380" in fact["members"]
 
 
 def _explain(fault: EtcdFault) -> Finding:
@@ -101,8 +127,8 @@ def _repair_cell(fault: EtcdFault) -> str:
 
 _HINTS = {
     "config-missing": lambda: (
-        tr("Is {file} still the one from the package?", file=FILE),
-        tr("Write the whole description of the cluster on each node."),
+        tr("Does {file} have a line for this variable on this node?", file=FILE),
+        tr("Write each setting as NAME='value' on a line of its own, without # or export before it."),
     ),
     "config-plus": lambda: (
         tr("This file is not a shell script: systemd reads it."),
@@ -138,8 +164,12 @@ _HINTS = {
         tr("Each member advertises only its own client URL."),
     ),
     "config-listen": lambda: (
-        tr("Can another machine reach this service, or only the node itself?"),
-        tr("Listen on the node's address as well as on 127.0.0.1."),
+        tr("Check the address and the port. etcd listens on IP addresses, not on host names."),
+        tr("Listen on the node's address: port 2380 for peers, 2379 for clients. etcdctl also needs 127.0.0.1:2379."),
+    ),
+    "config-directory": lambda: (
+        tr("In which directory does Debian's etcd keep its data?"),
+        tr("Keep the package's directory: the user etcd owns it, and the next steps use it."),
     ),
     "config-state": lambda: (
         tr("Does a cluster already exist for this member to join?"),
@@ -157,11 +187,55 @@ _HINTS = {
 @check("03.compaction", title=LazyText("etcd compacts old revisions, so that its database does not fill up"))
 def compaction(lab: Lab) -> Findings:
     """Check that automatic compaction is configured on every etcd member."""
-    facts = yield from probe(lab, lab.topology.etcd, file=f"cat {FILE}")
+    return _compaction_findings(lab, lab.topology.etcd, in_service=True)
+
+
+def _compaction_findings(lab: Lab, nodes: Sequence[str], *, in_service: bool) -> Findings:
+    """Yield the nodes whose file does not set compaction or, if ``in_service``, whose running etcd lacks it."""
+    running = r"tr '\0' '\n' </proc/$(systemctl show -P MainPID etcd)/environ"
+    facts = yield from probe(lab, nodes, variables=ENVIRONMENT, running=running)
     for node, fact in facts.items():
-        retention = parse_environment(fact["file"]).get(RETENTION)
+        retention = parse_environment(fact.require("variables")).get(RETENTION)
         if not re.search("[1-9]", retention):
             yield _explain(EtcdFault("config-compaction", node, RETENTION, retention, "1h"))
+        elif (
+            in_service and fact["running"] and not re.search("[1-9]", parse_environment(fact["running"]).get(RETENTION))
+        ):
+            observed = tr("the file sets {variable}, but the running etcd was started without it", variable=RETENTION)
+            hint, remedy = tr("When does etcd read its configuration?"), tr("Restart etcd, one member at a time.")
+            command = on_cell(node, "systemctl restart etcd")
+            yield Finding("compaction-not-applied", node, observed, f"{RETENTION}={retention}", hint, remedy, command)
+
+
+@check("task.etcd-wiped", title=LazyText("No etcd member has the data of a single-member cluster"))
+def wiped(lab: Lab) -> Findings:
+    """Check that the single-member clusters are gone from memory and disk, and that etcd can write new data."""
+    facts = yield from probe(
+        lab,
+        lab.topology.etcd,
+        members=_LOCAL_MEMBERS,
+        old_files=f"cd {DATA_DIRECTORY} && grep -rlF localhost:2380 member",
+        writable=f"runuser -u etcd -- test -d {DATA_DIRECTORY} -a -w {DATA_DIRECTORY}",
+    )
+    for node, fact in facts.items():
+        if _is_alone(fact):
+            key, observed = "etcd-running", tr("etcd is still running as a single-member cluster")
+            hint = tr("A running etcd keeps its membership in memory, even if you delete its files.")
+            remedy, command = tr("Stop etcd first."), "systemctl stop etcd"
+        elif fact["old_files"]:
+            key, observed = "etcd-old-files", tr("the data directory still has files of the single-member cluster")
+            hint = tr("The data directory is {directory}. List what it contains.", directory=DATA_DIRECTORY)
+            remedy = tr("Delete its subdirectory member, with both snap and wal.")
+            command = f"rm -r {DATA_DIRECTORY}/member"
+        elif not fact.ok("writable"):
+            key = "etcd-directory"
+            observed = tr("{directory} is missing, or the user etcd cannot write to it", directory=DATA_DIRECTORY)
+            hint = tr("Only the contents had to go. Who owns the directory, and its parent?")
+            remedy = tr("Create the directory again, owned by etcd.")
+            command = f"install -d -o etcd -g etcd -m 700 /var/lib/etcd {DATA_DIRECTORY}"
+        else:
+            continue
+        yield Finding(key, node, observed, tr("an empty data directory"), hint, remedy, on_cell(node, command))
 
 
 @check("03.cluster", title=LazyText("The three etcd members form one working cluster"))
@@ -171,8 +245,11 @@ def cluster(lab: Lab) -> Findings:
     active = [node for node, fact in facts.items() if fact["state"] == "active"]
     statuses, errors = statuses_of(lab.etcd, active)
     members = next((lab.etcd.members(via=node) for node, status in statuses.items() if status.leader_id), ())
+    local_facts = yield from probe(lab, errors, members=_LOCAL_MEMBERS)
     for node, fact in facts.items():
-        if node in errors:
+        if node in local_facts and _is_alone(local_facts[node]):
+            yield _old_data(lab, node, tr("etcd is still running as a single-member cluster"))
+        elif node in errors:
             yield _unreachable(node, errors[node])
         elif node not in statuses:
             yield _stopped(lab, node, fact, members)
@@ -213,7 +290,10 @@ def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) ->
         hint = tr("Why did it stop? Its log says so.")
         remedy = tr("Read the log; if the configuration is right, start all three together.")
     command = on_cell("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager")
-    return Finding("etcd-stopped", node, f"systemctl is-active etcd: {state}", expected, hint, remedy, command)
+    observed = f"systemctl is-active etcd: {state}"
+    if state == "failed" and (error := last_error(log)):
+        observed = tr("{state}; its last error: {error}", state=observed, error=error)
+    return Finding("etcd-stopped", node, observed, expected, hint, remedy, command)
 
 
 def _old_data(lab: Lab, node: str, observed: str, hint: str = "") -> Finding:
@@ -260,8 +340,6 @@ def enabled(lab: Lab) -> Findings:
             yield Finding("etcd-not-enabled", node, observed, "enabled", hint, remedy, command)
 
 
-ETCD_DATA = "/var/lib/etcd/default"
-
 _SET_OWN_ADDRESS = "own=$(hostname -I | tr -d ' ')\n"
 
 
@@ -282,7 +360,8 @@ FOUNDED_ALONE = RepairableFault(
     cause="etcd",
     draws={"node": ETCD_MEMBERS, "token": ("etcd-new", "cluster-2", "reinstalled")},
     injection=(
-        Script("node", f"systemctl stop etcd\nrm -rf {ETCD_DATA}\ninstall -d -o etcd -g etcd -m 700 {ETCD_DATA}"),
+        Script("node", f"systemctl stop etcd\nrm -rf {DATA_DIRECTORY}\n"
+                       f"install -d -o etcd -g etcd -m 700 {DATA_DIRECTORY}"),
         change_file("node", ETCD, f"""\
 {_SET_OWN_ADDRESS}sed -i -E -e "s#^(ETCD_INITIAL_CLUSTER)=.*#\\1='$node=http://$own:2380'#" \\
   -e "s#^(ETCD_INITIAL_CLUSTER_STATE)=.*#\\1='new'#" -e "s#^(ETCD_INITIAL_CLUSTER_TOKEN)=.*#\\1='$token'#" $f"""),
@@ -298,8 +377,8 @@ done
 export ETCDCTL_ENDPOINTS=${{others#,}}
 etcdctl member remove $(etcdctl member list | grep "$own:" | cut -d , -f 1)
 until etcdctl member add $(hostname) --peer-urls=http://$own:2380; do sleep 1; done
-mv -T --backup=numbered {ETCD_DATA} {ETCD_DATA}.old
-install -d -o etcd -g etcd -m 700 {ETCD_DATA}
+mv -T --backup=numbered {DATA_DIRECTORY} {DATA_DIRECTORY}.old
+install -d -o etcd -g etcd -m 700 {DATA_DIRECTORY}
 sed -i -E -e "s#^(ETCD_INITIAL_CLUSTER)=.*#\\1='${{all#,}}'#" -e "s#^(ETCD_INITIAL_CLUSTER_STATE)=.*#\\1='existing'#" \\
   -e "s#^(ETCD_INITIAL_CLUSTER_TOKEN)=.*#\\1='etcd-cluster'#" {ETCD}
 systemctl start etcd"""),
@@ -354,31 +433,8 @@ CHAPTER = ChapterSpec(
             "%%on e1 e2 e3, apt-get install -y",
             observe=listing(LazyText("installed packages: {values}"), "etcd", _INSTALLED),
         ),
-        task(
-            "first-etcd-member",
-            LazyText("e1 has its configuration"),
-            on(
-                "e1",
-                ". /etc/default/etcd && own=$(hostname -I | xargs) && [[ $ETCD_NAME = e1 && "
-                "$ETCD_LISTEN_PEER_URLS =~ ($own|0.0.0.0):2380 && $ETCD_ADVERTISE_CLIENT_URLS =~ "
-                "($own|e1):2379 && $ETCD_INITIAL_CLUSTER =~ e1=$ETCD_INITIAL_ADVERTISE_PEER_URLS && "
-                "$ETCD_INITIAL_CLUSTER =~ e2=http && $ETCD_INITIAL_CLUSTER =~ e3=http ]]",
-            ),
-            LazyText(
-                "e1 must listen on its own address and advertise it. Its entry in ETCD_INITIAL_CLUSTER must be "
-                "the same as its advertised peer URL."
-            ),
-            "nano /etc/default/etcd",
-            observe=listing(LazyText("the file sets: {values}"), "e1", f"grep ^ETCD_ {FILE}"),
-        ),
-        task(
-            "etcd-wiped",
-            LazyText("No etcd member has the data of a single-member cluster"),
-            on("etcd", "! grep -qs localhost:2380 ~etcd/default/member/snap/db"),
-            LazyText("ETCD_DATA_DIR, in /etc/default/etcd, names the data directory. List what it contains."),
-            "rm -r /var/lib/etcd/default/…",
-            observe=listing(LazyText("the data directory contains: {values}"), "etcd", "ls ~etcd/default"),
-        ),
+        first_member,
+        wiped,
         question(
             "etcd-leader",
             LazyText("Find the name of etcd's leader"),

@@ -1,7 +1,6 @@
-"""Parses ``/etc/default/etcd`` as systemd and etcd do, and validates the files of the three etcd members together.
+"""Validates the variables of the three etcd members together, by etcd's rules for a static cluster.
 
-The rules are systemd's for an environment file (systemd.exec(5)) and etcd's for a static cluster
-(https://etcd.io/docs/v3.5/op-guide/clustering/#static).
+See https://etcd.io/docs/v3.5/op-guide/clustering/#static
 """
 
 from __future__ import annotations
@@ -13,7 +12,6 @@ from dataclasses import dataclass
 DEFAULT_TOKEN = "etcd-cluster"
 PEER_PORT, CLIENT_PORT = "2380", "2379"
 _INVISIBLE = re.compile(r"[\s\u00a0\u200b-\u200f\u202f\u2060\ufeff]")
-_ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(ETCD_\w+)(\+?)=(.*)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,32 +39,15 @@ class Environment:
         return self.values.get(name, default)
 
 
-def parse_environment(text: str) -> Environment:
-    """Parse an environment file: the last assignment wins, and quotes and comments are removed.
+def parse_environment(variables: str, file: str = "") -> Environment:
+    """Pick the ``ETCD_*`` variables from a process's environment.
 
     Args:
-        text: The content of ``/etc/default/etcd``.
-
-    Returns:
-        The file's ``ETCD_*`` variables.
+        variables: One ``NAME=value`` on each line, as ``env`` prints them.
+        file: The content of ``/etc/default/etcd``, for the lines that systemd has ignored.
     """
-    values: dict[str, str] = {}
-    plus: set[str] = set()
-    for line in text.replace("\\\n", "").splitlines():
-        if line.lstrip().startswith(("#", ";")):
-            continue
-        match = _ASSIGNMENT.fullmatch(line)
-        if not match:
-            continue
-        name, sign, value = match.groups()
-        if sign:
-            plus.add(name)
-            continue
-        value = value.strip(" \t\r")
-        if len(value) >= 2 and value[0] == value[-1] and value[0] in "'\"":
-            value = value[1:-1]
-        values[name] = value
-    return Environment(values, frozenset(plus))
+    values = dict(re.findall(r"(?m)^(ETCD_\w+)=(.*)$", variables))
+    return Environment(values, frozenset(re.findall(r"(?m)^\s*(ETCD_\w+)\+=", file)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -207,6 +188,9 @@ def _node_faults(
         yield EtcdFault("config-client", node, "ETCD_ADVERTISE_CLIENT_URLS", value, client)
     for variable, own_url in (("ETCD_LISTEN_PEER_URLS", peers[node]), ("ETCD_LISTEN_CLIENT_URLS", client)):
         port = own_url.rpartition(":")[2]
-        listen_urls = [resolve(url, addresses) for url in urls(file.get(variable))]
-        if own_url not in listen_urls and f"http://0.0.0.0:{port}" not in listen_urls:
-            yield EtcdFault("config-listen", node, variable, ",".join(listen_urls), own_url)
+        needed_urls = [own_url]
+        if own_url == f"http://{addresses[node]}:{CLIENT_PORT}":  # where etcdctl connects by default
+            needed_urls.insert(0, f"http://127.0.0.1:{port}")
+        listen_urls = [resolve(url, {"localhost": "127.0.0.1"}) for url in urls(file.get(variable))]
+        if not set(needed_urls) <= set(listen_urls) and f"http://0.0.0.0:{port}" not in listen_urls:
+            yield EtcdFault("config-listen", node, variable, file.get(variable), ",".join(needed_urls))

@@ -1,21 +1,18 @@
 """Declares chapter 04, on PostgreSQL and Patroni: Patroni is installed and manages three PostgreSQL instances.
 
-The checks of the running cluster and its clients are in the module ``cluster_checks``.
+The checks of Patroni's files and service are in ``service``, and those of the running cluster in ``cluster_checks``.
 """
 
 from __future__ import annotations
 
+import re
 import shlex
 
+from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import client, cluster_findings, profile
-from labhelpers.course.chapters.ch04_patroni.config import (
-    PatroniFault,
-    config_faults,
-    dcs_faults,
-    read_yaml,
-    replication_login,
-)
+from labhelpers.course.chapters.ch04_patroni.config import read_yaml, replication_login
+from labhelpers.course.chapters.ch04_patroni.service import config, dcs, enabled, first_patroni
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
@@ -26,24 +23,15 @@ from labhelpers.course.toolkit.check_helpers import (
     postgres_cell,
     probe,
     run_probes,
-    start_commands,
 )
-from labhelpers.course.toolkit.observations import listing
-from labhelpers.course.toolkit.rest_conditions import api, has_hba_rule
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
+from labhelpers.course.toolkit.tasks import LookupTask, question
 from labhelpers.lab.lab import Lab
-
-DCS = "/etc/patroni/dcs.yml"
-
-
-def _addresses(lab: Lab) -> dict[str, str]:
-    return {spec.name: spec.address for spec in lab.topology.nodes}
 
 
 @check("04.packages", title=LazyText("PostgreSQL, Patroni and pgBackRest are installed"))
 def packages(lab: Lab) -> Findings:
     """Check that PostgreSQL, Patroni, its etcd library and pgBackRest are installed on every PostgreSQL node."""
-    required = (f"postgresql-{lab.topology.postgres_version}", "patroni", "python3-etcd", "pgbackrest")
+    required = (f"postgresql-{lab.topology.postgres_version}", "patroni", "python3-etcd", "pgbackrest", "less")
     facts = yield from probe(lab, lab.topology.postgres, installed=list_installed(required))
     for node, fact in facts.items():
         missing = [package for package in required if package not in fact["installed"].split()]
@@ -51,7 +39,7 @@ def packages(lab: Lab) -> Findings:
             observed = tr("not installed: {missing}", missing=", ".join(missing))
             hint = tr("What does dpkg -l say on this node?")
             remedy = tr("Install them. Name python3-etcd too: Patroni needs it to talk to etcd.")
-            install = lab.topology.fill("apt-get install -y $postgres_package patroni python3-etcd pgbackrest")
+            install = lab.topology.fill("apt-get install -y $postgres_package patroni python3-etcd pgbackrest less")
             command = on_cell(node, install, "--timeout 600")
             yield Finding("package-missing", node, observed, ", ".join(required), hint, remedy, command)
 
@@ -66,6 +54,7 @@ def disabled(lab: Lab) -> Findings:
         "service": "systemctl is-enabled postgresql",
         "instance": f"systemctl is-enabled {unit}",
         "active": f"systemctl is-active {unit}",
+        "unmanaged": f"! systemctl is-active -q {lab.topology.patroni_unit} && pg_isready -q -t 1 -p 5432",
     }
     facts = yield from probe(lab, lab.topology.postgres, **probes)
     hint = tr("What would start PostgreSQL when this node boots?")
@@ -74,7 +63,7 @@ def disabled(lab: Lab) -> Findings:
             observed = tr("PostgreSQL is not installed")
             first_hint = tr("Do the previous step first.")
             remedy = tr("Install the four packages.")
-            install = lab.topology.fill("apt-get install -y $postgres_package patroni python3-etcd pgbackrest")
+            install = lab.topology.fill("apt-get install -y $postgres_package patroni python3-etcd pgbackrest less")
             command = on_cell(node, install, "--timeout 600")
             yield Finding("package-missing", node, observed, str(packages.title), first_hint, remedy, command)
             continue
@@ -91,59 +80,12 @@ def disabled(lab: Lab) -> Findings:
             remedy = tr("Stop the instance that the package started; Patroni starts its own.")
             command = on_cell(node, f"systemctl disable --now {unit}")
             yield Finding("postgresql-running", node, observed, "inactive", first_hint, remedy, command)
-
-
-@check("04.dcs", title=LazyText("Patroni knows the three etcd members"))
-def dcs(lab: Lab) -> Findings:
-    """Check that ``dcs.yml`` on every PostgreSQL node lists the three etcd members under ``etcd3``."""
-    facts = yield from probe(lab, lab.topology.postgres, dcs=f"cat {DCS}")
-    hosts = ", ".join(f"{node}:2379" for node in lab.topology.etcd)
-    repair = f"%%file {DCS} postgres\netcd3:\n  hosts: {hosts}"
-    for node, fact in facts.items():
-        document, yaml_error = read_yaml(fact["dcs"])
-        if not fact["dcs"]:
-            faults = [PatroniFault("dcs-missing", tr("{dcs} is missing or empty", dcs=DCS), "etcd3:")]
-        elif document is None:
-            faults = [PatroniFault("dcs-yaml", tr("not YAML: {why}", why=yaml_error), "etcd3:")]
-        else:
-            faults = list(dcs_faults(document, _addresses(lab), lab.topology.etcd))
-        for fault in faults:
-            yield Finding(fault.key, node, fault.observed, fault.expected, *_dcs_hints(fault.key), repair)
-
-
-def _dcs_hints(key: str) -> tuple[str, str]:
-    if key == "dcs-v2":
-        hint = tr("Which of etcd's two interfaces does this name mean?")
-        return hint, tr("etcd: is the v2 API, off since etcd 3.4. Write etcd3:.")
-    if key == "dcs-hosts":
-        hint = tr("Are all three there, with the port for clients?")
-        return hint, tr("Port 2379 is for clients, 2380 for traffic between members.")
-    hint = tr("What does {dcs} contain on this node?", dcs=DCS)
-    return hint, tr("Write it again: one section, etcd3, with the three hosts.")
-
-
-@check("04.config", title=LazyText("Each node has its Patroni configuration"))
-def config(lab: Lab) -> Findings:
-    """Check the scope, name, DCS and addresses in the Patroni configuration of every PostgreSQL node."""
-    path = lab.topology.patroni_config
-    facts = yield from probe(lab, lab.topology.postgres, config=f"cat {path}")
-    version, scope = lab.topology.postgres_version, lab.topology.scope
-    for node, fact in facts.items():
-        move_old = f"mv {path} {path}.old\n" if fact["config"] else ""
-        repair = on_cell(node, f"{move_old}pg_createconfig_patroni {version} main")
-        document, yaml_error = read_yaml(fact["config"])
-        if not fact["config"]:
-            faults = [PatroniFault("config-missing", tr("{path} is missing", path=path), path)]
-        elif document is None:
-            faults = [PatroniFault("config-yaml", tr("not YAML: {why}", why=yaml_error), path)]
-        else:
-            faults = list(config_faults(document, node, scope, _addresses(lab), lab.topology.etcd))
-        for fault in faults:
-            hint = tr("Compare {path} with that of another node.", path=path)
-            remedy = tr(
-                "pg_createconfig_patroni writes it from {dcs}: repair that first, then write it again.", dcs=DCS
-            )
-            yield Finding(fault.key, node, fault.observed, fault.expected, hint, remedy, repair)
+        elif fact.ok("unmanaged"):
+            observed = tr("PostgreSQL is running, although neither its unit nor Patroni is active")
+            first_hint = tr("Was it started by hand, with pg_ctl or pg_ctlcluster?")
+            remedy = tr("Stop it the same way; Patroni starts its own.")
+            command = postgres_cell(node, f"pg_ctlcluster {version} main stop")
+            yield Finding("postgresql-running", node, observed, "down", first_hint, remedy, command)
 
 
 @check("04.replication", title=LazyText("The role for replication can replicate"))
@@ -159,13 +101,7 @@ def replication(lab: Lab) -> Findings:
     primary = _primary({node: fact["roles"] for node, fact in facts.items()})
     if primary is None:
         _require_roles(facts)
-        observed = tr("no PostgreSQL accepts writes")
-        expectation = tr("a PostgreSQL that does, to create the role there")
-        hint = tr("Does PostgreSQL run on the first node?")
-        remedy = tr("Create the role before Patroni takes over, while PostgreSQL still runs on its own.")
-        units = f"postgresql@{lab.topology.instance} {lab.topology.patroni_unit}"
-        command = on_cell(lab.topology.postgres[0], f"systemctl status --no-pager {units}")
-        yield Finding("no-primary", lab.topology.postgres[0], observed, expectation, hint, remedy, command)
+        yield _no_primary(lab, facts)
         return
     roles = dict(line.split("|", 1) for line in facts[primary]["roles"].splitlines()[1:] if "|" in line)
     login, password = replication_login(read_yaml(facts[primary]["config"])[0])
@@ -187,6 +123,30 @@ def replication(lab: Lab) -> Findings:
         yield Finding("role-not-replication", primary, observed, "LOGIN REPLICATION", hint, remedy, command)
         return
     yield from _logins(lab, primary, login, password)
+
+
+def _no_primary(lab: Lab, facts: dict[str, Facts]) -> Finding:
+    """Return why no node accepts writes. Without a replication role, Patroni never promotes the first instance."""
+    node, unit = lab.topology.postgres[0], lab.topology.patroni_unit
+    fact = facts.get(node)
+    login, password = replication_login(read_yaml(fact["config"])[0]) if fact else ("", "")
+    if not fact or not fact["roles"] or not login or f"{login}|t|t" in fact["roles"].splitlines():
+        observed, expected = tr("no PostgreSQL accepts writes"), tr("a primary")
+        hint = tr("Once you have stopped Debian's instance, only Patroni starts PostgreSQL. Does Patroni run here?")
+        remedy = tr("Start Patroni, or read in its log why it does not promote the instance.")
+        command = on_cell(node, f"systemctl is-active {unit}; journalctl -u {unit} -n 20 --no-pager")
+        return Finding("no-primary", node, observed, expected, hint, remedy, command)
+    observed = tr("no role {login} may replicate, so Patroni keeps PostgreSQL read-only", login=login)
+    hint = tr("Patroni needs this role before it can promote the instance. Was it created on this node?")
+    remedy = tr("Stop Patroni, start PostgreSQL as a primary, create the role, stop PostgreSQL, and start Patroni.")
+    control = f"sudo -iu postgres pg_ctlcluster {lab.topology.postgres_version} main"
+    statements = f"-c 'create user {login}' -c \"alter user {login} login replication password '{password}'\""
+    command = on_cell(
+        node,
+        f"systemctl stop {unit}\nrm -f {lab.topology.data_directory}/standby.signal\n{control} start\n"
+        f"sudo -iu postgres psql {statements}\n{control} stop\nsystemctl start {unit}",
+    )
+    return Finding("role-missing", node, observed, f"create user {login} replication", hint, remedy, command)
 
 
 _ROLES = "select pg_is_in_recovery(); select rolname, rolreplication, rolcanlogin from pg_roles where rolname !~ '^pg_'"
@@ -250,25 +210,42 @@ def _logins(lab: Lab, primary: str, primary_login: str, primary_password: str) -
             yield Finding("role-password", node, observed, expected, hint, remedy, command)
 
 
-@check("04.enabled", title=LazyText("Patroni runs on the three nodes, and starts with each of them"))
-def enabled(lab: Lab) -> Findings:
-    """Check that the Patroni service is enabled and active on every PostgreSQL node."""
-    unit = lab.topology.patroni_unit
-    probes = {"enabled": f"systemctl is-enabled {unit}", "active": f"systemctl is-active {unit}"}
-    facts = yield from probe(lab, lab.topology.postgres, **probes)
+_APP_RULE = re.compile(r"host\w*\s+(app|all)\s+(app|all)\s+(?!\s|127\.|::1)")
+_ASKS_FOR_PASSWORD = "no password supplied"
+_BOOTSTRAP_SETTINGS = "import sys, yaml; print(yaml.dump(yaml.safe_load(sys.stdin)['bootstrap']['dcs']))"
+
+
+@check("task.app-rule", title=LazyText("The rule for app is in effect on the three nodes"))
+def app_rule(lab: Lab) -> Findings:
+    """Check that every node asks app and the replicas for a password, by rules of the dynamic configuration."""
+    first = lab.topology.postgres[0]
+    lab.patroni.cluster()  # makes Patroni read the DCS
+    settings = lab.patroni.config()
+    section = settings.get("postgresql") or {}
+    apply = "patronictl edit-config --apply pg_hba.yml --force"
+    if "ttl" not in settings or "use_pg_rewind" not in section:
+        observed = tr("the dynamic configuration has lost its other settings, such as ttl or use_pg_rewind")
+        hint = tr("--replace discards whatever is not in the file. The initial settings are still in bootstrap.dcs.")
+        remedy = tr("Apply those settings again, and then the rules.")
+        restore = f'/usr/bin/python3 -c "{_BOOTSTRAP_SETTINGS}" < {lab.topology.patroni_config}'
+        command = postgres_cell(first, f"{restore} |\n  patronictl edit-config --apply - --force\n{apply}")
+        yield Finding("settings-lost", "", observed, "ttl, use_pg_rewind, …", hint, remedy, command)
+        return
+    remedy, command = tr("Use: {tool}", tool="patronictl edit-config --apply … --force"), postgres_cell(first, apply)
+    if not any(_APP_RULE.match(str(rule)) for rule in section.get("pg_hba") or ()):
+        observed = tr("postgresql.pg_hba in the dynamic configuration has no rule for app")
+        hint = tr("patronictl edit-config can read a file. One option merges the file in, another replaces everything.")
+        yield Finding("hba-missing", "", observed, "host app app …", hint, remedy, command)
+        return
+    connect = 'psql -w -c "" "host=$(hostname) connect_timeout=5 {}" 2>&1'
+    logins = {"app": connect.format("user=app"), "replicator": connect.format("user=replicator replication=1")}
+    facts = yield from probe(lab, lab.topology.postgres, **logins)
     for node, fact in facts.items():
-        if fact["enabled"] != "enabled":
-            observed = f"systemctl is-enabled {unit}: {fact['enabled'] or '?'}"
-            hint = tr("What happens to this member when its node restarts?")
-            remedy = tr("start is for now, enable is for every boot.")
-            command = on_cell(node, start_commands(unit, fact["enabled"]))
-            yield Finding("patroni-not-enabled", node, observed, "enabled", hint, remedy, command)
-        elif fact["active"] not in ("active", "activating"):
-            observed = f"systemctl is-active {unit}: {fact['active'] or '?'}"
-            hint = tr("It starts at the next boot. And until then?")
-            remedy = tr("enable is for every boot, start is for now; --now does both.")
-            command = on_cell(node, f"systemctl enable --now {unit}")
-            yield Finding("patroni-stopped", node, observed, "active", hint, remedy, command)
+        if role := next((role for role in logins if _ASKS_FOR_PASSWORD not in fact[role]), None):
+            reason = quoted(fact[role].rpartition("FATAL:")[2]) or "trust"
+            observed = tr("{role} is not asked for a password: {reason}", role=role, reason=reason)
+            hint = tr("Patroni applies a change within ten seconds. If this lasts, compare the rules with pg_hba.yml.")
+            yield Finding("hba-wrong", node, observed, tr("the rules of pg_hba.yml"), hint, remedy, command)
 
 
 def _application_from(network: str) -> Script:
@@ -296,8 +273,6 @@ ANOTHER_NETWORK = RepairableFault(
     repair=(_application_from("samenet"),),
 )
 
-_SERVICE_STATE = "systemctl is-active $patroni_unit; systemctl is-enabled $patroni_unit"
-_HBA_DATABASES = api("config", lambda config: sorted({rule.split()[1] for rule in config["postgresql"]["pg_hba"]}))
 _POSTGRES_UNIT = """\
 pid=$(head -n 1 $data_dir/postmaster.pid) &&
   unit=$(grep -om 1 '[^/]*[.]service$' "/proc/$pid/cgroup") && echo "$unit" && echo "${unit%.service}"
@@ -318,14 +293,7 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.no-patroni", "start.etcd"),
     checks=(packages, disabled, dcs, config, replication, enabled, cluster_findings, client, profile),
     tasks=(
-        task(
-            "first-patroni",
-            LazyText("Patroni runs on pg-1, and starts with it"),
-            on("pg-1", "systemctl is-enabled $patroni_unit && active $patroni_unit"),
-            LazyText("The service is called $patroni_unit."),
-            "systemctl enable --now",
-            observe=listing(LazyText("the service is {values}"), "pg-1", _SERVICE_STATE),
-        ),
+        first_patroni,
         question(
             "postgres-unit",
             LazyText("Find the systemd unit that runs PostgreSQL on pg-3"),
@@ -334,20 +302,7 @@ CHAPTER = ChapterSpec(
             "pgrep -o postgres; systemctl status PID",
             explain=_other_unit,
         ),
-        task(
-            "app-rule",
-            LazyText("The dynamic configuration has the rule for app"),
-            on("pg-1", has_hba_rule("host +app +app ")),
-            LazyText(
-                "patronictl edit-config can read a file. One option merges the file in, another replaces everything."
-            ),
-            "patronictl edit-config --apply … --force",
-            observe=listing(
-                LazyText("the rule for app is missing; the rules apply to these databases: {values}"),
-                "pg-1",
-                _HBA_DATABASES,
-            ),
-        ),
+        app_rule,
     ),
     challenges=(
         Challenge(

@@ -103,7 +103,7 @@ def _member_findings(lab: Lab, cluster: Cluster, facts: dict[str, Facts], proble
     }
     for node, fact in facts.items():
         if leader and node != leader_node and _other_system(fact, facts.get(leader_node)):
-            yield _not_wiped(lab, node)
+            yield not_wiped(lab, node)
         elif fact["active"] != "active":
             yield _patroni_stopped(lab, node, fact)
         elif node not in members:
@@ -168,7 +168,7 @@ def _other_system(fact: Facts, leader: Facts | None) -> bool:
 def _patroni_stopped(lab: Lab, node: str, fact: Facts) -> Finding:
     unit = lab.topology.patroni_unit
     if "system ID mismatch" in fact["log"]:
-        return _not_wiped(lab, node)
+        return not_wiped(lab, node)
     observed = f"systemctl is-active {unit}: {fact['active'] or '?'}"
     hint = tr("Was it started here? Its log says how it stopped.")
     remedy = tr("Start Patroni on this node.")
@@ -176,7 +176,8 @@ def _patroni_stopped(lab: Lab, node: str, fact: Facts) -> Finding:
     return Finding("patroni-stopped", node, observed, "active", hint, remedy, command)
 
 
-def _not_wiped(lab: Lab, node: str) -> Finding:
+def not_wiped(lab: Lab, node: str) -> Finding:
+    """Return the finding for a node whose data directory holds an instance that is not the cluster's."""
     unit, version = lab.topology.patroni_unit, lab.topology.postgres_version
     observed = tr("its data belongs to another PostgreSQL instance: the one that the package created")
     hint = tr("Patroni does not overwrite this data directory. Which instance created it?")

@@ -1,4 +1,4 @@
-"""Validates ``/etc/patroni/dcs.yml`` and the configuration that ``pg_createconfig_patroni`` generates from it.
+"""Explains mistakes in ``/etc/patroni/dcs.yml`` and in the configuration that is generated from it.
 
 Format: https://patroni.readthedocs.io/en/latest/yaml_configuration.html
 """
@@ -48,22 +48,6 @@ def read_yaml(text: str) -> tuple[dict[str, Any] | None, str]:
     return (document, "") if isinstance(document, dict) else (None, "not a mapping")
 
 
-def hosts_of(section: Any) -> list[str]:
-    """Return the hosts of a DCS section.
-
-    Args:
-        section: The parsed section. It may have ``hosts``, as text or as a list, or a single ``host``.
-
-    Returns:
-        Each ``host:port`` without ``http://``. The list is empty if the section is not a mapping.
-    """
-    if not isinstance(section, Mapping):
-        return []
-    hosts = section.get("hosts") or section.get("host") or []
-    entries = hosts.split(",") if isinstance(hosts, str) else hosts
-    return [str(host).strip().removeprefix("http://") for host in entries if str(host).strip()]
-
-
 def dcs_faults(
     document: Mapping[str, Any], addresses: Mapping[str, str], etcd: tuple[str, ...]
 ) -> Iterator[PatroniFault]:
@@ -92,7 +76,14 @@ def dcs_faults(
     if not isinstance(document["etcd3"], Mapping):
         yield PatroniFault("dcs-hosts", tr("the section etcd3 has no indented line hosts"), expected)
         return
-    hosts = hosts_of(document["etcd3"])
+    if "hosts" not in document["etcd3"]:
+        if "host" in document["etcd3"]:
+            yield PatroniFault("dcs-host", tr("the section etcd3 has host, which takes a single address"), expected)
+        else:
+            yield PatroniFault("dcs-hosts", tr("the section etcd3 has no indented line hosts"), expected)
+        return
+    value = document["etcd3"]["hosts"] or ""
+    hosts = [str(host).strip() for host in (value if isinstance(value, list) else str(value).split(","))]
     endpoints = {
         addresses.get(name, name) + ":" + (port or CLIENT_PORT)
         for name, _, port in (host.partition(":") for host in hosts)
