@@ -116,6 +116,9 @@ class ScriptedLab:
     def paths(self) -> LabPaths:
         return LabPaths(self.name)
 
+    def secret(self, name: str) -> str:
+        return f"{name}-password"
+
 
 def lab(replies: Mapping[str, Reply] | Callable[[str, str], Reply] | None = None, **parts: Any) -> Any:
     """A :class:`ScriptedLab`, for whatever takes a lab."""

@@ -179,6 +179,8 @@ CASES: tuple[Case, ...] = (
           on("backup", "systemctl stop pgbouncer", "systemctl start pgbouncer")),
     wrong("PgBouncer knows one member only", "17.pooler", "pooler-bypasses", "backup",
           faulty(ch17_client_routing.POOLER_BYPASSES_HAPROXY, node="pg-2")),
+    wrong("a typing error in HAProxy's file", "17.quick", "haproxy-invalid", "backup",
+          edited(ch17_client_routing.HAPROXY, "backup", "sed -i 's/ fall / fal /' $f")),
     wrong("HAProxy takes its time", "17.quick", "slow-checks", "backup",
           edited(ch17_client_routing.HAPROXY, "backup", "sed -i 's/inter 1s/inter 5s/' $f")),
     wrong("HAProxy was not reloaded", "17.quick", "not-reloaded", "backup",

@@ -165,6 +165,10 @@ CASES: tuple[Case, ...] = (
           written(SCRIPT, "backup", f"#! /bin/bash\ncurl -s {LEADER_V2} | jq -r .node.value\n")),
     wrong("leader.sh has the hand-out's scope", "09.leader-script", "script-wrong", "backup",
           faulty(shared_faults.ANOTHER_SCOPE, scope="14-main")),
+    wrong("leader.sh prints a fixed name", "09.leader-script", "script-constant", "backup",
+          written(SCRIPT, "backup", "#! /bin/bash\necho pg-1\n")),
+    wrong("archive_command names another stanza", "09.archiving", "archive-command", "pg-1",
+          parameter("archive_command", "pgbackrest --stanza=17-main archive-push %p", PUSH)),
     right("leader.sh by Patroni's /primary", "09.leader-script",
           written(SCRIPT, "backup", "#! /bin/bash\nfor n in pg-1 pg-2 pg-3; do\n"
                   "  curl -sf -o /dev/null http://$n:8008/primary && echo $n\ndone\n")),

@@ -30,9 +30,10 @@ def nodes(lab: Lab) -> Findings:
 @check("02.hosts", title=LazyText("Every node resolves the names of all nodes"))
 def hosts(lab: Lab) -> Findings:
     """Check that ``/etc/hosts`` on every node maps each node's name to its address."""
-    facts = yield from probe(lab, lab.topology.names, hosts="cat /etc/hosts")
+    lookups = {name: f"getent --service files ahostsv4 {name}" for name in lab.topology.names}
+    facts = yield from probe(lab, lab.topology.names, **lookups)
     for node, fact in facts.items():
-        table = parse_hosts(fact["hosts"])
+        table = {name: fact[name].split()[0] for name in lookups if fact[name]}
         missing = [spec.name for spec in lab.topology.nodes if spec.name not in table]
         wrong_specs = [spec for spec in lab.topology.nodes if table.get(spec.name, spec.address) != spec.address]
         lines = "\n".join(f"{spec.address} {spec.name}" for spec in lab.topology.nodes)
@@ -75,25 +76,6 @@ def scratch_gone(lab: Lab) -> Findings:
             remedy,
             command,
         )
-
-
-def parse_hosts(text: str) -> dict[str, str]:
-    """Parse a hosts file as the resolver does.
-
-    Args:
-        text: The content of ``/etc/hosts``. Comments and IPv6 lines are ignored.
-
-    Returns:
-        The address of each name, taken from the first line that has the name.
-    """
-    table: dict[str, str] = {}
-    for line in text.splitlines():
-        address, *names = line.partition("#")[0].split() or [""]
-        if ":" in address:
-            continue
-        for name in names:
-            table.setdefault(name, address)
-    return table
 
 
 def _owner_of_address(lab: Lab, answer: str) -> str | None:

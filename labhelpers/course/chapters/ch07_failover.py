@@ -300,8 +300,8 @@ CHAPTER = ChapterSpec(
         ),
         task(
             "rewind-rule",
-            LazyText("The dynamic configuration has the rule for rewind"),
-            on("pg-1", has_hba_rule(r"host\s+(postgres|all)\s+rewind\s")),
+            LazyText("The rule for rewind is in effect on the three nodes"),
+            on("postgres", has_hba_rule(r"host\w*\s+\S+\s+rewind\s"), "admits rewind postgres"),
             LazyText(
                 "The rules are listed below postgresql, pg_hba. Each has five fields: host, the database, the role, "
                 "the clients' network, and the authentication method."

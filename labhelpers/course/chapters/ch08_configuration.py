@@ -219,6 +219,7 @@ ALTERED_SYSTEM = RepairableFault(
 )
 """A setting made by ALTER SYSTEM, only on the leader."""
 
+_STORES_WORK_MEM = api("config", lambda config: "work_mem" in parameters_of(config))
 _NO_WORK_MEM_OVERRIDE = on(
     "postgres",
     "shows work_mem 8MB",
@@ -227,6 +228,8 @@ _NO_WORK_MEM_OVERRIDE = on(
 
 
 def _work_mem_values(lab: Lab) -> str:
+    if not on("postgres", "shows work_mem 8MB")(lab):
+        return tr("each instance has its own setting; the dynamic configuration does not have it")
     values = output_lines(lab, lab.topology.postgres, "psql -XAtc 'show work_mem'", "postgres")
     return tr(
         "work_mem is {values}",
@@ -256,7 +259,7 @@ CHAPTER = ChapterSpec(
         task(
             "work-mem",
             LazyText("All three instances use a work_mem of 8 MB"),
-            on("postgres", "shows work_mem 8MB"),
+            on("postgres", "shows work_mem 8MB", _STORES_WORK_MEM),
             LazyText("One change of the dynamic configuration reaches all members within loop_wait."),
             "patronictl edit-config --force -p …=…",
             observe=_work_mem_values,

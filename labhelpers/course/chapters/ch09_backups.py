@@ -290,11 +290,7 @@ def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Fi
             hint = tr("Error 087. Where is this parameter set for all nodes at once?")
             remedy = tr("Set it in the dynamic configuration, together with archive_command, then restart PostgreSQL.")
             yield Finding("archive-off", node, observed, "archive_mode: on", hint, remedy, edit)
-    elif (
-        "pgbackrest" not in fact.require("command")
-        or "archive-push" not in fact["command"]
-        or "%p" not in fact["command"]
-    ):
+    elif not _pushes_to_stanza(fact.require("command")):
         observed = f"archive_command: {fact['command'] or '—'}"
         hint = tr("What does PostgreSQL run for each finished segment?")
         remedy = tr("Use pgBackRest's archive-push, with %p for the segment's path.")
@@ -335,6 +331,7 @@ def leader_script(lab: Lab) -> Findings:
         "there": f"test -e {SCRIPT}",
         "executable": f"{AS_POSTGRES} test -x {SCRIPT}",
         "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 {SCRIPT}",
+        "offline": f"cd /var/lib/postgresql; unshare --net {AS_POSTGRES} timeout 2 {SCRIPT}",
     }
     facts = yield from probe(lab, [backup], **probes)
     for node, fact in facts.items():
@@ -353,11 +350,16 @@ def leader_script(lab: Lab) -> Findings:
             remedy = tr("Make postgres its owner, and make it executable.")
             command = on_cell(node, f"chown postgres: {SCRIPT}\nchmod 755 {SCRIPT}")
             yield Finding("script-not-executable", node, observed, "755", hint, remedy, command)
-        elif fact["says"].strip() != (leader or ""):
+        elif fact["says"] != leader:
             observed = tr("the script prints {says} instead of the leader's name", says=fact["says"] or tr("nothing"))
             hint = tr("Which scope does it ask for, and through which API?")
             remedy = tr("The scope is {scope}; the v3 API wants base64, and v2 is off.", scope=lab.topology.scope)
             yield Finding("script-wrong", node, observed, leader or "—", hint, remedy, repair)
+        elif fact["offline"] == leader:
+            observed = tr("the script prints {leader} even without a network, so it asks nobody", leader=leader)
+            hint = tr("What would it print after a failover?")
+            remedy = tr("Ask etcd or Patroni for the leader each time.")
+            yield Finding("script-constant", node, observed, tr("the present leader"), hint, remedy, repair)
 
 
 @check("09.backup", title=LazyText("There is a full backup, and it has no errors"))
@@ -414,19 +416,20 @@ ARCHIVE = RepairTest(LazyText("each node becomes leader once, and archives"), _e
 
 
 def names_stanza(command: str) -> bool:
-    """Return whether a pgBackRest command names the lab's stanza.
+    """Return whether a command calls pgBackRest with the lab's stanza.
 
     Args:
         command: A shell command, such as the value of ``archive_command``.
     """
-    return bool(re.search(rf"--stanza[= ]+['\"]?{STANZA}\b", command))
+    return bool(re.search(rf"\bpgbackrest\s.*--stanza[= ]+['\"]?{STANZA}(?![\w-])", command))
+
+
+def _pushes_to_stanza(command: str) -> bool:
+    return names_stanza(command) and bool(re.search(r"\sarchive-push\s.*%p", command))
 
 
 def _archives_with_pgbackrest(config: Mapping[str, Any]) -> bool:
-    parameters = config["postgresql"]["parameters"]
-    is_enabled = parameters["archive_mode"] in (True, "on")
-    command = parameters["archive_command"]
-    return is_enabled and names_stanza(command) and bool(re.search("archive-push.*%p", command))
+    return stores_archiving(config) and _pushes_to_stanza(parameters_of(config)["archive_command"])
 
 
 def _archiving_settings(lab: Lab) -> str:

@@ -288,6 +288,9 @@ _MISSING_ORDERS = (
     f"sql \"select count(*) from unnest('{{$({_SAVED_IDS} | paste -sd,)}}'::bigint[]) saved (id) "
     'where id not in (select id from orders)" -d app'
 )
+_TARGET_IS_SAVED_TIME = """\
+target=$(grep ^recovery_target_time $data_dir/postgresql.auto.conf | tail -n 1 | cut -d "'" -f 2)
+[ -n "$target" ] && [ "$(date -d "$target" +%s.%N)" = "$(date -f ~postgres/before_the_mistake +%s.%N)" ]"""
 _SEQUENCE_IS_AHEAD = "holds 'select last_value >= (select max(id) from orders) from orders_id_seq' -d app"
 
 
@@ -303,7 +306,7 @@ def _recovery_target(lab: Lab) -> str:
     if not settings:
         return tr("the data directory of pg-1 has no recovery target")
     return tr(
-        "pg-1 would not recover to a point in time and then accept writes ({settings})",
+        "pg-1 would not recover to the time in before_the_mistake and then accept writes ({settings})",
         settings=", ".join(settings.splitlines()),
     )
 
@@ -335,12 +338,12 @@ CHAPTER = ChapterSpec(
         ),
         task(
             "restored",
-            LazyText("pg-1 is restored, with a point in time as its recovery target"),
+            LazyText("pg-1 is restored, with the saved time as its target"),
             on(
                 "pg-1",
                 "cd $data_dir && [ -e recovery.signal ] && [ -e global/pg_control ] && "
-                "grep ^recovery_target_time postgresql.auto.conf && grep "
-                "'^recovery_target_action.*promote' postgresql.auto.conf",
+                "grep '^recovery_target_action.*promote' postgresql.auto.conf",
+                _TARGET_IS_SAVED_TIME,
             ),
             LazyText("pgBackRest needs the type of the target and its value. The time contains a space, so quote it."),
             "pgbackrest --stanza main --delta --type=time --target=… --target-action=promote restore",

@@ -71,7 +71,9 @@ TWO_PRIMARIES = RepairableFault(
 _COMMIT_LEVELS = """\
 select rolname, coalesce(
   (select lower(split_part(setting, '=', 2)) from pg_db_role_setting, unnest(setconfig) as setting
-   where setrole = pg_roles.oid and setting like 'synchronous_commit=%' order by setdatabase desc limit 1),
+   where setrole = pg_roles.oid and setting like 'synchronous_commit=%'
+   and setdatabase in (0, (select oid from pg_database where datname = current_database()))
+   order by setdatabase desc limit 1),
   current_setting('synchronous_commit'))
 from pg_roles where rolname in ('app', 'clicks') order by rolname"""
 _WITHOUT_STANDBY = frozenset({"local", "off", "false", "no", "0"})

@@ -128,7 +128,7 @@ CHAPTER = ChapterSpec(
         task(
             "slots-limited",
             LazyText("On every member, a slot retains 128 MB at most"),
-            on("postgres", f"shows {KEEP} 128MB"),
+            on("postgres", f"holds \"select setting::int between 1 and 128 from pg_settings where name = '{KEEP}'\""),
             LazyText("Search pg_settings for names that contain slot. Then set the parameter for the whole cluster."),
             "patronictl edit-config --force -p …=128MB",
             observe=_slot_limits,

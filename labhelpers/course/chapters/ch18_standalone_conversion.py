@@ -7,6 +7,7 @@ import yaml
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, run_sql
@@ -71,7 +72,14 @@ def _has_shop_parameters(lab: Lab, _: str) -> bool:
     return not _wrong_parameters(lab)
 
 
+def _yaml_problem(lab: Lab) -> str | None:
+    document, reason = read_yaml(script_output(lab, "pg-1", "cat /etc/patroni/$version-shop.yml"))
+    return tr("not YAML: {why}", why=reason) if document is None else None
+
+
 def _describe_parameters(lab: Lab) -> str:
+    if problem := _yaml_problem(lab):
+        return problem
     return tr("missing or wrong in bootstrap.dcs: {names}", names=", ".join(_wrong_parameters(lab)))
 
 
@@ -80,6 +88,8 @@ def _has_slot(lab: Lab, _: str) -> bool:
 
 
 def _describe_rule_and_slot(lab: Lab) -> str:
+    if problem := _yaml_problem(lab):
+        return problem
     if not _has_slot(lab, "pg-1"):
         return tr("bootstrap.dcs does not declare the slot cdc with its type, database and plugin")
     return tr("no rule in Patroni's file admits app")

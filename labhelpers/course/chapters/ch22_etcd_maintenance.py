@@ -56,7 +56,21 @@ def _seconds_without_dcs(status: Mapping[str, Any]) -> float:
 _SEES_LEADER = api("patroni", lambda status: not status.get("cluster_unlocked") and _seconds_without_dcs(status) < 10)
 _SEES_CONFIGURATION = api("config")
 """In an empty DCS, the leader writes the configuration one HA loop cycle after it has taken the leader key (ha.py)."""
-_USES_HTTPS = "grep -E '^ +protocol: .?https' $patroni_config"
+_VERIFIES_ETCD = """\
+python3 -c 'import sys, yaml
+etcd = yaml.safe_load(sys.stdin)["etcd3"]
+sys.exit(etcd.get("protocol") != "https" or not etcd.get("cacert"))' <$patroni_config"""
+_DCS_SILENCE = listing(
+    LazyText("seconds since Patroni last reached etcd: {values}"),
+    "postgres",
+    api("patroni", lambda status: [round(_seconds_without_dcs(status))]),
+)
+
+
+def _observe_dcs_access(lab: Lab) -> str:
+    if nodes := on("postgres", _VERIFIES_ETCD)(lab):
+        return tr("the file on {nodes} does not make Patroni use TLS and verify etcd", nodes=", ".join(nodes))
+    return _DCS_SILENCE(lab)
 
 
 def _leads_or_follows(lab: Lab, node: str) -> object:
@@ -100,14 +114,15 @@ CHAPTER = ChapterSpec(
         task(
             "dcs-secured",
             LazyText("Patroni reaches etcd with TLS and a password"),
-            on("postgres", _USES_HTTPS, THREE_MEMBERS, api("patroni", lambda status: _seconds_without_dcs(status) < 8)),
+            on(
+                "postgres",
+                _VERIFIES_ETCD,
+                THREE_MEMBERS,
+                api("patroni", lambda status: _seconds_without_dcs(status) < 8),
+            ),
             LazyText("The section etcd3 needs username, password, protocol and cacert. Then restart Patroni."),
             "systemctl restart $patroni_unit; journalctl -u $patroni_unit",
-            observe=listing(
-                LazyText("seconds since Patroni last reached etcd: {values}"),
-                "postgres",
-                api("patroni", lambda status: [round(_seconds_without_dcs(status))]),
-            ),
+            observe=_observe_dcs_access,
         ),
     ),
     challenges=(

@@ -49,7 +49,11 @@ def test_server_that_haproxy_does_not_check_gets_connections_too() -> None:
 def test_a_pool_that_knows_one_database_is_reported() -> None:
     assert keys(told(file=(0, POOL.format(host="127.0.0.1"))), "17.pooler") == []
     assert keys(told(file=(0, POOL.format(host="pg-2"))), "17.pooler") == ["pooler-bypasses"]
-    assert keys(told(runs=(3, "inactive")), "17.pooler") == ["pooler-stopped"]
+
+
+def test_pooler_check_fails_if_no_query_passes() -> None:
+    refusing_lab = lab(lambda name, command: (2, "", "refused") if "psql" in command else probed(command, {}))
+    assert keys(refusing_lab, "17.pooler") == ["pooler-stopped"]
 
 
 @pytest.mark.parametrize(
@@ -67,6 +71,7 @@ def test_quick_checks_must_be_in_use() -> None:
     quick, slow = (CONFIG.format(inter=inter, rise=1) for inter in ("1s", "3s"))
     assert keys(told(file=(0, quick)), "17.quick") == []
     assert keys(told(file=(0, quick), loaded=(1, "")), "17.quick") == ["not-reloaded"]
+    assert keys(told(file=(0, quick), valid=(1, ""), loaded=(1, "")), "17.quick") == ["haproxy-invalid"]
     assert keys(told(file=(0, slow)), "17.quick") == ["slow-checks"]
 
 

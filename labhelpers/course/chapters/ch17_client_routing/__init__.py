@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 
-from labhelpers.common.errors import PatroniUnreachableError
+from labhelpers.common.errors import PatroniUnreachableError, failure_reason
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
@@ -25,8 +25,7 @@ from labhelpers.course.toolkit.challenge import (
     Script,
     change_file,
 )
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
-from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
+from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, leader_or_first, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.tasks import LookupTask, frozen, question, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
@@ -36,6 +35,7 @@ PGBOUNCER = "/etc/pgbouncer/pgbouncer.ini"
 STATUS = "curl -sf 'http://127.0.0.1:7000/;csv' | cut -d, -f1,2,18"
 TAKES_CONNECTIONS = ("UP", "no check")
 """The states in which a server receives connections. A server without a health check always receives them."""
+_THROUGH_POOLER = "timeout 10 psql -Xw -h $(hostname) -p 6432 -U app -d app -c 'select 1'"
 QUICK_SECONDS = 2.0
 DEFAULT_INTER_SECONDS = 2.0
 DEFAULT_RISE = 2
@@ -73,15 +73,19 @@ def haproxy(lab: Lab) -> Findings:
 
 @check("17.pooler", title=LazyText("PgBouncer goes through HAProxy"))
 def pooler(lab: Lab) -> Findings:
-    """Check that PgBouncer runs and does not connect directly to a PostgreSQL node."""
-    facts = yield from probe(lab, lab.topology.backup, file=f"cat {PGBOUNCER}", runs="systemctl is-active pgbouncer")
+    """Check that a query passes through PgBouncer, and that it does not connect directly to a PostgreSQL node."""
+    facts = yield from probe(lab, lab.topology.backup, file=f"cat {PGBOUNCER}")
     for node, fact in facts.items():
-        if not fact.ok("runs"):
-            observed = tr("PgBouncer does not run")
+        environment = {"PGPASSWORD": lab.secret("app")}
+        query = lab.nodes[node].try_run(_THROUGH_POOLER, env=environment, timeout=PROBE_SECONDS)
+        if query.failed:
+            observed = tr("a query through PgBouncer fails: {reason}", reason=failure_reason(query))
             hint = tr("What does its log say?")
             remedy = tr("Correct its file, then start it.")
             command = on_cell(node, "tail /var/log/postgresql/pgbouncer.log\nsystemctl restart pgbouncer")
-            yield Finding("pooler-stopped", node, observed, tr("PgBouncer runs"), hint, remedy, command)
+            yield Finding(
+                "pooler-stopped", node, observed, tr("{service} answers", service="PgBouncer"), hint, remedy, command
+            )
             continue
         target = read_ini(fact["file"]).get("databases", {}).get("app", "")
         if any(re.search(rf"host=\S*{name}\b", target) for name in lab.topology.postgres):
@@ -97,10 +101,17 @@ def pooler(lab: Lab) -> Findings:
 @check("17.quick", title=LazyText("HAProxy notices a new leader within two seconds"))
 def quick(lab: Lab) -> Findings:
     """Check that HAProxy's loaded configuration marks a new leader as up within two seconds."""
-    facts = yield from probe(lab, lab.topology.backup, file=f"cat {HAPROXY}", loaded=_LOADED)
+    validation = f"haproxy -c -f {HAPROXY}"
+    facts = yield from probe(lab, lab.topology.backup, file=f"cat {HAPROXY}", valid=validation, loaded=_LOADED)
     for node, fact in facts.items():
         delay_seconds = seconds_until_up(fact["file"])
-        if delay_seconds > QUICK_SECONDS:
+        if not fact.ok("valid"):
+            observed = tr("HAProxy rejects its file: {reason}", reason=fact.errors.get("valid", ""))
+            hint = tr("After a failed reload, HAProxy continues with its former configuration.")
+            remedy = tr("Correct the line that the message names, then reload HAProxy.")
+            command = on_cell(node, f"{validation} && systemctl reload haproxy")
+            yield Finding("haproxy-invalid", node, observed, tr("a valid configuration"), hint, remedy, command)
+        elif delay_seconds > QUICK_SECONDS:
             observed = tr("a new leader counts as up after {needed} s", needed=f"{delay_seconds:g}")
             hint = tr("How often does HAProxy run its health check, and how many successes does it require?")
             remedy = tr("Lower inter or rise: their product counts.")
