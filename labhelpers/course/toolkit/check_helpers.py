@@ -83,12 +83,15 @@ class Facts:
         return self[name]
 
 
-def run_probes(lab: Lab, nodes: Iterable[str], probes: Mapping[str, str]) -> tuple[dict[str, Facts], list[Finding]]:
+def run_probes(
+    lab: Lab, nodes: Iterable[str], probes: Mapping[str, str], timeout: float = PROBE_SECONDS
+) -> tuple[dict[str, Facts], list[Finding]]:
     """Run several shell commands on each node, in one round trip per node.
 
     Args:
         nodes: The names of the nodes.
         probes: The shell commands, by a name of the caller's choice.
+        timeout: Seconds that each node has for all of them.
 
     Returns:
         The facts of the nodes that answered, by node, and a finding for each node that did not.
@@ -100,7 +103,7 @@ def run_probes(lab: Lab, nodes: Iterable[str], probes: Mapping[str, str]) -> tup
     )
     facts: dict[str, Facts] = {}
     findings: list[Finding] = []
-    for result in lab.nodes.try_run(list(nodes), script, timeout=PROBE_SECONDS):
+    for result in lab.nodes.try_run(list(nodes), script, timeout=timeout):
         if result.exited is None:
             findings.append(why_unreachable(lab, result.node) or _no_ssh_finding(lab, result.node, result.error or ""))
         else:

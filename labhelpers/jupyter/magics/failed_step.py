@@ -21,6 +21,7 @@ from labhelpers.lab.nodes.topology import load_topology
 
 _SELF_EXPLANATORY = (KeyboardInterrupt, CellInterruptedError, TaskNotDoneError, NameError, SyntaxError)
 _COMMAND_MAGICS = ("%%on ", "%%host", "%%sql ", "%%file ")
+"""``%watch`` and a solution show their commands themselves."""
 
 
 def explain_failed_steps(ipython: Any, session: NotebookSession) -> None:
@@ -61,7 +62,7 @@ def explain_failure(session: NotebookSession, cell_id: str, error: BaseException
     cells = _cells_through(session, cell_id)
     if not cells or "%chapter " in cells[-1].text or "exercise" in cells[-1].metadata.get("tags", ()):
         return
-    if command := _hidden_command(cells[-1]):
+    if cells[-1].is_automatic and (command := cells[-1].text).startswith(_COMMAND_MAGICS):
         heading = tr("This step ran:")
         NotebookCanvas().draw(card(f"{escape(heading)}{pre(escape(command))}"), f"{heading}\n{command}")
     checks = checks_above(session, cell_id)
@@ -97,9 +98,3 @@ def _cells_through(session: NotebookSession, cell_id: str | None) -> list[Cell]:
     [file] = choose([session.chapter], chapter_files())
     cells = list(read_chapter(file.source, load_topology().edition).cells_in(language()))
     return next((cells[: index + 1] for index, cell in enumerate(cells) if cell.id == cell_id), [])
-
-
-def _hidden_command(cell: Cell) -> str:
-    """Return the command that an automatic cell runs on the nodes or the host; empty for any other cell."""
-    code = cell.text.partition("\n")[2] if cell.text.startswith("%%solution ") else cell.text
-    return code if cell.is_automatic and code.startswith(_COMMAND_MAGICS) else ""

@@ -11,16 +11,23 @@ from labhelpers.course.chapters.ch03_etcd import cluster as etcd_cluster
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import not_wiped
 from labhelpers.course.chapters.ch04_patroni.config import PatroniFault, config_faults, dcs_faults, read_yaml
 from labhelpers.course.toolkit import Finding, Findings, check
-from labhelpers.course.toolkit.check_helpers import Facts, host_cell, on_cell, probe, start_commands
+from labhelpers.course.toolkit.check_helpers import Facts, host_cell, on_cell, probe, run_probes, start_commands
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
 
 DCS = "/etc/patroni/dcs.yml"
-_PATRONICTL = "timeout 10 patronictl --config-file {path} list --format json 2>&1"
-"""patronictl retries for ever if it cannot reach etcd."""
+_TRIAL_TIMEOUT_SECONDS = 60.0
+_PATRONICTL = """\
+exec 3< <(exec timeout 30 {runner} patronictl --config-file {path} list --format json 2>&1)
+output=$(grep -m 6 -E '^\\[|ERROR|Error' <&3)
+kill $! 2>/dev/null
+echo "$output" && grep -q '^\\[' <<<"$output"
+"""
+"""Succeeds if patronictl lists the members. It would retry for ever, so two failures on each etcd member end it."""
 _TRY_DCS = f"""\
 trial=$(mktemp) && trap 'rm $trial' EXIT
-{{ echo 'scope: trial'; cat {DCS}; }} >$trial && {_PATRONICTL.format(path="$trial")}"""
+{{ echo 'scope: trial'; cat {DCS}; }} >$trial
+{_PATRONICTL.format(runner="", path="$trial")}"""
 _HARMLESS_COMPLAINT = re.compile(r"etcd3\.|bootstrap\.|postgresql\.authentication\.superuser\.password None")
 """``--validate-config`` also rejects the empty keys of Debian's template, and etcd hosts with which Patroni works."""
 _LOGGED_ERROR = re.compile(r"(?m)^(?!Traceback).*(?:Error|ERROR|CRITICAL|FATAL|Can not find).*")
@@ -37,7 +44,7 @@ def _last_error(output: str) -> str:
 
 
 def _patronictl_fault(key: str, fact: Facts) -> PatroniFault:
-    reason = _last_error(fact["patronictl"]) or quoted(fact["patronictl"][-300:]) or tr("no answer")
+    reason = _last_error(fact["patronictl"]) or tr("no answer")
     observed = tr("patronictl cannot reach etcd with this file: {reason}", reason=reason)
     return PatroniFault(key, observed, tr("patronictl reaches etcd"))
 
@@ -47,7 +54,9 @@ def dcs(lab: Lab) -> Findings:
     """Check that each node's ``dcs.yml`` lists the three etcd members, and that patronictl works with it."""
     facts = yield from probe(lab, lab.topology.postgres, dcs=f"cat {DCS}")
     faults = {node: next(_dcs_file_faults(lab, fact["dcs"]), None) for node, fact in facts.items()}
-    trials = yield from probe(lab, [node for node in faults if not faults[node]], patronictl=_TRY_DCS)
+    candidates = [node for node in faults if not faults[node]]
+    trials, unreachable = run_probes(lab, candidates, {"patronictl": _TRY_DCS}, _TRIAL_TIMEOUT_SECONDS)
+    yield from unreachable
     for node, trial in trials.items():
         if not trial.ok("patronictl"):
             faults[node] = _patronictl_fault("dcs-unusable", trial)
@@ -96,14 +105,14 @@ def _config_findings(lab: Lab, nodes: Iterable[str]) -> Findings:
     path = lab.topology.patroni_config
     facts = yield from probe(lab, nodes, config=f"cat {path}")
     faults = {node: list(_config_file_faults(lab, node, fact["config"])) for node, fact in facts.items()}
-    as_postgres = "cd /; runuser -u postgres --"
-    trials = yield from probe(
-        lab,
-        [node for node in faults if not faults[node]],
-        readable=f"{as_postgres} test -r {path}",
-        patronictl=f"{as_postgres} {_PATRONICTL.format(path=path)}",
-        validation=f"{as_postgres} timeout 4 patroni --validate-config --ignore-listen-port {path}",
-    )
+    as_postgres = "env --chdir=/ runuser -u postgres --"
+    probes = {
+        "readable": f"{as_postgres} test -r {path}",
+        "patronictl": _PATRONICTL.format(runner=as_postgres, path=path),
+        "validation": f"{as_postgres} timeout 25 patroni --validate-config --ignore-listen-port {path}",
+    }
+    trials, unreachable = run_probes(lab, [node for node in faults if not faults[node]], probes, _TRIAL_TIMEOUT_SECONDS)
+    yield from unreachable
     for node, trial in trials.items():
         faults[node] = list(_trial_faults(path, trial))
     if trials and not any(trial.ok("patronictl") for trial in trials.values()):
