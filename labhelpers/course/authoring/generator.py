@@ -64,6 +64,9 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
         for cell in notebook_cells(chapter, language, has_cards=not for_batch)
     ]
     cells.append(_markdown(NAVIGATION_ID, _navigation(chapter, language, course), {"tags": ["navigation"]}))
+    if not for_batch:
+        for cell in cells:
+            _lock(cell)
     notebook = nbformat.from_dict(
         {
             "nbformat": 4,
@@ -109,6 +112,16 @@ def _notebook_cell(chapter: Chapter, cell: Cell, language: Language) -> dict[str
     if cell.heading_level in (1, 2):
         text = f"{_language_switch(chapter, cell, language)}\n\n{text}"
     return _markdown(cell.id, text, metadata)
+
+
+def _lock(cell: dict[str, Any]) -> None:
+    """Keep Jupyter from deleting a cell, and from editing any but a visible command.
+
+    https://nbformat.readthedocs.io/en/latest/format_description.html#cell-metadata
+    """
+    cell["metadata"]["deletable"] = False
+    if cell["cell_type"] != "code" or "automatic" in cell["metadata"].get("tags", ()):
+        cell["metadata"]["editable"] = False
 
 
 def _automatic_tags(cell: Cell) -> list[str]:
