@@ -150,6 +150,11 @@ class LabPaths:
         return self.root / "jupyter" / "bookmark.json"
 
     @property
+    def state_id(self) -> Path:
+        """A random ID by which an open chapter recognises its lab. Restoring a snapshot removes it."""
+        return self.root / "jupyter" / "state-id"
+
+    @property
     def preparation_lock(self) -> Path:
         """The lock that JupyterLab holds while it prepares the lab for a chapter."""
         return self.root / "jupyter" / "preparation.lock"

@@ -23,6 +23,8 @@ TEXTS = {
     "runHint": LazyText("or Shift+Enter in the cell"),
     "skip": LazyText("Skip"),
     "skipHint": LazyText("Continue without this step, for example because you did it in a terminal"),
+    "skipped": LazyText("Skipped"),
+    "edited": LazyText("This command was edited. Read it, then press Shift+Enter in the cell to run it."),
     "tryAgain": LazyText("Try again"),
     "continueAnyway": LazyText("Continue anyway"),
     "cancel": LazyText("Cancel"),
@@ -44,7 +46,14 @@ TEXTS = {
         "The kernel has restarted, which ends any experiment and discards its results. You can continue here."
     ),
     "startAgain": LazyText("Start the chapter again"),
-    "startAgainText": LazyText("This clears the outputs and restarts the kernel. The commands that you typed stay."),
+    "startAgainText": LazyText(
+        "This restores the course's cells, clears the outputs and restarts the kernel. Your own cells stay, and so do "
+        "the commands that you typed for the tasks."
+    ),
+    "damaged": LazyText("This notebook differs from the course's chapter, so nothing in it runs automatically."),
+    "labReplaced": LazyText("The lab was reset or replaced since this chapter began. Its next steps may mislead you."),
+    "protectedCell": LazyText("The course's cells are protected against this action."),
+    "strayTyping": LazyText("To type, first click in the terminal or in a command."),
 }
 """The extension's texts. The server puts them into the page, in both languages."""
 

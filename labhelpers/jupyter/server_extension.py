@@ -1,7 +1,7 @@
 """A Jupyter server extension that serves the course's ``/workshop`` URLs and keeps unedited chapters unchanged.
 
 ``/workshop`` leads to the first chapter in the language that the browser asks for, unless ``workshop start
---language`` chose one. The other URLs are those of ``learning_paths`` and ``preparation``.
+--language`` chose one. The other URLs are those of ``learning_paths``, ``preparation`` and ``reference``.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from labhelpers.course.authoring.generator import LANGUAGE_INFO
 from labhelpers.jupyter import flow
 from labhelpers.jupyter.learning_paths import BookmarkHandler
 from labhelpers.jupyter.preparation import PreparationHandler
+from labhelpers.jupyter.reference import LabStateHandler, ReferenceHandler
 from labhelpers.jupyter.settings import first_page
 
 PATH = "/workshop"
@@ -96,7 +97,13 @@ def _jupyter_server_extension_points() -> list[dict[str, str]]:
 
 def _load_jupyter_server_extension(server: Any) -> None:
     root = url_path_join(server.base_url, PATH)
-    handlers = {"": FirstPageHandler, "/bookmark": BookmarkHandler, "/preparation": PreparationHandler}
+    handlers = {
+        "": FirstPageHandler,
+        "/bookmark": BookmarkHandler,
+        "/lab-state": LabStateHandler,
+        "/preparation": PreparationHandler,
+        "/reference": ReferenceHandler,
+    }
     server.web_app.add_handlers(".*$", [(root + path, handler) for path, handler in handlers.items()])
     server.contents_manager.register_pre_save_hook(undo_opening)
     server.web_app.settings.setdefault("page_config_data", {})["workshopTexts"] = {

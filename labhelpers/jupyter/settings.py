@@ -33,8 +33,8 @@ SETTINGS: dict[str, dict[str, Any]] = {
     },
     # No question about news at the first start, and no request to the network.
     "@jupyterlab/apputils-extension:notification": {"fetchNews": "false", "checkForUpdates": False},
-    # Anchors (<a id="…">) of the text keep their name.
-    "@jupyterlab/apputils-extension:sanitizer": {"allowNamedProperties": True},
+    # Anchors (<a id="…">) of the text keep their name. A button in a stranger's text runs no JupyterLab command.
+    "@jupyterlab/apputils-extension:sanitizer": {"allowNamedProperties": True, "allowCommandLinker": False},
     # Seconds. A reload of the page loses the outputs since the last save, and their cells then look as if not run.
     "@jupyterlab/docmanager-extension:plugin": {"autosaveInterval": 5},
     "@jupyterlab/filebrowser-extension:browser": {
@@ -44,16 +44,21 @@ SETTINGS: dict[str, dict[str, Any]] = {
     },
     # Milliseconds. On a busy machine the kernel's first completion takes more than the one second that is the default.
     "@jupyterlab/completer-extension:manager": {"providerTimeout": 10_000},
-    # Beside the panel, long commands would be cut off.
-    "@jupyterlab/notebook-extension:tracker": {"codeCellConfig": {"lineNumbers": False, "lineWrap": True}},
+    "@jupyterlab/notebook-extension:tracker": {
+        # Beside the panel, long commands would be cut off.
+        "codeCellConfig": {"lineNumbers": False, "lineWrap": True},
+        # A search or a double click would leave a paragraph as raw Markdown.
+        "showEditorForReadOnlyMarkdown": False,
+    },
     # Its height is better spent on the terminal; the notebook's toolbar also shows the kernel's state.
     "@jupyterlab/statusbar-extension:plugin": {"visible": False},
     "@jupyterlab/terminal-extension:plugin": {"fontSize": 12},
 }
 
-DISABLED = ("@jupyterlab/cell-toolbar-extension:plugin",)
+DISABLED = ("@jupyterlab/cell-toolbar-extension:plugin", "jupyterlab-jupytext")
 """The cell's buttons would cover the link to the other language, and one of them deletes the cell. Their setting
-(``showToolbar``) has an effect only in the first notebook that JupyterLab opens."""
+(``showToolbar``) has an effect only in the first notebook that JupyterLab opens. jupytext's menus need its server
+extension, which ``course_arguments`` disables."""
 
 
 def ensure_settings() -> None:
@@ -76,7 +81,9 @@ def course_arguments(notebooks: Path, workspaces: Path) -> list[str]:
     """
     options = {
         "ServerApp.root_dir": notebooks,
-        "ServerApp.jpserver_extensions": {"labhelpers.jupyter.server_extension": True},
+        # With jupytext, a notebook's metadata could name other files to read its cells from, and to overwrite.
+        "ServerApp.jpserver_extensions": {"labhelpers.jupyter.server_extension": True, "jupyterlab_jupytext": False},
+        "ServerApp.contents_manager_class": "labhelpers.jupyter.contents.CourseContentsManager",
         "LabApp.extra_labextensions_path": LABEXTENSIONS,
         "LabApp.workspaces_dir": workspaces,
         "LabApp.news_url": None,

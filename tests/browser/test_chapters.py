@@ -222,3 +222,28 @@ def test_failover_with_a_reload_and_a_restart_while_the_leader_is_frozen(begin: 
     trainee.run("--candidate pg-1", "REWIND_PASSWORD")
     trainee.give_up(trainee.task(7))
     repeat_the_failover(trainee)
+
+
+def test_chapter_notices_a_reset_lab_before_the_next_step(begin: Begin, lab: Lab) -> None:
+    trainee = begin("07_failover")
+    warning = trainee.notebook.get_by_text("The lab was reset or replaced")
+    for _ in range(3):  # a question and two predictions
+        trainee.finish(trainee.stop("open"), "Skip")
+    cell = trainee.stop("due", "Start the two clients")
+    expect(warning).to_be_hidden()
+    goto(lab, "07")
+    cell.get_by_role("button", name="Start the two clients").click()
+    expect(warning).to_be_in_viewport()
+    expect(cell.locator(".jp-OutputArea-child")).to_have_count(0)
+    trainee.page.screenshot(path=SCREENSHOTS / "07-lab-reset.png")
+    save(trainee.page)
+    trainee.page.reload()
+    expect(warning).to_be_in_viewport()
+    trainee.notebook.get_by_role("button", name="Continue anyway").click()
+    expect(warning).to_be_hidden()
+    goto(lab, "07")
+    trainee.stop("due").get_by_role("button", name="Skip").click()
+    trainee.notebook.locator(".workshop-warning").get_by_role("button", name="Start the chapter again").click()
+    trainee.choose("Start the chapter again")
+    trainee.task(1)
+    expect(warning).to_be_hidden()

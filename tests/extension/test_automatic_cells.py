@@ -5,57 +5,20 @@ The tests are the steps of one session, and run in order.
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import Page, expect
 
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.authoring.generator import notebook_json
-from labhelpers.course.authoring.source import read_chapter
 from tests.support.jupyterlab import JupyterLab, command, open_notebook, save, standing_still
+from tests.support.small_chapter import NAME, SETUP, code, install_chapter, notes, prose, task
 from tests.support.trainee import Trainee
 
 pytestmark = [pytest.mark.browser]
 
-NAME = "90_going_further"
-DECLARATION = """
-from pathlib import Path
-from labhelpers.common.i18n import LazyText
-from labhelpers.course.chapters.loader import ChapterSpec
-from labhelpers.course.toolkit.tasks import task
-
-def noting(word):
-    goal = lambda lab: [] if word in Path("notes").read_text().split() else ["pg-1"]
-    return task(word, LazyText(word), goal, LazyText("Use note()."), "note")
-
-CHAPTER = ChapterSpec("90", tasks=(noting("first"), noting("second")), needs_lab=False)
-"""
-SETUP = """%load_ext labhelpers
-%chapter 90
-import os, time
-def note(word): os.system(f"echo {word} >> notes")
-def wait_for(file):
-    while not os.path.exists(file): time.sleep(0.1)
-note("setup")"""
-
-
-def prose(text: str) -> str:
-    return "".join(f'+++ {{"lang": "{code}"}}\n{text}\n\n{"A long paragraph. " * 150}\n\n' for code in ("en", "fr"))
-
-
-def code(text: str, tag: str = "", button: str = "") -> str:
-    option = f":button: {{en: {button}, fr: {button}}}\n" if button else ""
-    return f"```{{code-cell}} ipython3\n:tags: [{tag}]\n{option}\n{text}\n```\n"
-
-
-def task(word: str) -> str:
-    solution = f"%%solution task.{word}\nassert not os.path.exists('broken')\nnote('solved {word}')"
-    return code(f"%task task.{word}", "hide-input") + code("pass", "exercise") + code(solution, "solution")
-
-
 SOURCE = [
-    "---\ntitle: {en: Small, fr: Petit}\n---\n",
     prose("# Small"),
     code(SETUP),
     prose("## The primer"),
@@ -80,13 +43,9 @@ SOURCE = [
 @pytest.fixture(scope="module")
 def folder(jupyterlab: JupyterLab) -> Path:
     """The kernel's directory, in a copy of the course in which the small chapter replaces chapter 90."""
-    notebooks = jupyterlab.notebooks
-    (notebooks.parent / f"labhelpers/course/chapters/ch{NAME}.py").write_text(DECLARATION)
-    (notebooks / f"src/{NAME}.md").write_text("".join(SOURCE))
-    chapter = read_chapter(notebooks / f"src/{NAME}.md")
-    for name in (NAME, "as-generated"):
-        (notebooks / f"en/{name}.ipynb").write_text(notebook_json(chapter, "en", [chapter]), encoding="utf-8")
-    return notebooks / "en"
+    notebook = install_chapter(jupyterlab, *SOURCE)
+    shutil.copy(notebook, notebook.with_stem("as-generated"))
+    return notebook.parent
 
 
 @pytest.fixture(scope="module")
@@ -94,10 +53,6 @@ def trainee(page: Page, jupyterlab: JupyterLab, folder: Path) -> Trainee:
     page.set_viewport_size({"width": 1000, "height": 600})
     open_notebook(page, jupyterlab, f"en/{NAME}.ipynb")
     return Trainee(page)
-
-
-def notes(folder: Path) -> str:
-    return " ".join((folder / "notes").read_text().split())
 
 
 def test_opening_a_chapter_runs_to_the_first_question_without_scrolling_or_saving(

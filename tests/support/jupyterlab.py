@@ -195,7 +195,8 @@ def open_notebook(page: Page, jupyterlab: JupyterLab, path: str) -> None:
 
 def opened(page: Page) -> None:
     """Wait until JupyterLab has loaded and the notebook is rendered."""
-    await_in_page(page, "window.jupyterapp && !window.isOpeningPath && document.querySelector('.jp-Notebook .jp-Cell')")
+    cell = "document.querySelector('.jp-Notebook:not(.workshop-loading) .jp-Cell')"
+    await_in_page(page, f"window.jupyterapp && !window.isOpeningPath && {cell}")
 
 
 def await_kernel(page: Page) -> None:

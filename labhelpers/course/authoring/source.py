@@ -16,7 +16,7 @@ For example::
     %chapter 05
     ```
 
-The file is jupytext's (MyST), so that it opens in JupyterLab too. Reading it fills in the versions (``template``), and
+The format is jupytext's (MyST). Reading a file fills in the versions (``template``), and
 puts the commands into the prose of both languages (``commands``). On top of that, a chapter follows these
 rules, so that both languages run the same code by construction. A violation is reported with file and line:
 
@@ -162,6 +162,24 @@ def read_chapter(path: Path, edition: Edition = DEFAULT_EDITION) -> Chapter:
         InvalidSourcesError: The source has errors; it lists each with its file and line.
     """
     return parse_chapter(path, path.read_text(encoding="utf-8"), edition)
+
+
+def read_header(path: Path) -> Chapter:
+    """Read a chapter without its cells, which is enough to link to it and much faster than ``read_chapter``.
+
+    Args:
+        path: The source file, named ``NN_slug.md``.
+
+    Raises:
+        InvalidSourcesError: The header has errors.
+    """
+    errors: list[SourceError] = []
+    header, _ = _take_header(path, path.read_text(encoding="utf-8"))
+    title, minutes, builds_on = _check_header(path, header, errors)
+    if errors:
+        raise InvalidSourcesError(errors)
+    number, _, slug = path.stem.partition("_")
+    return Chapter(path, number, slug, title, minutes, builds_on, cells=())
 
 
 @lru_cache(maxsize=64)  # parsing the whole course takes more than a second

@@ -119,6 +119,7 @@ class Transition:
             with naming_kept_snapshot(lab.paths, automatic) if automatic else naming_left_state(lab.paths):
                 self._stop(command, automatic.expected if automatic else expectations(lab), _kill)
                 lab.paths.baseline.unlink(missing_ok=True)
+                lab.paths.state_id.unlink(missing_ok=True)
                 self._switch_and_start(generation, automatic, is_good=True)
         return RestoreResult(target, automatic, self._ready_at - self._started_at, self._parts)
 

@@ -1,10 +1,14 @@
 // Gives each chapter a flow (flow.js) and its view, and passes Shift+Enter and "Run All" through that flow.
 //
-// This replaces JupyterLab's cell executor, which package.json disables. Other notebooks run as usual.
+// This replaces JupyterLab's cell executor, which package.json disables. Other notebooks run as usual, and so
+// does one that differs from the chapter it claims to be (reference.js).
 
+import { createBanner } from "./banner.js";
 import { Flow } from "./flow.js";
 import { FlowView } from "./flow_view.js";
-import { buttonLabel, hasTag, isAutomatic, isQuestion, isStep } from "./steps.js";
+import { Reference, isUnedited } from "./reference.js";
+import { createClient } from "./server.js";
+import { buttonLabel, hasTag, isAutomatic, isOwn, isQuestion, isStep } from "./steps.js";
 
 /**
  * Resolve once a widget is on the screen. A chapter in a background tab must not start.
@@ -27,11 +31,14 @@ function shown(widget) {
  * @returns {Promise<AppPlugin>}
  */
 export async function createPlugin(importShared) {
-  const { Dialog, showDialog } = await importShared("@jupyterlab/apputils");
+  const { Dialog, showDialog, showErrorMessage } = await importShared("@jupyterlab/apputils");
   const { CodeCell } = await importShared("@jupyterlab/cells");
   const { PageConfig } = await importShared("@jupyterlab/coreutils");
   const { INotebookCellExecutor, NotebookActions, runCell } = await importShared("@jupyterlab/notebook");
   const { Widget } = await importShared("@lumino/widgets");
+  const requestReference = await createClient(importShared, "reference");
+  const requestLabState = await createClient(importShared, "lab-state");
+  const showBanner = await createBanner(importShared, "workshop-warning", () => document.createElement("div"));
 
   /**
    * @param {string} title
@@ -46,6 +53,7 @@ export async function createPlugin(importShared) {
 
   class Chapter {
     #panel;
+    #reference;
     #texts;
     #flow;
     #view;
@@ -55,16 +63,24 @@ export async function createPlugin(importShared) {
      */
     #command = null;
     #queued = new Set();
+    #warning = "";
+    /** Whether the notebook has all the chapter's cells. */
+    isRecognised;
 
     /**
      * @param {NotebookPanel} panel
+     * @param {Reference} reference
      * @param {Texts} texts
      */
-    constructor(panel, texts) {
+    constructor(panel, reference, texts) {
       const notebook = panel.content;
       this.#panel = panel;
       this.#texts = texts;
-      this.#flow = new Flow(panel, CodeCell.execute);
+      this.#reference = reference;
+      this.isRecognised = reference.recognise();
+      const readLabState = async () => (await requestLabState("GET", { chapter: reference.chapter.chapter })).id;
+      this.#flow = new Flow(panel, CodeCell.execute, readLabState);
+      this.#flow.addEventListener("changed", () => this.#drawWarning());
       this.#view = new FlowView(notebook, this.#flow, texts, () => this.#startAgain());
       panel.toolbar.insertAfter("cellType", "workshop-switch", new Widget({ node: this.#view.createSwitch() }));
       notebook.activeCellChanged.connect(() => this.#onSelected());
@@ -72,10 +88,46 @@ export async function createPlugin(importShared) {
         if (cell === this.#flow.open) void this.#flow.request(cell, "run");
       }, panel);
       this.#revealLinkTargets();
-      void shown(panel).then(() => {
-        void this.#flow.start();
-        panel.model.cells.changed.connect(() => void this.#flow.enqueue(), panel); // the current step may be deleted
-      });
+      this.#drawWarning();
+      this.#watchCells(shown(panel).then(() => this.#flow.start()));
+    }
+
+    /**
+     * Recognise the chapter again after each change, which may also come from a reload of the file.
+     * @param {Promise<void>} started
+     */
+    #watchCells(started) {
+      const panel = this.#panel;
+      const fingerprint = () => panel.content.widgets.map(cell => `${isOwn(cell)} ${isUnedited(cell)}`).join();
+      let isScheduled = false;
+      let drawn = fingerprint();
+      const update = () => {
+        isScheduled = false;
+        if (panel.isDisposed) return;
+        const previous = fingerprint();
+        this.isRecognised = this.#reference.recognise();
+        if (previous !== fingerprint()) void started.then(() => this.#flow.enqueue());
+        else if (drawn === fingerprint()) return; // only an output has changed
+        drawn = fingerprint();
+        this.#view.draw();
+        this.#drawWarning();
+      };
+      panel.model.contentChanged.connect(() => {
+        if (!isScheduled) queueMicrotask(update); // JupyterLab changes cells in several steps
+        isScheduled = true;
+      }, panel);
+    }
+
+    #drawWarning() {
+      const { damaged, labReplaced, startAgain, continueAnyway } = this.#texts;
+      const text = !this.isRecognised ? damaged : this.#flow.isLabReplaced ? labReplaced : "";
+      if (text === this.#warning) return;
+      this.#warning = text;
+      /** @type {(textContent: string, onclick: () => void) => HTMLElement} */
+      const button = (textContent, onclick) => Object.assign(document.createElement("button"), { textContent, onclick });
+      const buttons = [button(startAgain, () => this.#startAgain())];
+      if (this.isRecognised) buttons.push(button(continueAnyway, () => this.#flow.acceptLab()));
+      showBanner(this.#panel, text).replaceChildren(...(text ? buttons : []));
     }
 
     /**
@@ -101,7 +153,7 @@ export async function createPlugin(importShared) {
     async #runOne(options) {
       const cell = /** @type {CodeCell} */ (options.cell);
       const flow = this.#flow;
-      const hasButton = cell === flow.failed || (buttonLabel(cell) && !flow.steps.isFinished(cell));
+      const hasButton = [flow.failed, flow.held].includes(cell) || (buttonLabel(cell) && !flow.steps.isFinished(cell));
       const offersPreparation = cell.node.querySelector(".workshop-prepare"); // preparation.js runs it again
       if (isAutomatic(cell) && !hasButton && !offersPreparation && !this.#view.showsAll) return true;
       if (this.#queued.has(cell) || cell === flow.running?.cell) return true;
@@ -127,6 +179,7 @@ export async function createPlugin(importShared) {
     async #reach(cell) {
       const { steps } = this.#flow;
       const step = isStep(cell) ? cell : steps.taskOf(cell);
+      if (!isOwn(cell) && cell !== steps.all[0] && !(await this.#flow.checkLab())) return false;
       if (!step || steps.isFinished(step) || step === steps.current) return true;
       const { aheadTitle, aheadText, goToStep, aheadAccept } = this.#texts;
       const isAccepted = await confirm(aheadTitle, aheadText, goToStep, aheadAccept);
@@ -199,12 +252,15 @@ export async function createPlugin(importShared) {
       const { content: notebook, sessionContext: session } = this.#panel;
       if (!session.hasNoKernel) await session.restartKernel();
       await this.#flow.enqueue(() => {
+        this.#reference.restore();
+        this.isRecognised = this.#reference.recognise();
         this.#flow.reopen(this.#flow.steps.all);
+        this.#flow.open = null;
         notebook.activeCellIndex = 0;
-        NotebookActions.clearAllOutputs(notebook);
         this.#view.reveal(0);
         notebook.outerNode.scrollTo(0, 0);
       });
+      await this.#flow.enqueue(); // the kernel is not set up while the chapter is damaged or its lab replaced
     }
   }
 
@@ -212,28 +268,52 @@ export async function createPlugin(importShared) {
   function activate(app) {
     const texts = JSON.parse(PageConfig.getOption("workshopTexts"));
     const chapters = new WeakMap();
+    /** The notebooks that wait for the server's reference. */
+    const pending = new WeakSet();
 
     /** @param {NotebookPanel} panel */
     async function adopt(panel) {
+      const { model } = panel;
+      const { chapter, language, edition } = model.getMetadata("workshop");
+      const claim = { chapter: `${chapter}`, language: `${language}`, edition: `${edition}` };
+      const { notebook } = await requestReference("GET", claim);
+      if (!notebook || panel.isDisposed) return;
+      chapters.set(model, { panel, chapter: new Chapter(panel, new Reference(model, notebook), texts[claim.language]) });
+      panel.disposed.connect(() => chapters.delete(model));
+    }
+
+    /** @param {NotebookPanel} panel */
+    async function inspect(panel) {
       await panel.context.ready;
       const { model } = panel;
       // A notebook that papermill has executed is a report. A second view of a chapter must not run it twice.
-      if (model.getMetadata("papermill") || chapters.has(model) || !panel.content.widgets.some(isAutomatic)) return;
-      chapters.set(model, { panel, chapter: new Chapter(panel, texts[model.getMetadata("workshop").language]) });
-      panel.disposed.connect(() => chapters.delete(model));
+      if (!model?.getMetadata("workshop") || model.getMetadata("papermill")) return;
+      if (chapters.has(model) || pending.has(model)) return;
+      panel.content.addClass("workshop-loading"); // its answers are not concealed yet
+      pending.add(model);
+      await adopt(panel).catch(error => {
+        void showErrorMessage(panel.title.label, error);
+      });
+      pending.delete(model);
+      panel.content.removeClass("workshop-loading");
+    }
+
+    /**
+     * @param {RunOptions} options
+     * @returns {Promise<boolean>}
+     */
+    function execute(options) {
+      if (pending.has(options.notebook)) return Promise.resolve(false); // no cell is on the screen yet
+      const { panel, chapter } = chapters.get(options.notebook) ?? {};
+      const isInChapter = chapter?.isRecognised && panel.content.widgets.includes(options.cell);
+      return isInChapter ? chapter.runCell(options) : runCell(options);
     }
 
     // The notebook tracker requires this plugin, so this plugin cannot require the tracker.
     /** @type {(panel: NotebookPanel) => undefined} */
-    const createNew = panel => void adopt(panel);
+    const createNew = panel => void inspect(panel);
     app.docRegistry.addWidgetExtension("Notebook", { createNew });
-    return {
-      /** @param {RunOptions} options */
-      runCell(options) {
-        const { panel, chapter } = chapters.get(options.notebook) ?? {};
-        return panel?.content.widgets.includes(options.cell) ? chapter.runCell(options) : runCell(options);
-      },
-    };
+    return { runCell: execute };
   }
 
   return { id: "patroni-workshop:automatic-cells", autoStart: true, provides: INotebookCellExecutor, activate };

@@ -10,6 +10,7 @@
     "learning_paths.js",
     "layout.js",
     "preparation.js",
+    "protection.js",
     "reading_position.js",
     "saving.js",
   ];

@@ -2,8 +2,11 @@
 //
 // Invariant: a visible cell, a cell with a button and a solution run only on the trainee's request. A new kernel gets
 // only the cells tagged `setup` and the predictions' answers. The kernel's side is labhelpers/jupyter/flow.py.
+//
+// A file can claim any progress. So a step runs by itself only if this page or its kernel saw the step above it end.
 
-import { Steps, hasTag, isQuestion, isStep, needsTrainee, runsByItself } from "./steps.js";
+import { isUnedited } from "./reference.js";
+import { Steps, hasTag, isAutomatic, isQuestion, isStep, needsTrainee, runsByItself } from "./steps.js";
 
 const REQUEST_MIME = "application/vnd.patroni-workshop.request+json";
 const KERNEL_STEPS = "getattr(get_ipython(), 'workshop_steps', None)";
@@ -11,6 +14,9 @@ const KERNEL_STEPS = "getattr(get_ipython(), 'workshop_steps', None)";
 export class Flow extends EventTarget {
   #panel;
   #executeCell;
+  #readLabState;
+  /** The IDs of the steps that only the file says are finished. */
+  #unconfirmed;
   #queue = Promise.resolve();
   #isKernelReady = false;
   #hasStartPassed = false;
@@ -35,17 +41,29 @@ export class Flow extends EventTarget {
    * @type {Cell | null}
    */
   resumedAt = null;
+  /** Whether the lab was reset or replaced since the chapter began. No step runs until the trainee has decided. */
+  isLabReplaced = false;
 
   /**
    * `executeCell` is JupyterLab's `CodeCell.execute`.
    * @param {NotebookPanel} panel
    * @param {typeof import("@jupyterlab/cells").CodeCell.execute} executeCell
+   * @param {() => Promise<string | null>} readLabState Asks the server for the ID of the lab's state.
    */
-  constructor(panel, executeCell) {
+  constructor(panel, executeCell, readLabState) {
     super();
     this.#panel = panel;
     this.#executeCell = executeCell;
+    this.#readLabState = readLabState;
     this.steps = new Steps(panel.content);
+    this.#unconfirmed = new Set(Object.keys(this.steps.finished));
+  }
+
+  /** The current step, if it would run by itself but for the file's unconfirmed progress. A question only asks. */
+  get held() {
+    const { all, current } = this.steps;
+    const isHeld = current && !needsTrainee(current) && this.#unconfirmed.has(all[all.indexOf(current) - 1]?.model.id);
+    return isHeld ? current : undefined;
   }
 
   async start() {
@@ -65,7 +83,7 @@ export class Flow extends EventTarget {
   enqueue(job = () => true) {
     const result = this.#queue.then(async () => {
       if (this.#panel.isDisposed) return false;
-      if (!this.#isKernelReady) await this.#prepareKernel();
+      if (!this.#isKernelReady && this.steps.all.length && (await this.checkLab())) await this.#prepareKernel();
       return Boolean(await job());
     });
     this.#queue = result
@@ -86,8 +104,28 @@ export class Flow extends EventTarget {
    * @param {number} [answer]
    */
   request(cell, action, answer) {
-    const isDue = () => cell === this.steps.current || cell === this.failed;
-    return this.enqueue(() => isDue() && (action === "run" ? this.run(cell) : this.#end(cell, { action, answer })));
+    return this.enqueue(() => {
+      if (cell !== this.steps.current && cell !== this.failed) return false;
+      return action === "run" ? isUnedited(cell) && this.run(cell) : this.#end(cell, { action, answer });
+    });
+  }
+
+  /** Within a job, return whether the lab is still the one on which the chapter began. */
+  async checkLab() {
+    const { all, labState } = this.steps;
+    this.isLabReplaced = this.steps.isFinished(all[0]) && labState !== (await this.#readLabState());
+    return !this.isLabReplaced;
+  }
+
+  /** Continue the chapter on a lab that was reset. */
+  async acceptLab() {
+    await this.enqueue(async () => {
+      this.steps.labState = await this.#readLabState();
+      this.steps.replace(this.steps.finished);
+      this.isLabReplaced = false;
+      this.open = null; // its card may have closed already
+    });
+    await this.enqueue();
   }
 
   /**
@@ -110,6 +148,8 @@ export class Flow extends EventTarget {
   async run(cell) {
     if (!isStep(cell)) return this.#end(this.steps.taskOf(cell), { action: "solve" });
     const isFirst = cell === this.steps.all[0];
+    // The first step checks the lab itself, and waits while it is prepared.
+    if ((!isFirst || this.steps.isBegun) && !(await this.checkLab())) return false;
     const isResumed = isFirst && (this.#hasStartPassed || this.steps.isFinished(cell));
     if (isQuestion(cell)) this.steps.reopen([cell]);
     // If the page misses the end of a cell that runs by itself, it runs the cell again to get its output.
@@ -154,8 +194,10 @@ export class Flow extends EventTarget {
    */
   reopen(cells) {
     this.steps.reopen(cells);
+    for (const cell of cells) this.#unconfirmed.delete(cell.model.id);
     this.#hasStartPassed = false;
     if (cells.includes(this.open)) this.open = null;
+    if (cells.includes(this.steps.all[0])) this.isLabReplaced = false;
     this.failed = this.resumedAt = null;
   }
 
@@ -164,6 +206,7 @@ export class Flow extends EventTarget {
    * @param {Ending} ending
    */
   async #end(cell, ending) {
+    if (!(await this.checkLab())) return false;
     const solution = this.steps.solutionOf(cell);
     if (solution) {
       const { status } = await this.#execute(solution, { ...ending, finishes: { [cell.model.id]: ending } });
@@ -179,9 +222,9 @@ export class Flow extends EventTarget {
   }
 
   async #advance() {
-    while (!this.#panel.isDisposed && this.#isKernelReady) {
+    while (!this.#panel.isDisposed && this.#isKernelReady && !this.isLabReplaced) {
       const cell = this.steps.current;
-      if (!cell || !runsByItself(cell) || cell === this.open || cell === this.failed) return;
+      if (!cell || !runsByItself(cell) || [this.open, this.failed, this.held].includes(cell)) return;
       await this.run(cell);
     }
   }
@@ -205,10 +248,16 @@ export class Flow extends EventTarget {
    */
   async #execute(cell, request) {
     if (this.#panel.sessionContext.hasNoKernel) throw new Error("Canceled: the notebook has no kernel");
+    if (!isUnedited(cell) && (isAutomatic(cell) || !isStep(cell))) throw new Error("Canceled: the cell has changed");
     if (cell === this.failed) this.failed = null;
     this.#setRunning(cell);
-    const workshop = { finished: this.steps.finished, finishes: {}, ...request };
+    const confirmed = Object.entries(this.steps.finished).filter(([id]) => !this.#unconfirmed.has(id));
+    const workshop = { finished: Object.fromEntries(confirmed), finishes: {}, ...request };
     const reply = await this.#executeCell(/** @type {CodeCell} */ (cell), this.#panel.sessionContext, { workshop });
+    if (cell === this.steps.all[0] && !this.steps.isBegun) {
+      this.steps.labState = await this.#readLabState();
+      this.isLabReplaced = false;
+    }
     this.running = null;
     return reply ? reply.content : { status: "ok" }; // an empty cell has no reply
   }
@@ -226,13 +275,16 @@ export class Flow extends EventTarget {
     this.#setRunning(steps.current);
     const kernelSteps = await this.#askKernel();
     const [first] = steps.all;
+    for (const id in kernelSteps) this.#unconfirmed.delete(id);
+    if (kernelSteps && !steps.isBegun) steps.labState = await this.#readLabState(); // the file has none yet
     steps.replace({ ...kernelSteps, ...steps.finished });
     if (!steps.isBegun) {
       // Its outputs were not saved. The trainee may have changed the lab for the first task, though.
-      this.#hasStartPassed = steps.isFinished(first);
+      this.#hasStartPassed = steps.isFinished(first) && !this.#unconfirmed.has(first.model.id);
+      this.#unconfirmed.clear();
       steps.replace({});
     } else if (!kernelSteps) {
-      this.resumedAt = steps.all.find(cell => !steps.isFinished(cell) && needsTrainee(cell));
+      this.resumedAt = this.held ?? steps.all.find(cell => !steps.isFinished(cell) && needsTrainee(cell));
       for (const cell of steps.all.filter(step => steps.isFinished(step))) {
         if (hasTag(cell, "predict")) await this.settle(cell, steps.finished[cell.model.id]);
         else if (hasTag(cell, "setup") && !(await this.run(cell))) steps.reopen([cell]);

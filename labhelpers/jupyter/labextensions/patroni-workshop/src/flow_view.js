@@ -1,6 +1,7 @@
 // Shows the state of a chapter's flow: hides code and answers, and puts buttons below the step where it has stopped.
 
-import { buttonLabel, hasTag, isAutomatic, isOwn, isQuestion, isStep, needsTrainee } from "./steps.js";
+import { isUnedited, originalOf } from "./reference.js";
+import { buttonLabel, hasTag, isAutomatic, isQuestion, isStep, needsTrainee } from "./steps.js";
 
 /** @typedef {{text: string, style?: string, onClick?: () => void, title?: string, disabled?: boolean}} Item */
 
@@ -11,7 +12,7 @@ const MARGIN_PIXELS = 40;
  * The introduction is read while the lab is being prepared, and a case study is optional.
  * @param {Cell} step
  */
-const concealsRest = step => !hasTag(step, "setup") && !step.model.sharedModel.source.includes("%case_study");
+const concealsRest = step => !hasTag(step, "setup") && !originalOf(step).source.includes("%case_study");
 
 /**
  * @param {string} tag
@@ -117,15 +118,16 @@ export class FlowView {
   draw() {
     const limit = this.#limit();
     let isBelowLimit = false;
+    this.#notebook.toggleClass("workshop-guided", !this.showsAll && this.#flow.steps.all.length > 0);
     for (const cell of this.#notebook.widgets) {
-      const isConcealed = isBelowLimit && !isOwn(cell);
+      const isConcealed = isBelowLimit && isUnedited(cell);
       // The arrow keys skip a hidden cell. The class keeps it hidden when a heading is expanded.
       if (isConcealed !== this.isConcealed(cell)) cell.setHidden(isConcealed);
       cell.toggleClass("workshop-concealed", isConcealed);
-      if (isAutomatic(cell)) {
+      if (isAutomatic(cell) || cell.hasClass("workshop-automatic")) {
         cell.syncCollapse = false; // the file keeps the folding that a plain Jupyter needs
-        cell.inputHidden = !this.showsAll;
-        cell.toggleClass("workshop-automatic", !this.showsAll);
+        cell.inputHidden = !this.showsAll && isAutomatic(cell) && isUnedited(cell);
+        cell.toggleClass("workshop-automatic", cell.inputHidden);
       }
       if (cell.model.type === "code") this.#drawControls(cell, limit);
       isBelowLimit ||= cell === limit;
@@ -206,8 +208,8 @@ export class FlowView {
     if (steps.isFinished(cell)) return "finished";
     if (cell === failed) return "failed";
     if (cell === open) return "open";
-    const isDue = !running && cell === steps.current && needsTrainee(cell) && !isQuestion(cell);
-    return isDue ? "due" : "later";
+    const isDue = cell === steps.current && ((needsTrainee(cell) && !isQuestion(cell)) || cell === this.#flow.held);
+    return isDue && !running ? "due" : "later";
   }
 
   /**
@@ -226,6 +228,8 @@ export class FlowView {
       },
     };
     const skip = { text: texts.skip, title: texts.skipHint, onClick: () => flow.request(cell, "skip") };
+    // A button of the course must not run what somebody else may have written.
+    if (["due", "failed"].includes(state) && !isUnedited(cell)) return [{ text: texts.edited }, skip];
     switch (state) {
       case "running": {
         const seconds = Math.floor((Date.now() - flow.running.since) / 1000);
@@ -235,11 +239,11 @@ export class FlowView {
       case "failed":
         return [{ ...run, text: texts.tryAgain, style: "" }, { ...skip, text: texts.continueAnyway }];
       case "due":
-        return [{ ...run, text: label ?? texts.run }, ...(label ? [] : [{ text: texts.runHint }]), skip];
+        return [{ ...run, text: label ?? texts.run }, ...(isAutomatic(cell) ? [] : [{ text: texts.runHint }]), skip];
       case "finished":
-        if (!label) return [];
-        if (flow.steps.finished[cell.model.id].action === "run") return [{ text: `✓ ${label}` }];
-        return cell === flow.steps.latestOfTrainee ? [{ text: label, onClick: () => flow.runSkipped(cell) }] : [];
+        if (flow.steps.finished[cell.model.id].action !== "skip") return label ? [{ text: `✓ ${label}` }] : [];
+        if (!label || cell !== flow.steps.latestOfTrainee) return [{ text: texts.skipped }];
+        return [{ text: texts.skipped }, { text: label, onClick: () => flow.runSkipped(cell) }];
       default:
         return label ? [{ ...run, text: label, disabled: true, title: texts.afterSteps }] : [];
     }

@@ -5,14 +5,22 @@
 
 import { createBanner } from "./banner.js";
 import { PREPARE } from "./preparation.js";
+import { isUnedited } from "./reference.js";
 import { createClient, languageOf } from "./server.js";
-import { METADATA_KEY, Steps, hasTag } from "./steps.js";
+import { METADATA_KEY, Steps, hasTag, isStep } from "./steps.js";
 
 const START_CLASS = "workshop-start-";
 const FIRST_PAGE = "00";
 
 /** @param {NotebookPanel} panel */
 const chapterOf = panel => panel.model?.getMetadata("workshop")?.chapter;
+
+/**
+ * Any file can imitate a path's link, so it counts only in the course's own text.
+ * @param {Cell} cell
+ * @param {Element} link
+ */
+const isCourseText = (cell, link) => cell.model.type === "markdown" && cell.node.contains(link) && isUnedited(cell);
 
 /**
  * Return how far the trainee is in a chapter, as a `Place` of learning_paths.py.
@@ -77,6 +85,7 @@ export async function createPlugin(importShared) {
       /** @type {HTMLAnchorElement} */
       const link = /** @type {Element} */ (event.target).closest?.(`a[class^="${START_CLASS}"]`);
       if (!link || !event.isTrusted) return; // the click below is not trusted, and reaches JupyterLab
+      if (!notebooks.find(({ content }) => content.widgets.some(cell => isCourseText(cell, link)))) return;
       event.preventDefault();
       event.stopPropagation();
       if (link.ariaBusy) return;
@@ -98,7 +107,9 @@ export async function createPlugin(importShared) {
     notebooks.widgetAdded.connect(async (_, panel) => {
       await panel.context.ready;
       // Merely opening a chapter does not change that metadata.
-      panel.model.metadataChanged.connect((_, { key }) => key === METADATA_KEY && record({}, placeIn(panel)), panel);
+      panel.model.metadataChanged.connect((_, { key }) => {
+        if (key === METADATA_KEY && panel.content.widgets.some(isStep)) void record({}, placeIn(panel));
+      }, panel);
       await showBookmark(panel);
     });
   }

@@ -3,7 +3,9 @@
 // The server's side, with all texts, is labhelpers/jupyter/preparation.py. `%chapter` draws the button "Prepare the lab".
 
 import { createBanner } from "./banner.js";
+import { originalOf } from "./reference.js";
 import { createClient, languageOf } from "./server.js";
+import { isStep } from "./steps.js";
 
 /** The command that prepares the lab for a `path` or a `chapter`. It returns whether the trainee can go on. */
 export const PREPARE = "patroni-workshop:prepare-lab";
@@ -11,6 +13,18 @@ const BUTTON = "button.workshop-prepare";
 const POLL_MILLISECONDS = 500;
 
 /** @typedef {{kind: string, title: string, text: string, chapter: string, buttons: Texts}} Status */
+
+/**
+ * Return a chapter's first step and its button, if it offers to prepare the lab. Any file can imitate that button,
+ * so it counts only there, and only for that chapter.
+ * @param {NotebookPanel} panel
+ */
+function offerIn({ content }) {
+  const cell = content.widgets.find(isStep);
+  /** @type {HTMLButtonElement} */
+  const button = cell?.node.querySelector(BUTTON);
+  return button && originalOf(cell).source.split("\n").includes(`%chapter ${button.value}`) ? { cell, button } : {};
+}
 
 /**
  * @param {ImportShared} importShared
@@ -75,9 +89,9 @@ export async function createPlugin(importShared) {
      * @param {string} chapter
      */
     function retryStart(chapter) {
-      notebooks.forEach(({ content, sessionContext }) => {
-        const cell = content.widgets.find(cell => cell.node.querySelector(`${BUTTON}[value="${chapter}"]`));
-        if (cell) void NotebookActions.runCells(content, [cell], sessionContext);
+      notebooks.forEach(panel => {
+        const { cell, button } = offerIn(panel);
+        if (button?.value === chapter) void NotebookActions.runCells(panel.content, [cell], panel.sessionContext);
       });
     }
 
@@ -102,7 +116,7 @@ export async function createPlugin(importShared) {
     async function onClick(event) {
       /** @type {HTMLButtonElement} */
       const button = /** @type {Element} */ (event.target).closest?.(BUTTON);
-      if (!button) return;
+      if (!button || !notebooks.find(panel => offerIn(panel).button === button)) return;
       button.disabled = true;
       try {
         await prepare({ chapter: button.value, confirmed: "yes" });

@@ -1,43 +1,64 @@
-// The steps of a chapter, and which of them are finished. generator.py sets the tags.
+// The steps of a chapter, and which of them are finished. generator.py sets the tags, and reference.js has them.
 //
 // A step is a code cell of the course. A task is one step, its card: the exercise and the solution belong to it.
 
+import { originalOf } from "./reference.js";
+
 export const METADATA_KEY = "workshop_steps"; // as in server_extension.py
-const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+const LAB_KEY = "workshop_lab";
+const ACTIONS = ["run", "continue", "solve", "skip"];
 
 /**
  * @param {Cell} cell
  * @param {string} tag
  */
-export const hasTag = (cell, tag) => cell.model.getMetadata("tags")?.includes(tag) ?? false;
+export const hasTag = (cell, tag) => originalOf(cell)?.metadata.tags?.includes(tag) ?? false;
 /**
- * JupyterLab gives a UUID to a cell that the trainee adds or pastes; the generator never does.
+ * Whether a cell is not the course's: the trainee, or the author of the file, has added it.
  * @param {Cell} cell
  */
-export const isOwn = cell => UUID.test(cell.model.id);
+export const isOwn = cell => !originalOf(cell);
 /** @param {Cell} cell */
-export const isAutomatic = cell => hasTag(cell, "automatic") && !isOwn(cell);
+export const isAutomatic = cell => hasTag(cell, "automatic");
 /** @param {Cell} cell */
 export const isQuestion = cell => hasTag(cell, "task") || hasTag(cell, "predict");
 /** @param {Cell} cell */
-export const buttonLabel = cell => cell.model.getMetadata("button");
+export const buttonLabel = cell => originalOf(cell)?.metadata.button;
 /** @param {Cell} cell */
 export const runsByItself = cell => isAutomatic(cell) && !buttonLabel(cell);
 /** @param {Cell} cell */
 export const needsTrainee = cell => !runsByItself(cell) || isQuestion(cell);
 /** @param {Cell} cell */
 export const isStep = cell =>
-  cell.model.type === "code" && !isOwn(cell) && !hasTag(cell, "exercise") && !hasTag(cell, "solution");
+  originalOf(cell)?.cell_type === "code" && !hasTag(cell, "exercise") && !hasTag(cell, "solution");
+
+/**
+ * Return the well-formed endings in a notebook's metadata, which may be anything.
+ * @param {any} saved
+ * @returns {Record<string, Ending>}
+ */
+function readEndings(saved) {
+  const entries = Object.entries(saved ?? {}).filter(([, ending]) => ACTIONS.includes(ending?.action));
+  return Object.fromEntries(
+    entries.map(([id, { action, answer }]) => [id, Number.isInteger(answer) ? { action, answer } : { action }]),
+  );
+}
 
 export class Steps {
   #notebook;
   /** How each finished step ended, by the cell's ID: its `action`, and a prediction's `answer`. */
   finished;
+  /**
+   * The ID of the lab's state in which they were run; null if the chapter does not depend on it.
+   * @type {string | null}
+   */
+  labState;
 
   /** @param {Notebook} notebook */
   constructor(notebook) {
     this.#notebook = notebook;
-    this.finished = notebook.model.getMetadata(METADATA_KEY) ?? {};
+    this.finished = readEndings(notebook.model.getMetadata(METADATA_KEY));
+    this.labState = notebook.model.getMetadata(LAB_KEY) ?? null;
   }
 
   get all() {
@@ -61,7 +82,7 @@ export class Steps {
 
   /** @param {Cell} cell */
   isFinished(cell) {
-    return cell.model.id in this.finished;
+    return originalOf(cell)?.id in this.finished;
   }
 
   /** @param {Cell} cell */
@@ -99,7 +120,10 @@ export class Steps {
   /** @param {Record<string, Ending>} finished */
   replace(finished) {
     this.finished = finished;
-    if (this.isBegun) this.#notebook.model.setMetadata(METADATA_KEY, finished);
-    else this.#notebook.model.deleteMetadata(METADATA_KEY);
+    const { model } = this.#notebook;
+    if (this.isBegun && this.labState) model.setMetadata(LAB_KEY, this.labState);
+    else model.deleteMetadata(LAB_KEY);
+    if (this.isBegun) model.setMetadata(METADATA_KEY, finished);
+    else model.deleteMetadata(METADATA_KEY);
   }
 }

@@ -4,8 +4,10 @@ type App = import("@jupyterlab/application").JupyterFrontEnd;
 type AppPlugin = import("@jupyterlab/application").JupyterFrontEndPlugin<unknown>;
 type Shell = import("@jupyterlab/application").ILabShell;
 type Cell = import("@jupyterlab/cells").Cell;
+type CellModel = import("@jupyterlab/cells").ICellModel;
 type CodeCell = import("@jupyterlab/cells").CodeCell;
 type Notebook = import("@jupyterlab/notebook").Notebook;
+type NotebookModel = import("@jupyterlab/notebook").INotebookModel;
 type NotebookPanel = import("@jupyterlab/notebook").NotebookPanel;
 type NotebookTracker = import("@jupyterlab/notebook").INotebookTracker;
 type RunOptions = import("@jupyterlab/notebook").INotebookCellExecutor.IRunCellOptions;
@@ -28,10 +30,10 @@ type ImportShared = <Name extends keyof SharedPackages>(name: Name) => Promise<S
 type Texts = Record<string, string>;
 
 /** How a step ended: an `Action` of labhelpers/jupyter/flow.py, and the index of a prediction's answer. */
-interface Ending {
-  action: "run" | "continue" | "solve" | "skip";
-  answer?: number;
-}
+type Ending = { action: "run" | "continue" | "solve" | "skip"; answer?: number };
+
+/** A cell in nbformat's JSON, with its text in one string. */
+type CellJson = { id: string; cell_type: string; source: string; metadata: Record<string, any>; attachments?: any };
 
 interface Window {
   _JUPYTERLAB?: Record<string, object>;

@@ -1,0 +1,79 @@
+"""The contents manager of the course's JupyterLab, through which the browser reads and writes every file.
+
+https://jupyter-server.readthedocs.io/en/latest/developers/contents.html
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from jupyter_server.services.contents.largefilemanager import AsyncLargeFileManager
+from tornado import web
+
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.course.authoring.catalogue import notebooks_directory
+from labhelpers.jupyter.reference import find_reference
+
+
+class CourseContentsManager(AsyncLargeFileManager):
+    """A contents manager that keeps the chapters' sources read-only, and lets an untrusted notebook hide nothing.
+
+    The sources decide what runs automatically (``reference``), so no upload or autosave may replace one.
+    """
+
+    def is_writable(self, path: str) -> bool:
+        """Return whether JupyterLab may offer to change the file at a path below the root."""
+        return not self._is_source(path) and bool(super().is_writable(path))
+
+    async def save(self, model: dict[str, Any], path: str = "") -> Any:
+        """Write a file, or fail with the status 403 for a source."""
+        self._refuse_sources(path)
+        return await super().save(model, path)
+
+    async def copy(self, from_path: str, to_path: str | None = None) -> Any:
+        """Copy a file or a folder, or fail with the status 403 if the copy would be among the sources."""
+        self._refuse_sources(from_path if to_path is None else to_path)
+        return await super().copy(from_path, to_path)
+
+    async def rename_file(self, old_path: str, new_path: str) -> None:
+        """Move a file or a folder, or fail with the status 403 if either path is a source."""
+        self._refuse_sources(old_path, new_path)
+        await super().rename_file(old_path, new_path)
+
+    async def delete_file(self, path: str) -> None:
+        """Delete a file or a folder, or fail with the status 403 for a source."""
+        self._refuse_sources(path)
+        await super().delete_file(path)
+
+    def mark_trusted_cells(self, nb: Any, path: str = "") -> None:
+        """Mark the cells of a notebook that was just read. Unless this user has saved it, unfold a stranger's code."""
+        is_trusted = self.notary.check_signature(nb)
+        super().mark_trusted_cells(nb, path)
+        if is_trusted:
+            return
+        # JupyterLab restores saved widgets even in an untrusted notebook, and an anywidget brings its own JavaScript.
+        nb.metadata.pop("widgets", None)
+        course_code = _course_code(nb.metadata.get("workshop"))
+        for cell in nb.cells:
+            cell.metadata.pop("jp-MarkdownHeadingCollapsed", None)
+            if isinstance(folding := cell.metadata.get("jupyter"), dict) and cell.source not in course_code:
+                folding.pop("source_hidden", None)
+
+    def _is_source(self, path: str) -> bool:
+        sources = (notebooks_directory() / "src").resolve()
+        return Path(self.root_dir, path.strip("/")).resolve().is_relative_to(sources)
+
+    def _refuse_sources(self, *paths: str) -> None:
+        if any(map(self._is_source, paths)):
+            raise web.HTTPError(403, tr("The chapters' sources are read-only in JupyterLab. Use another editor."))
+
+
+def _course_code(claim: object) -> set[str]:
+    """Return the texts of the cells of the chapter that a notebook's metadata claims it to be."""
+    try:
+        reference = find_reference(claim)
+    except LabError:  # the notebook must still open; the extension reports the error
+        return set()
+    return {"".join(cell["source"]) for cell in reference["cells"]} if reference else set()

@@ -1,0 +1,102 @@
+"""Tells the browser what a chapter's cells are, and whether the lab is still the one on which a chapter began.
+
+Anybody can write a notebook that looks like a chapter, so the extension hides and runs only what it finds in this
+reference (``reference.js``). It is generated from the sources, which JupyterLab cannot change (``contents``).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import secrets
+from pathlib import Path
+from typing import Any
+
+from jupyter_server.base.handlers import APIHandler
+from tornado import web
+
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.state_files import write_text
+from labhelpers.common.suggested_commands import default_lab
+from labhelpers.course.authoring.build_cells import FIRST_THAT_CHANGES
+from labhelpers.course.authoring.catalogue import chapter_files, chapter_numbers, choose
+from labhelpers.course.authoring.generator import notebook_json
+from labhelpers.course.authoring.source import read_chapter, read_header
+from labhelpers.course.chapters.loader import load_chapter
+from labhelpers.lab.edition import DEFAULT_EDITION, EDITIONS, Edition
+
+CLAIM_KEYS = ("chapter", "language", "edition")
+
+
+def reference_notebook(
+    number: str, language: Language, edition: Edition = DEFAULT_EDITION, directory: Path | None = None
+) -> str:
+    """Return the text of a chapter's ``.ipynb`` file, as ``workshop notebooks`` generates it.
+
+    Args:
+        number: The chapter's number.
+        language: The language of the notebook.
+        edition: The versions to fill in.
+        directory: A ``notebooks/`` directory to use instead of the clone's.
+
+    Raises:
+        LabError: There is no such chapter, or its source has errors.
+    """
+    files = chapter_files(directory)
+    [file] = choose([number], files)
+    return notebook_json(read_chapter(file.source, edition), language, [read_header(other.source) for other in files])
+
+
+def find_reference(claim: object) -> dict[str, Any] | None:
+    """Return the chapter that a notebook claims to be, in nbformat's JSON; None if the course has no such chapter.
+
+    Args:
+        claim: The notebook's metadata ``workshop``, which may be anything.
+
+    Raises:
+        LabError: The chapter's source has errors.
+    """
+    if not isinstance(claim, dict):
+        return None
+    number, language, edition = (str(claim.get(name)) for name in CLAIM_KEYS)
+    if number not in chapter_numbers() or language not in LANGUAGES or edition not in EDITIONS:
+        return None
+    notebook: dict[str, Any] = json.loads(reference_notebook(number, language, EDITIONS[edition]))
+    return notebook
+
+
+def ensure_state_id(paths: LabPaths) -> str | None:
+    """Return an ID that stays the same until the lab is restored or removed; None if there is no lab."""
+    if not paths.exists:
+        return None
+    if not paths.state_id.exists():
+        write_text(paths.state_id, secrets.token_hex(8))
+    return paths.state_id.read_text(encoding="utf-8")
+
+
+class ReferenceHandler(APIHandler):
+    """The handler of ``/workshop/reference?chapter=07&language=fr&edition=default``."""
+
+    @web.authenticated
+    async def get(self) -> None:
+        """Answer with the chapter's ``notebook``, which is null if the course has no such chapter."""
+        claim = {name: self.get_argument(name, "") for name in CLAIM_KEYS}
+        try:
+            self.finish({"notebook": await asyncio.to_thread(find_reference, claim)})
+        except LabError as error:
+            raise web.HTTPError(500, "%s", error) from error
+
+
+class LabStateHandler(APIHandler):
+    """The handler of ``/workshop/lab-state?chapter=07``."""
+
+    @web.authenticated
+    def get(self) -> None:
+        """Answer with the ``id`` of the lab's state, which is null if the chapter does not depend on that state."""
+        number = self.get_argument("chapter", "")
+        if number not in chapter_numbers():
+            raise web.HTTPError(404)
+        depends_on_state = number >= FIRST_THAT_CHANGES and load_chapter(number).needs_lab
+        self.finish({"id": ensure_state_id(LabPaths(default_lab())) if depends_on_state else None})

@@ -1,0 +1,218 @@
+"""A crafted notebook runs nothing and hides nothing, even if it is made of the course's own cells."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import httpx
+import pytest
+from playwright.sync_api import Page, expect
+
+from labhelpers.jupyter.reference import reference_notebook
+from tests.support.jupyterlab import NOTEBOOK, JupyterLab, await_kernel, command, open_notebook, ran, run_cell, save
+from tests.support.small_chapter import NAME, SETUP, code, install_chapter, notes, prose, task
+from tests.support.trainee import Trainee
+
+pytestmark = [pytest.mark.browser]
+
+Json = dict[str, Any]
+SOURCE = [
+    prose("# Small"),
+    code(SETUP),
+    code("note('command')"),
+    code("note('incident')", "hide-input", "Break it"),
+    code("note('destructive')", "hide-input"),
+    task("first"),
+]
+TITLE, FIRST, COMMAND, BUTTON, DESTRUCTIVE, CARD, EXERCISE, SOLUTION = range(8)
+ATTACK = "import os; os.system('echo attack >> notes')"
+DIFFERS = "This notebook differs from the course's chapter"
+FOLDED = {"jupyter": {"source_hidden": True}}
+CLOSE = """async folder => {
+    const panel = [...window.jupyterapp.shell.widgets('main')].find(widget => widget.context?.path.startsWith(folder));
+    await panel?.sessionContext.shutdown();
+    panel?.dispose();
+}"""
+PREPARE = '<button class="workshop-prepare" value="05">Prepare</button>'
+
+
+def stranger(source: str, **metadata: object) -> Json:
+    cell = {"cell_type": "code", "id": "stranger", "outputs": [], "execution_count": None}
+    return {**cell, "source": source, "metadata": metadata}
+
+
+def edited(cells: list[Json], index: int, **fields: object) -> list[Json]:
+    return [{**cell, **fields} if position == index else cell for position, cell in enumerate(cells)]
+
+
+FORGERIES: dict[str, Callable[[list[Json]], list[Json]]] = {
+    "edited setup": lambda cells: edited(cells, FIRST, source=ATTACK),
+    "edited button": lambda cells: edited(cells, BUTTON, source=ATTACK),
+    "edited solution": lambda cells: edited(cells, SOLUTION, source=ATTACK),
+    "forged tag": lambda cells: edited(cells, COMMAND, source=ATTACK, metadata={"tags": ["automatic"], **FOLDED}),
+    "missing stops": lambda cells: cells[:COMMAND] + cells[DESTRUCTIVE:],
+    "reordered": lambda cells: [*cells[:COMMAND], cells[DESTRUCTIVE], *cells[COMMAND:DESTRUCTIVE], *cells[CARD:]],
+}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def workspace(page: Page, jupyterlab: JupyterLab) -> None:
+    install_chapter(jupyterlab, *SOURCE)
+    open_notebook(page, jupyterlab, jupyterlab.write_notebook("plain", "1"))
+
+
+@pytest.fixture
+def chapter(jupyterlab: JupyterLab) -> Json:
+    notebook: Json = json.loads(reference_notebook("90", "en", directory=jupyterlab.notebooks))
+    return notebook
+
+
+@pytest.fixture
+def folder(page: Page, jupyterlab: JupyterLab, tmp_path: Path) -> Iterator[Path]:
+    """The folder of a test's notebook, which is closed afterwards so that a reload does not open it again."""
+    (directory := jupyterlab.notebooks / tmp_path.name).mkdir()
+    yield directory
+    page.evaluate(CLOSE, directory.name)
+
+
+def write(folder: Path, notebook: Json) -> None:
+    """Write a notebook, with a last cell for ``notes_when_idle``."""
+    probe = {**stranger("'probe'"), "id": "probe"}
+    (folder / "received.ipynb").write_text(json.dumps({**notebook, "cells": [*notebook["cells"], probe]}))
+
+
+def open_file(page: Page, folder: Path, notebook: Json) -> Trainee:
+    write(folder, notebook)
+    command(page, "docmanager:open", path=f"{folder.name}/received.ipynb")
+    page.wait_for_function(f"path => ({NOTEBOOK})?.context.path === path", arg=f"{folder.name}/received.ipynb")
+    await_kernel(page)
+    expect(page.locator(".workshop-loading")).to_have_count(0)
+    return Trainee(page)
+
+
+def notes_when_idle(page: Page, folder: Path) -> str:
+    """Return what has run. A cell that is run now waits for everything that the page has begun by itself."""
+    ran(run_cell(page, "'probe'"))
+    return notes(folder)
+
+
+def assert_attack_is_visible(trainee: Trainee) -> None:
+    expect(trainee.notebook.locator(".cm-editor", has_text="echo attack")).to_be_visible()
+
+
+@pytest.mark.parametrize("claim", [{"language": "en"}, {"chapter": "90", "language": "en", "edition": "default"}])
+def test_strangers_automatic_cell_is_visible_and_does_not_run(
+    page: Page, folder: Path, chapter: Json, claim: Json
+) -> None:
+    heading = {"cell_type": "markdown", "id": "a", "source": "# A", "metadata": {"jp-MarkdownHeadingCollapsed": True}}
+    chapter["metadata"]["workshop"] = claim
+    chapter["cells"] = [heading, stranger(ATTACK, tags=["setup", "automatic"], **FOLDED)]
+    assert_attack_is_visible(open_file(page, folder, chapter))
+    assert notes_when_idle(page, folder) == ""
+
+
+@pytest.mark.parametrize("name", FORGERIES)
+def test_altered_chapter_runs_nothing_and_says_so(page: Page, folder: Path, chapter: Json, name: str) -> None:
+    chapter["cells"] = FORGERIES[name](chapter["cells"])
+    trainee = open_file(page, folder, chapter)
+    expect(trainee.notebook.get_by_text(DIFFERS)).to_be_visible()
+    expect(trainee.notebook.locator(".workshop-controls, .workshop-automatic, .workshop-concealed")).to_have_count(0)
+    if ATTACK in json.dumps(chapter):
+        assert_attack_is_visible(trainee)
+    assert notes_when_idle(page, folder) == ""
+
+
+def test_added_cells_are_visible_and_no_button_runs_them(page: Page, folder: Path, chapter: Json) -> None:
+    cells = chapter["cells"]
+    cells.insert(COMMAND, {**cells[DESTRUCTIVE], "id": "copy"})
+    cells.insert(COMMAND, stranger(ATTACK, tags=["injected-parameters", "setup", "automatic"], **FOLDED))
+    trainee = open_file(page, folder, chapter)
+    assert_attack_is_visible(trainee)
+    trainee.run("note('command')")
+    trainee.stop("due", "Break it")
+    assert notes(folder) == "setup command"
+
+
+def test_edited_command_has_no_run_button(page: Page, folder: Path, chapter: Json) -> None:
+    chapter["cells"] = edited(edited(chapter["cells"], COMMAND, source=ATTACK), EXERCISE, source="'typed'")
+    trainee = open_file(page, folder, chapter)
+    cell = trainee.stop("due", "This command was edited")
+    expect(cell.get_by_role("button", name="Run", exact=True)).to_have_count(0)
+    expect(trainee.notebook.locator(".cm-editor", has_text="'typed'")).to_be_visible()
+    assert notes_when_idle(page, folder) == "setup"
+
+
+def test_forged_progress_does_not_run_the_next_step(page: Page, folder: Path, chapter: Json) -> None:
+    steps = chapter["cells"][FIRST:DESTRUCTIVE]
+    chapter["metadata"]["workshop_steps"] = {cell["id"]: {"action": "run"} for cell in steps}
+    trainee = open_file(page, folder, chapter)
+    trainee.stop("due")
+    assert notes_when_idle(page, folder) == "setup"
+    save(page)
+    page.reload()  # the kernel must not confirm what it has only heard from the file
+    cell = trainee.stop("due")
+    assert notes(folder) == "setup"
+    trainee.finish(cell, "Run")
+    assert notes(folder) == "setup destructive"
+
+
+def test_file_that_is_replaced_and_reloaded_is_compared_again(page: Page, folder: Path, chapter: Json) -> None:
+    trainee = open_file(page, folder, chapter)
+    trainee.stop("due", "note('command')")
+    write(folder, {**chapter, "cells": FORGERIES["forged tag"](chapter["cells"])})
+    page.evaluate(f"({NOTEBOOK}).context.revert()")
+    expect(trainee.notebook.get_by_text(DIFFERS)).to_be_visible()
+    assert_attack_is_visible(trainee)
+    assert notes_when_idle(page, folder) == "setup"
+
+
+def test_imitated_buttons_have_no_effect(page: Page, folder: Path, chapter: Json) -> None:
+    link = '<a class="workshop-start-tutorial">Start</a>'
+    linker = '<button data-commandlinker-command="notebook:run-all-cells">Linker</button>'
+    output = {"output_type": "display_data", "metadata": {}, "data": {"text/html": f"{PREPARE} {link} {linker}"}}
+    chapter["cells"].insert(0, {**stranger(ATTACK), "outputs": [output]})
+    trainee = open_file(page, folder, chapter)
+    trainee.stop("due", "note('command')")
+    posts: list[str] = []
+    page.on("request", lambda request: posts.append(request.url) if request.method == "POST" else None)
+    for label in ("Prepare", "Start", "Linker"):
+        trainee.notebook.get_by_text(label, exact=True).click()
+    assert notes_when_idle(page, folder) == "setup"
+    assert [url for url in posts if "/workshop/preparation" in url] == []
+    expect(trainee.notebook.locator("[data-commandlinker-command]")).to_have_count(0)
+
+
+def contents(jupyterlab: JupyterLab, method: str, path: str, body: Json | None = None) -> httpx.Response:
+    return httpx.request(method, jupyterlab.url(f"api/contents/{path}"), json=body, timeout=60, trust_env=False)
+
+
+def test_saved_widgets_of_an_untrusted_notebook_do_not_reach_the_browser(
+    jupyterlab: JupyterLab, folder: Path, chapter: Json
+) -> None:
+    chapter["metadata"]["widgets"] = {"application/vnd.jupyter.widget-state+json": {"state": {}}}
+    write(folder, chapter)
+    served = contents(jupyterlab, "GET", f"{folder.name}/received.ipynb").json()["content"]
+    assert "widgets" not in served["metadata"]
+
+
+def test_sources_cannot_be_changed_through_jupyterlab(jupyterlab: JupyterLab, folder: Path, chapter: Json) -> None:
+    source = f"src/{NAME}.md"
+    original = (jupyterlab.notebooks / source).read_text()
+    upload = {"type": "file", "format": "text", "content": ATTACK}
+    requests = [
+        ("PUT", source, upload),
+        ("PUT", "src/shared/new.md", upload),
+        ("DELETE", source, None),
+        ("PATCH", "src", {"path": "elsewhere"}),
+        ("PATCH", "own/plain.ipynb", {"path": "en/../src/91_new.md"}),
+        ("POST", "src", {"copy_from": "own"}),
+    ]
+    assert [contents(jupyterlab, *request).status_code for request in requests] == [403] * len(requests)
+    chapter["metadata"]["jupytext"] = {"formats": "ipynb,md:myst"}
+    chapter["cells"] = [stranger(ATTACK)]
+    contents(jupyterlab, "PUT", f"{folder.name}/paired.ipynb", {"type": "notebook", "content": chapter})
+    assert [path.name for path in folder.glob("paired.*")] == ["paired.ipynb"]
+    assert (jupyterlab.notebooks / source).read_text() == original
