@@ -5,7 +5,9 @@ import { buttonLabel, hasTag, isAutomatic, isQuestion, isStep, needsTrainee } fr
 
 /** @typedef {{text: string, style?: string, onClick?: () => void, title?: string, disabled?: boolean}} Item */
 
-const READING_LINE = 0.4; // of the notebook's height
+// Fractions of the notebook's height, from its top.
+const OUTPUT_LINE = 0.4;
+const NEXT_STEP_LINE = 0.2;
 const MARGIN_PIXELS = 40;
 
 /**
@@ -66,7 +68,8 @@ export class FlowView {
     this.#startAgain = startAgain;
     notebook.addClass("workshop-chapter");
     flow.addEventListener("changed", () => this.draw());
-    flow.addEventListener("ended", event => this.#moveOn(/** @type {CustomEvent} */ (event).detail));
+    flow.addEventListener("ended", event => this.#showNext(/** @type {CustomEvent} */ (event).detail));
+    notebook.model.cells.changed.connect(() => this.#arrange(), notebook);
     const timer = setInterval(() => flow.running && this.#drawControls(flow.running.cell, this.#limit()), 1000);
     notebook.disposed.connect(() => clearInterval(timer));
     this.draw();
@@ -101,7 +104,8 @@ export class FlowView {
    */
   nextIndex(index) {
     /** @param {Cell} cell */
-    const isDue = cell => isStep(cell) && needsTrainee(cell) && !this.#flow.steps.isFinished(cell);
+    const isDue = cell =>
+      isStep(cell) && needsTrainee(cell) && !hasTag(cell, "task") && !this.#flow.steps.isFinished(cell);
     const next = this.#notebook.widgets.findIndex(
       (cell, other) => other > index && !cell.isHidden && (this.showsAll || !isAutomatic(cell) || isDue(cell)),
     );
@@ -132,11 +136,34 @@ export class FlowView {
       if (cell.model.type === "code") this.#drawControls(cell, limit);
       isBelowLimit ||= cell === limit;
     }
+    this.#arrange();
     if (this.#lastRun && this.#flow.steps.isFinished(this.#lastRun)) this.#selectNext();
   }
 
   /**
-   * Show the output of a cell that the trainee has run, and then select what follows it.
+   * Display each task's card below the trainee's cells, so that the verdict and "Continue" follow their output.
+   *
+   * In the file the card comes first, because a plain Jupyter shows it only once it has been run.
+   */
+  #arrange() {
+    const cells = this.#notebook.widgets;
+    cells.forEach((cell, index) => {
+      const solution = !this.showsAll && hasTag(cell, "task") && this.#flow.steps.solutionOf(cell);
+      cell.node.style.order = `${solution ? 2 * cells.indexOf(solution) - 1 : 2 * index}`;
+    });
+  }
+
+  /**
+   * Return the open card if it is displayed directly below this cell, otherwise the cell.
+   * @param {Cell} cell
+   */
+  #cardBelow(cell) {
+    const { open } = this.#flow;
+    return open && Number(open.node.style.order) === Number(cell.node.style.order) + 1 ? open : cell;
+  }
+
+  /**
+   * Show the output of a cell that the trainee has run, with the task's card if both fit. Then select what follows it.
    * @param {Cell} cell
    */
   follow(cell) {
@@ -146,7 +173,8 @@ export class FlowView {
     requestAnimationFrame(() => {
       const frame = this.#notebook.outerNode.getBoundingClientRect();
       if (cell.node.getBoundingClientRect().top > frame.bottom) return; // the trainee has scrolled up meanwhile
-      const { top, bottom } = outputOf(cell).getBoundingClientRect();
+      const { top } = outputOf(cell).getBoundingClientRect();
+      const { bottom } = outputOf(this.#cardBelow(cell)).getBoundingClientRect();
       const distance = Math.min(bottom + MARGIN_PIXELS - frame.bottom, top - MARGIN_PIXELS - frame.top);
       if (distance > 0) this.#notebook.outerNode.scrollBy({ top: distance, behavior: "smooth" });
     });
@@ -224,7 +252,7 @@ export class FlowView {
       style: "workshop-primary",
       onClick: () => {
         void flow.request(cell, "run").then(() => this.follow(cell));
-        this.#moveOn(cell);
+        this.#moveOn(cell, () => (isAutomatic(cell) ? cell.node : outputOf(cell)).getBoundingClientRect().top);
       },
     };
     const skip = { text: texts.skip, title: texts.skipHint, onClick: () => flow.request(cell, "skip") };
@@ -269,8 +297,7 @@ export class FlowView {
       return [{ text: texts.afterSteps }, this.#goToStepLink(), showRest];
     }
     if (hasTag(open, "predict")) return [{ text: texts.afterPrediction }, showRest];
-    // A long output pushes the card, with its "Continue", out of view.
-    return [{ text: texts.afterTask }, { ...this.#goToStepLink(), text: texts.goToCard }, showRest];
+    return [{ text: texts.afterTask }, showRest];
   }
 
   #goToStepLink() {
@@ -278,17 +305,30 @@ export class FlowView {
   }
 
   /**
-   * After a click, select what follows, and make room for it. Nothing that is new leaves the view.
+   * Bring into view what follows a step that has ended. A solution's output is new too.
    * @param {Cell} cell
    */
-  #moveOn(cell) {
+  #showNext(cell) {
+    const edge = hasTag(cell, "solution") ? "top" : "bottom";
+    this.#moveOn(cell, () => cell.node.getBoundingClientRect()[edge], NEXT_STEP_LINE);
+  }
+
+  /**
+   * After a click, select what follows, and make room for it. Nothing that is new leaves the view.
+   * @param {Cell} cell
+   * @param {() => number} startOfNew Returns the position in the window, in pixels, at which the new content begins.
+   * @param {number} line The position to scroll it to.
+   */
+  #moveOn(cell, startOfNew, line = OUTPUT_LINE) {
     const notebook = this.#notebook;
     this.draw();
     if (notebook.mode === "edit") return; // the trainee is typing elsewhere by now
     this.#select(this.nextIndex(notebook.widgets.indexOf(cell)));
-    const frame = notebook.outerNode.getBoundingClientRect();
-    const start = (isAutomatic(cell) ? cell.node : outputOf(cell)).getBoundingClientRect().top;
-    const distance = start - frame.top - READING_LINE * frame.height;
-    if (distance > 0 && distance < 2 * frame.height) notebook.outerNode.scrollBy({ top: distance, behavior: "smooth" });
+    requestAnimationFrame(() => {
+      const frame = notebook.outerNode.getBoundingClientRect();
+      const distance = startOfNew() - frame.top - line * frame.height;
+      if (distance <= 0 || distance > 2 * frame.height) return; // the trainee has scrolled elsewhere meanwhile
+      notebook.outerNode.scrollBy({ top: distance, behavior: "smooth" });
+    });
   }
 }
