@@ -9,6 +9,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from bs4 import BeautifulSoup
 from playwright.sync_api import Page, expect
 
 from labhelpers.common.waiting import wait_until
@@ -85,10 +86,20 @@ def test_shift_enter_neither_solves_a_task_nor_passes_it(trainee: Trainee, folde
     expect(card.get_by_role("button", name="Continue")).to_be_hidden()
     expect(trainee.type(card, "1 / 0")).to_contain_text("ZeroDivisionError")
     expect(trainee.type(card, "print(*range(15), sep='\\n')")).to_be_in_viewport(ratio=1)
-    trainee.type(card, "note('first')")
+    assert notes(folder) == "setup before"
+
+
+def test_verdict_is_below_a_long_output_and_continue_shows_the_next_step(trainee: Trainee, folder: Path) -> None:
+    card, heading = trainee.task(1), trainee.notebook.locator("h2", has_text="The incident")
+    output = trainee.type(card, "note('first'); print(*range(90), sep='\\n')")
     expect(card).to_contain_text("✓ Task 1")
-    expect(trainee.notebook.locator("h2", has_text="The incident")).to_be_hidden()
+    expect(heading).to_be_hidden()
+    standing_still(card.bounding_box)
+    output.evaluate("output => { output.style.scrollMargin = '150px'; output.scrollIntoView({block: 'end'}) }")
+    expect(card).to_be_in_viewport(ratio=0.9)
     trainee.finish(card)
+    expect(heading).to_be_in_viewport(ratio=1)
+    expect(card).to_be_in_viewport()
     trainee.stop("due", "Break it")
     expect(trainee.notebook.locator("h2", has_text="The result")).to_be_hidden()
     assert notes(folder) == "setup before first"
@@ -171,6 +182,15 @@ def test_a_button_that_was_just_skipped_can_still_be_pressed(trainee: Trainee, f
     cell.get_by_role("button", name="Do more").click()
     expect(cell).to_contain_text("✓ Do more")
     assert notes(folder).endswith("last extra")
+
+
+def test_one_click_saves_a_page_with_commands_and_outputs(trainee: Trainee) -> None:
+    with trainee.page.expect_download() as download:
+        trainee.notebook.get_by_text("Save as a page").click()
+    assert download.value.suggested_filename == f"{NAME}.html"
+    text = BeautifulSoup(download.value.path().read_text(encoding="utf-8"), "html.parser").get_text()
+    assert "print(*range(90)" in text
+    assert "It has recovered" in text
 
 
 def test_the_chapter_can_be_started_again(trainee: Trainee) -> None:

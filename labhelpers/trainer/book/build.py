@@ -29,10 +29,9 @@ from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.trainer.batch.charts import plotly_js
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.notebooks import Translation, read_notebook, translations
-from labhelpers.trainer.book.pages import chapter_page, first_page, front_page, search_index
+from labhelpers.trainer.book.pages import ASSETS, chapter_page, first_page, front_page, search_index
 from labhelpers.trainer.book.simulator import page, pyodide
 
-ASSETS = Path(__file__).parent / "assets"
 PYODIDE = "assets/pyodide"
 MARK = "book.json"
 KIND = "Patroni Workshop: reading edition"

@@ -10,6 +10,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from labhelpers.course.authoring.placeholder import is_untouched
+
 OMITTED_TAGS = {"navigation", "papermill-error-cell-tag", "exercise", "parameters", "injected-parameters"}
 """The page has its own navigation, and its own notices for an incomplete run and for changed parameters."""
 OMITTED_CELL = re.compile(r"%load_ext labhelpers|%task ")
@@ -17,18 +19,22 @@ OMITTED_LINE = re.compile(r"# ▶|%check\b|import \w|from [\w.]+ import [^(]+$|(
 """A cell that has only such lines is left out with its outputs."""
 OUTPUT_ONLY_LINE = re.compile(r"%outcome |%case_study ")
 
+OWN_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+"""JupyterLab gives a UUID to a cell that the trainee adds; the generator never does."""
 
-def select_cells(notebook: Any) -> Iterator[Any]:
+
+def select_cells(notebook: Any, *, with_own: bool = False) -> Iterator[Any]:
     """Yield the cells that the book shows, in order.
 
     Args:
         notebook: The notebook, as ``read_notebook`` returns it. It is not changed.
+        with_own: Also yield, unchanged, the cells that the trainee has added or filled in.
 
     Yields:
         Each cell; of a code cell, a copy with the lines and outputs to show.
     """
     for cell in notebook.cells:
-        if cell.cell_type == "code" and has_failed(cell):
+        if (with_own and is_own(cell)) or (cell.cell_type == "code" and has_failed(cell)):
             yield cell
         elif not cell.source.strip() or OMITTED_TAGS & set(cell.metadata.get("tags", ())):
             continue
@@ -38,6 +44,17 @@ def select_cells(notebook: Any) -> Iterator[Any]:
             outputs = [output for output in cell.outputs if not _is_status(output)]
             if source or outputs:
                 yield type(cell)({**cell, "source": source, "outputs": outputs})
+
+
+def is_own(cell: Mapping[str, Any]) -> bool:
+    """Return whether a cell has the trainee's text: an added cell, or an exercise with more than its placeholder.
+
+    Args:
+        cell: The cell, in nbformat's structure.
+    """
+    if "exercise" in cell["metadata"].get("tags", ()):
+        return bool(cell["source"].strip()) and not is_untouched(cell["source"].partition("\n")[2])
+    return bool(OWN_ID.fullmatch(cell.get("id", "")) and cell["source"].strip())
 
 
 def has_failed(cell: Mapping[str, Any]) -> bool:

@@ -10,13 +10,14 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from html import escape
+from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import Language, LazyText, speaking, translator
 from labhelpers.course.authoring.generator import other
 from labhelpers.recording.charts.embedding import PLOTLY_MIME
-from labhelpers.trainer.book.cells import select_cells
+from labhelpers.trainer.book.cells import is_own, select_cells
 from labhelpers.trainer.book.code_listing import listings
 from labhelpers.trainer.book.predictions import Predictions
 
@@ -81,13 +82,7 @@ def render_chapter(
     Returns:
         The HTML and its sections.
     """
-    from bs4 import BeautifulSoup
-
-    soup = BeautifulSoup(_cells_html(notebook, language), "html.parser")
-    make_inert(soup)
-    _make_legible(soup)
-    _drop_notebook_markup(soup)
-    _rewrite_links(soup)
+    soup = _parsed_cells(notebook, language)
     sections = tuple(_sections(soup))
     _group_tasks(soup, language)
     if page != glossary:
@@ -96,6 +91,23 @@ def render_chapter(
     _make_scrollable(soup, language)
     parameters = notebook.metadata.get("papermill", {}).get("parameters", {})
     return ChapterHtml(str(soup), sections, soup.select_one("figure.chart") is not None, parameters)
+
+
+def render_standalone(notebook: Any, language: Language) -> str:
+    """Convert a trainee's notebook to HTML, with the trainee's own cells and without links into the book.
+
+    Args:
+        notebook: The notebook, which anybody may have written.
+        language: The notebook's language.
+
+    Returns:
+        The HTML of its cells, for a page whose Content Security Policy forbids scripts and requests.
+    """
+    soup = _parsed_cells(notebook, language, with_own=True)
+    _group_tasks(soup, language)
+    _make_scrollable(soup, language)
+    # That policy does not stop a redirection or a DNS prefetch. In the text, because parsers disagree on what is a tag.
+    return re.sub(r"(?i)<(?=meta|link|iframe)", "&lt;", str(soup))
 
 
 def terms_of(notebook: Any) -> dict[str, str]:
@@ -120,20 +132,28 @@ def _names_of(words: str) -> Iterator[str]:
             yield name.strip()
 
 
-def _cells_html(notebook: Any, language: Language) -> str:
+def _parsed_cells(notebook: Any, language: Language, *, with_own: bool = False) -> BeautifulSoup:
+    from bs4 import BeautifulSoup
     from nbconvert.exporters import HTMLExporter
 
-    cells = list(select_cells(notebook))
+    cells = list(select_cells(notebook, with_own=with_own))
     exporter = HTMLExporter(
         template_name="cells",
         extra_template_basedirs=[str(TEMPLATES)],
         exclude_anchor_links=True,
         filters={"listings": listings, "forms": best_form, "error_text": error_text},
     )
-    exporter.environment.globals.update(tr=translator(language), predictions=Predictions(cells))
+    exporter.environment.globals.update(
+        tr=translator(language), predictions=Predictions(cells), is_own=lambda cell: with_own and is_own(cell)
+    )
     with speaking(language):
         html, _ = exporter.from_notebook_node(type(notebook)({**notebook, "cells": cells}))
-    return str(html)
+    soup = BeautifulSoup(html, "html.parser")
+    make_inert(soup)
+    _make_legible(soup)
+    _drop_notebook_markup(soup)
+    _rewrite_links(soup)
+    return soup
 
 
 def make_inert(soup: BeautifulSoup) -> None:
@@ -198,7 +218,7 @@ def _heading(cell: Tag) -> Tag | None:
 
 
 def _group_tasks(soup: BeautifulSoup, language: Language) -> None:
-    """Put each task's goal and its worked solution into one numbered box."""
+    """Put each task's goal, the trainee's own cells and the worked solution into one numbered box."""
     for number, solution in enumerate(soup.select("section.solution"), start=1):
         box = solution.wrap(soup.new_tag("div", attrs={"class": "task"}))
         explanation = box.find_previous_sibling("section")
@@ -211,20 +231,21 @@ def _group_tasks(soup: BeautifulSoup, language: Language) -> None:
             else:  # only the same commands again
                 fold.summary.string = LazyText("In a terminal").translate(language)
                 box.append(explanation)
+        own_cells = list(takewhile(lambda tag: "own" in tag.get_attribute_list("class"), box.find_previous_siblings()))
         goal = soup.new_tag("div", attrs={"class": "prose"})
-        goal.extend(_goal_before(box))
+        goal.extend(_goal_before(own_cells[-1] if own_cells else box))
         title = soup.new_tag("p", attrs={"class": "kind"})
         title.string = LazyText("Task {number}").translate(language, number=number)
         subtitle = soup.new_tag("p", attrs={"class": "kind worked"})
         subtitle.string = LazyText("Worked solution").translate(language)
-        for element in (subtitle, goal, title):
+        for element in (subtitle, *own_cells, goal, title):
             box.insert(0, element)
 
 
 def _goal_before(box: Tag) -> list[Tag]:
     """Return the end of the text before a task: from its last "Your turn" on, or below such a heading."""
     prose = box.find_previous_sibling(True)
-    if prose is None or "prose" not in prose["class"]:
+    if prose is None or "prose" not in prose.get_attribute_list("class"):
         return []
     for lead in reversed(prose.select(":scope > p > strong:first-child, :scope > h2, :scope > h3")):
         if TASK_GOAL.match(lead.get_text()):

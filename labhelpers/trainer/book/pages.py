@@ -9,6 +9,7 @@ from __future__ import annotations
 import functools
 import json
 from collections.abc import Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common import html_templates
@@ -17,12 +18,14 @@ from labhelpers.course.authoring.generator import other
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.recording.charts.palette import ON_BACKGROUND
 from labhelpers.simulation.settings import TIMES
-from labhelpers.trainer.book.chapter import ChapterHtml
+from labhelpers.trainer.book.chapter import ChapterHtml, render_standalone
 from labhelpers.trainer.book.notebooks import Translation
 from labhelpers.trainer.book.simulator import page as simulator_page
 
 if TYPE_CHECKING:
     from jinja2 import Environment
+
+ASSETS = Path(__file__).parent / "assets"
 
 
 def chapter_page(
@@ -55,6 +58,22 @@ def chapter_page(
         experiment=simulator_page.link_of(translation.chapter.number),
         colours=ON_BACKGROUND,
     )
+
+
+def standalone_page(notebook: Any, name: str) -> str:
+    """Render a trainee's notebook as a page that needs no other file, and runs no script. Its charts are pictures.
+
+    Args:
+        notebook: The notebook, which anybody may have written.
+        name: The page's title.
+
+    Returns:
+        The page's HTML.
+    """
+    language: Language = "fr" if notebook.metadata.get("workshop", {}).get("language") == "fr" else "en"
+    style = (ASSETS / "book.css").read_text(encoding="utf-8")
+    template = _environment(language).get_template("standalone.html.j2")
+    return template.render(name=name, style=style, html=render_standalone(notebook, language))
 
 
 def front_page(translations: Sequence[Translation], *, has_simulator: bool, has_pyodide: bool) -> str:
