@@ -29,7 +29,9 @@ FIRST_PANE = {"options": {"ref": "no-such-widget"}}
 
 SETTINGS: dict[str, dict[str, Any]] = {
     "@jupyterlab/application-extension:shell": {
-        "layout": {"multiple": dict.fromkeys(("Notebook", "Editor", "HTML Viewer", "Image"), FIRST_PANE)}
+        "layout": {"multiple": dict.fromkeys(("Notebook", "Editor", "HTML Viewer", "Image"), FIRST_PANE)},
+        # Since 4.7 a background tab keeps its size by default, but a chapter starts when its tab gets a size.
+        "hiddenMode": "display",
     },
     # No question about news at the first start, and no request to the network.
     "@jupyterlab/apputils-extension:notification": {"fetchNews": "false", "checkForUpdates": False},
@@ -65,9 +67,11 @@ def ensure_settings() -> None:
     """Write the environment's defaults for JupyterLab; without write permission they stay as they are."""
     settings = Path(sys.prefix) / "share" / "jupyter" / "lab" / "settings" / "overrides.d" / "patroni-workshop.json"
     plugins = Path(sys.prefix) / "etc" / "jupyter" / "labconfig" / "page_config.d" / "patroni-workshop.json"
+    # Where Node.js is installed, the build check would run Yarn at each load of the page.
+    page_config = {"disabledExtensions": dict.fromkeys(DISABLED, True), "buildCheck": False}
     try:
         ensure_text(settings, json.dumps(SETTINGS, indent=1) + "\n")
-        ensure_text(plugins, json.dumps({"disabledExtensions": dict.fromkeys(DISABLED, True)}, indent=1) + "\n")
+        ensure_text(plugins, json.dumps(page_config, indent=1) + "\n")
     except PermissionError:
         return
 

@@ -44,11 +44,14 @@ TERMINAL_SAYS = """said => {
 WATCH_PATH_OPENING = """Object.defineProperty(window, 'jupyterapp', {configurable: true, set(app) {
     Object.defineProperty(window, 'jupyterapp', {value: app});
     window.isOpeningPath = location.pathname.includes('/tree/');
+    let opening;
     app.commands.commandExecuted.connect((_, {id, result}) => {
-        if (id === 'filebrowser:open-path') result.finally(() => { window.isOpeningPath = false });
+        if (!['filebrowser:open-path', 'filebrowser:go-to-path'].includes(id)) return;
+        opening ??= result.finally(() => { window.isOpeningPath = false });
     });
 }})"""
-"""JupyterLab opens and focuses the file in its address only after it has restored the workspace, seconds later."""
+"""JupyterLab opens and focuses the file in its address only after it has restored the workspace, seconds later.
+Since 4.7, it only shows the file's folder if the workspace has the file open."""
 SETTLING_SECONDS = 10
 POLLING_MILLISECONDS = 200
 """Without it, Playwright has the browser draw sixty pictures a second while it waits."""
