@@ -74,6 +74,7 @@ nav:
       - Add an incident: contributing/incident.md
       - Add a challenge: contributing/challenge.md
       - Add a message: contributing/message.md
+      - The JupyterLab extension: contributing/extension.md
       - Slides, book and documentation: contributing/publishing.md
       - Update the dependencies: contributing/locks.md
       - Make a release: contributing/release.md

@@ -226,6 +226,8 @@ def _environment(job: Job) -> dict[str, str]:
     environment.pop("PYTHONDONTWRITEBYTECODE", None)  # hundreds of processes would compile the same modules
     if job.needs_lab:
         environment.setdefault("WORKSHOP_SLOWNESS", "2")  # other jobs run beside it
+    elif job.name == "extension":
+        environment.setdefault("WORKSHOP_SLOWNESS", "4")  # its browser gets only the time that the labs leave
     return environment
 
 
