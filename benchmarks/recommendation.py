@@ -20,7 +20,7 @@ from tests.trials.predictions import wait_until_in_force
 def main(path: Path) -> int:
     document = json.loads(path.read_text(encoding="utf-8"))
     gate, change = document["gate"], document["recommendation"]
-    predictions = {scenario["name"]: scenario["worst_outage_seconds"] for scenario in change["faults"]}
+    predictions = {scenario["name"]: scenario["worst_outage_seconds"] for scenario in change["scenarios"]}
     lab = open_lab()
     leader, history = lab.patroni.wait_for_leader(timeout=60), lab.patroni.history()
     lab.nodes[leader].run(f"{change['command']} --force", user="postgres", login=True)

@@ -315,11 +315,11 @@ class SimulatedResultsJson(TypedDict):
     """The results of the scenarios with one configuration.
 
     Attributes:
-        faults: The outcome of each scenario; with ``--against``, only of those that end differently.
+        scenarios: The outcome of each scenario; with ``--against``, only of those that end differently.
         limits: Objects of the class ``labhelpers.simulation.tolerance.SurvivalLimit``, by scenario.
     """
 
-    faults: list[ScenarioJson]
+    scenarios: list[ScenarioJson]
     limits: Mapping[str, object]
 
 
@@ -334,13 +334,13 @@ class SimulateJson(SimulatedResultsJson):
         seed: The seed of each scenario's first run.
         runs: The number of runs of each scenario. ``--against`` adds runs where a difference is unclear.
         members: The names of the Patroni members.
-        etcd: The names of the DCS's servers.
+        dcs_nodes: The names of the DCS's servers.
         leader: The leader before the fault.
         settings: The settings as Patroni uses them. ``synchronous_mode`` is ``off``, ``on`` or ``quorum``.
         assumptions: Objects of the class ``labhelpers.simulation.spec.options.Assumption``.
         caveats: Objects of the class ``labhelpers.simulation.sources.deployment.Caveat``.
         corrections: Objects of the class ``labhelpers.simulation.spec.clamping.Correction``.
-        not_simulated: The parts of the configuration that the simulation ignores.
+        not_simulated: The keys that can change a result, but that the simulation leaves out.
         ignored: The keys that Patroni ignores, such as misspelt ones, as objects of the class
             ``labhelpers.simulation.sources.keys.KeyReport``.
         surprises: The findings; empty with ``--against`` and ``--tell``.
@@ -355,7 +355,7 @@ class SimulateJson(SimulatedResultsJson):
     seed: int
     runs: int
     members: list[str]
-    etcd: list[str]
+    dcs_nodes: list[str]
     leader: str
     settings: dict[str, int | bool | str]
     assumptions: Sequence[object]
@@ -400,8 +400,8 @@ class SettingsChangeJson(SimulatedResultsJson):
         dynamic: The new values in the dynamic configuration, by dotted path.
         local: The new values in each member's file, by dotted path.
         manifest: The new values in an operator's manifest, by dotted path.
-        command: The ``patronictl`` command that sets the dynamic values.
-        price: What gets worse, as translated sentences.
+        command: The shell commands that safely set the dynamic values.
+        price: What gets worse, the worst first.
     """
 
     exists: bool
@@ -411,7 +411,21 @@ class SettingsChangeJson(SimulatedResultsJson):
     local: dict[str, int | bool | str]
     manifest: dict[str, int | bool | str]
     command: str
-    price: list[str]
+    price: list[CostJson]
+
+
+class CostJson(TypedDict):
+    """One consequence of a recommended change.
+
+    Attributes:
+        settings: The dotted paths of the settings that cause it.
+        severity: ``data_loss``, ``no_writes``, ``longer_outage`` or ``minor``.
+        text: The translated explanation.
+    """
+
+    settings: list[str]
+    severity: str
+    text: str
 
 
 class SurpriseJson(TypedDict):
@@ -420,13 +434,13 @@ class SurpriseJson(TypedDict):
     Attributes:
         kind: See ``labhelpers.simulation.report.results.Surprise``.
         text: The translated explanation.
-        faults: The scenarios that show it.
-        settings: The settings that bear on it.
+        scenarios: The scenarios that show it.
+        settings: The settings that affect it.
     """
 
     kind: str
     text: str
-    faults: list[str]
+    scenarios: list[str]
     settings: list[str]
 
 

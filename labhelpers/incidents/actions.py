@@ -307,7 +307,7 @@ pkill -{signal} -P "$pid" || true
 
 
 class HangPostgres(_NodeAction, frozen=True, tag="hang-postgres"):
-    """An action that suspends the postmaster and its children with SIGSTOP, like a disk that no longer answers."""
+    """An action that suspends the postmaster and its children with SIGSTOP."""
 
     detection = None
 

@@ -61,7 +61,9 @@ NAMED_INCIDENTS: Mapping[str, NamedIncident] = {
     "primary-power-cut": NamedIncident("leader", "power-cut", LazyText("The leader's machine loses its power.")),
     "primary-shutdown": NamedIncident("leader", "shutdown", LazyText("The leader's machine is shut down.")),
     "postgres-crash": NamedIncident("leader", "crash-postgres", LazyText("The leader's PostgreSQL crashes.")),
-    "postgres-hung": NamedIncident("leader", "hang-postgres", LazyText("The leader's PostgreSQL no longer answers.")),
+    "postgres-hung": NamedIncident(
+        "leader", "hang-postgres", LazyText("All processes of the leader's PostgreSQL are suspended (SIGSTOP).")
+    ),
     "patroni-crash": NamedIncident("postgres", "crash-patroni", LazyText("The leader's Patroni dies.")),
     "patroni-frozen": NamedIncident("postgres", "stop-patroni", LazyText("The leader's Patroni hangs.")),
     "primary-cut-from-etcd": NamedIncident(

@@ -56,7 +56,7 @@ freeze           the machine stops between two instructions, and keeps its conne
 power-cut        the machine loses its power
 shutdown         ``systemctl poweroff``
 crash-postgres   SIGKILL of the postmaster; its Patroni starts it again
-hang-postgres    PostgreSQL stops responding, but does not exit
+hang-postgres    SIGSTOP of all of PostgreSQL's processes; unlike stalled storage, it also stops Patroni's queries
 crash-patroni    SIGKILL of Patroni, which stays down until ``until`` unless its unit has ``Restart=``
 stop-patroni     SIGSTOP of Patroni
 pause-replay     a replica receives WAL and does not replay it
@@ -190,9 +190,9 @@ class SimulatedCluster:
             if not 0 < len(names) <= MOST_NODES or len(distinct_names) < len(names):
                 raise UsageError(
                     tr(
-                        "A simulation needs 1 to {most} members and 1 to {most} etcd nodes, each with a name of its "
-                        "own. Given: {names}.",
-                        most=MOST_NODES,
+                        "A simulation needs 1 to {maximum} members and 1 to {maximum} etcd nodes, each with a name "
+                        "of its own. Given: {names}.",
+                        maximum=MOST_NODES,
                         names=", ".join(names) or "—",
                     )
                 )
@@ -270,7 +270,7 @@ class Fault:
         if self.kind not in get_args(FaultKind):
             raise UsageError(
                 tr(
-                    "There is no fault {kind!r}. They are: {kinds}.",
+                    "There is no fault {kind!r}. Choose from: {kinds}.",
                     kind=self.kind,
                     kinds=", ".join(get_args(FaultKind)),
                 )

@@ -175,9 +175,9 @@ class Prediction:
             member, source = line.member, line.source
             sentences.append(
                 tr(
-                    "In the simulation, {member} says: “{said}” ({source}).",
+                    "In the simulation, {member} says: “{message}” ({source}).",
                     member=member,
-                    said=line.text,
+                    message=line.text,
                     source=source,
                 )
             )

@@ -11,6 +11,7 @@ https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
 
 from __future__ import annotations
 
+import ipaddress
 import logging
 import os
 import threading
@@ -322,16 +323,27 @@ def parameter_names() -> tuple[frozenset[str], frozenset[str]]:
     return frozenset(map(str.lower, parameters)), frozenset(map(str.lower, recovery_parameters))
 
 
-def is_default_parameter(name: str, value: object) -> bool:
-    """Return whether Patroni would give a PostgreSQL parameter this value anyway.
+def is_usable_address(address: str) -> bool:
+    """Return whether other machines can connect to an address that a member publishes. Nothing is sent or resolved.
 
     Args:
-        name: The parameter's name.
-        value: Its configured value.
+        address: A host and a port, as in ``restapi.connect_address``.
     """
-    defaults = _config_class().get_default_config()["postgresql"]["parameters"]
-    text = "on" if value is True else "hot_standby" if value == "replica" else str(value)  # Patroni's spellings
-    return name in defaults and text == str(defaults[name])
+    _config_class()
+    from patroni.exceptions import ConfigParseError
+    from patroni.utils import split_host_port
+    from patroni.validator import validate_connect_address
+
+    try:
+        validate_connect_address(address)
+    except ConfigParseError:
+        return False
+    host = split_host_port(address, 1)[0]
+    try:
+        ip = ipaddress.ip_address(host)
+    except ValueError:
+        return bool(host)
+    return not (ip.is_unspecified or ip.is_loopback)  # the validator accepts "::" and 127.0.1.1
 
 
 @cache

@@ -22,9 +22,9 @@
 # "workshop test production" starts a cluster from this file, and fails it over. The lab cannot try a real watchdog (it
 # uses a stand-in, without the two ExecStartPre lines), your load, or the latency between your sites.
 #
-# In simulation, no single failure loses a commit or stops writes for more than 60 s. --harmless accepts the keys that
-# are not simulated, such as those for TLS: after a change, leave it out and read their list.
-#   workshop simulate patroni.yml --members 3 --dcs-placement dedicated --watchdog --restart always --rto 60 --rpo 0 --harmless '*'
+# In simulation, no single failure loses a commit or stops writes for more than 60 s. --harmless names what a file cannot
+# show: that the members accept each other's certificates, addresses and password, and that the backup host is up.
+#   workshop simulate patroni.yml --members 3 --dcs-placement dedicated --watchdog --restart always --rto 60 --rpo 0 --harmless ctl.certfile --harmless restapi.allowlist --harmless restapi.authentication --harmless restore_command
 
 scope: 17-main  # Debian's scripts require VERSION-NAME
 namespace: /postgresql-common/

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import doctest
 from pathlib import Path
 
 import pytest
@@ -81,4 +82,10 @@ def test_a_comparison_says_that_no_fault_exercises_a_setting(tmp_path: Path, cap
     with pytest.raises(SystemExit, match="0"):
         main(["simulate", str(old), "--against", str(new), "--runs", "1"])
     output = capfd.readouterr().out
-    assert "No fault exercises these settings" in output and "failsave_mode" in output
+    assert "No scenario ends differently" in output and "failsave_mode" in output
+
+
+def test_documented_sequence_of_stops_and_starts_gives_its_result() -> None:
+    page = Path(__file__).parents[2] / "docs" / "simulate.md"
+    failed, attempted = doctest.testfile(str(page), module_relative=False, encoding="utf-8")
+    assert attempted and not failed

@@ -21,7 +21,7 @@ TABLE_RUNS = 8
 """The default for a plain table. A verdict or a comparison depends on rare outcomes, and takes ``RUNS``."""
 
 
-def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+def _complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Complete the name of a scenario, among those of a default cluster with three members."""
     from labhelpers.simulation import SimulatedCluster
     from labhelpers.simulation.report.scenarios import scenarios_for
@@ -35,15 +35,15 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
 @workshop_command(
     tr("Simulate how your own Patroni cluster reacts to faults."),
     tr(
-        "Patroni's own code runs on virtual time, with your settings: there is no lab, and nothing is "
-        "touched. SOURCE is a member's configuration file or directory, or one for each member; a file of PATRONI_* "
-        "variables; a Compose file; a manifest of Zalando's, Crunchy Data's or Percona's operator; what `patronictl "
-        "show-config` prints; or the address of a member's REST API, which is only read. Passwords in them "
-        "are neither printed nor kept. What they do not say is assumed, and listed above the table."
+        "Patroni's own code runs on virtual time, with your settings: it needs no lab, and changes nothing. SOURCE is "
+        "a member's configuration file or directory, or one for each member; a file of PATRONI_* variables; a Compose "
+        "file; a manifest of Zalando's, Crunchy Data's or Percona's operator; the output of `patronictl show-config`; "
+        "the URL of a member's REST API, which is only read; or - for the standard input. Passwords in them are "
+        "neither printed nor kept. What they do not say is assumed, and listed below the result."
     ),
     examples={
         "simulate patroni.yml": "",
-        "simulate http://db1:8008": tr("a running cluster"),
+        "simulate http://db1:8008 db*.yml": tr("a running cluster"),
         "simulate patroni.yml --against new.yml": tr("what would change"),
         "simulate patroni.yml --rto 30 --rpo 0": tr("a gate for CI"),
         "simulate patroni.yml --rto 30 --recommend": tr("what to change"),
@@ -64,8 +64,8 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
 @cluster_options
 @click.option(
     "--tell",
-    metavar="FAULT",
-    shell_complete=_complete_faults,
+    metavar="SCENARIO",
+    shell_complete=_complete_scenarios,
     help=tr("Show the trace of one run: Patroni's log, with the lines of its source."),
 )
 @click.option(
@@ -85,7 +85,7 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
     "patterns",
     multiple=True,
     metavar="PATTERN",
-    shell_complete=_complete_faults,
+    shell_complete=_complete_scenarios,
     help=tr("Simulate and count only these scenarios, such as 'primary-*'. By default, single failures count."),
 )
 @click.option("--recommend", is_flag=True, help=tr("Search the smallest change that meets --rto and --rpo."))
@@ -93,14 +93,14 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
     "--allow",
     "allowed",
     multiple=True,
-    type=click.Choice(["synchronous_mode", "synchronous_mode_strict", "synchronous_standby_names"]),
+    type=click.Choice(["synchronous_mode", "synchronous_standby_names"]),
     metavar="SETTING",
     help=tr("Let --recommend weaken this setting, although it protects data."),
 )
 @click.option(
     "--runs",
     type=click.IntRange(1, MAX_RUNS),
-    help=tr("How often each fault is simulated. Default: 8; with --rto, --rpo or --against, 16."),
+    help=tr("The number of runs of each scenario. Default: 8; with --rto, --rpo or --against, 16."),
 )
 @click.option("--seed", type=click.IntRange(0, 2**31), default=0, help=tr("The seed of the first run. Default: 0."))
 @click.option(
@@ -108,8 +108,9 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
     "page",
     type=FILE,
     metavar="FILE",
-    help=tr("Write the results as a page too, with the outages and a typical run of each fault."),
+    help=tr("Also write an HTML report, with all details and a chart of each scenario."),
 )
+@click.option("--verbose", is_flag=True, help=tr("Also show every scenario, every assumption and smaller effects."))
 @json_option
 def simulate(
     sources: tuple[str, ...],
@@ -123,6 +124,7 @@ def simulate(
     runs: int | None,
     seed: int,
     page: Path | None,
+    verbose: bool,
     as_json: bool,
     **option_values: Any,
 ) -> None:
@@ -134,13 +136,13 @@ def simulate(
 
     has_objectives = rto is not None or rpo is not None
     if against and (tell or page):
-        raise UsageError(tr("--against shows a comparison: it goes neither with --tell nor with --html."))
+        raise UsageError(tr("--against cannot be combined with --tell or --html."))
     if has_objectives and (against or tell):
-        raise UsageError(tr("--rto and --rpo go neither with --against nor with --tell."))
+        raise UsageError(tr("--rto and --rpo cannot be combined with --against or --tell."))
     if recommend and not has_objectives:
         raise UsageError(tr("--recommend needs an objective, such as --rto 30 --rpo 0."))
     if allowed and not recommend:
-        raise UsageError(tr("--allow is for --recommend."))
+        raise UsageError(tr("--allow needs --recommend."))
     runs = runs or (RUNS if has_objectives or against else TABLE_RUNS)
     with Simulator(range(seed, seed + runs)) as simulator:
         from labhelpers.cli.simulate.runner import Report
@@ -159,15 +161,14 @@ def simulate(
                     "change may do harm. Leave out --recommend."
                 )
             )
-        report = Report(simulator, spec, sources, as_json, page)
+        report = Report(simulator, spec, sources, as_json, page, verbose)
         scenarios = select_scenarios(spec, patterns)
         if against:
             report.compare(describe_other(against, options, spec), against, scenarios)
         elif tell:
             report.tell(scenario_named(spec, tell))
+        elif has_objectives:
+            report.gate(scenarios, objectives_for(spec, rto, rpo, patterns), allowed if recommend else None)
         else:
-            objectives = objectives_for(spec, rto, rpo, patterns) if has_objectives else None
-            report.table(scenarios, objectives)
-            if objectives and recommend:
-                report.recommend(objectives, allowed)
+            report.table(scenarios)
     click.get_current_context().exit(report.finish())

@@ -11,12 +11,13 @@ from datetime import datetime
 from importlib.metadata import version
 from pathlib import Path
 
-from labhelpers.cli.simulate import preamble
+from labhelpers.cli.simulate import description
 from labhelpers.common.errors import UsageError
 from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
 from labhelpers.recording.records import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
 from labhelpers.simulation import Trace
+from labhelpers.simulation.advice.unknowns import unchecked_key_sentences
 from labhelpers.simulation.advice.verdict import Paragraph
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.results import ScenarioResult, Surprise
@@ -48,7 +49,12 @@ def require_place(path: Path) -> None:
     if path.exists():
         with path.open("rb") as file:
             if file.read(len(BEGIN)).lower() != BEGIN.encode():
-                raise UsageError(tr("{path} is not a page, and stays as it is. Take another name.", path=path))
+                raise UsageError(
+                    tr(
+                        "{path} exists and is not an HTML page, so it is not overwritten. Choose another name.",
+                        path=path,
+                    )
+                )
 
 
 def write_page(
@@ -84,7 +90,8 @@ def write_page(
         settings=settings,
         results=results,
         formatting=formatting,
-        preamble=preamble,
+        description=description,
+        unchecked_keys=unchecked_key_sentences(spec),
         strip_width=STRIP_WIDTH,
         findings=findings,
         advice=advice,

@@ -7,7 +7,7 @@ from dataclasses import asdict
 from importlib.metadata import version
 
 from labhelpers.common import schemas
-from labhelpers.simulation.advice.changes import edit_config_command, places_of
+from labhelpers.simulation.advice.changes import patronictl_commands, places_of
 from labhelpers.simulation.advice.objectives import Miss, Objectives
 from labhelpers.simulation.advice.preconditions import preconditions
 from labhelpers.simulation.advice.price import price
@@ -40,7 +40,7 @@ def document(
         "seed": seeds.start,
         "runs": len(seeds),
         "members": list(spec.cluster.members),
-        "etcd": list(spec.cluster.etcd),
+        "dcs_nodes": list(spec.cluster.etcd),
         "leader": spec.leader,
         "settings": {name: _typed(name, text) for name, text in settings.settings.items()},
         "assumptions": spec.assumptions,
@@ -66,7 +66,7 @@ def results_document(results: Sequence[ScenarioResult]) -> schemas.SimulatedResu
         results: The result of each scenario.
     """
     return {
-        "faults": [_scenario_document(result) for result in results if not result.limit],
+        "scenarios": [_scenario_document(result) for result in results if not result.limit],
         "limits": {result.scenario.name: result.limit for result in results if result.limit},
     }
 
@@ -100,7 +100,7 @@ def _seconds(seconds: float) -> float:
 
 
 def finding_document(finding: Surprise) -> schemas.SurpriseJson:
-    """Return a finding with the settings that bear on it.
+    """Return a finding with the settings that affect it.
 
     Args:
         finding: The finding.
@@ -108,7 +108,7 @@ def finding_document(finding: Surprise) -> schemas.SurpriseJson:
     return {
         "kind": finding.kind,
         "text": finding.text,
-        "faults": list(finding.faults),
+        "scenarios": list(finding.scenarios),
         "settings": list(finding.settings),
     }
 
@@ -131,14 +131,11 @@ def gate_document(objectives: Objectives, misses: Sequence[Miss], unknowns: Sequ
     }
 
 
-def recommendation_document(
-    spec: ClusterSpec, objectives: Objectives, recommendation: Recommendation
-) -> schemas.SettingsChangeJson:
+def recommendation_document(spec: ClusterSpec, recommendation: Recommendation) -> schemas.SettingsChangeJson:
     """Return the result of ``--recommend``.
 
     Args:
         spec: The cluster before the change.
-        objectives: The user's objectives.
         recommendation: The result of the search.
     """
     change = recommendation.change or {}
@@ -146,11 +143,14 @@ def recommendation_document(
     return {
         "exists": recommendation.change is not None,
         "protected": list(recommendation.protected),
-        "preconditions": list(preconditions(spec, objectives, change)) if change else [],
+        "preconditions": list(preconditions(spec, change)) if change else [],
         "dynamic": places.dynamic,
         "local": places.local,
         "manifest": places.manifest,
-        "command": edit_config_command(spec, change),
-        "price": price(spec, recommendation),
+        "command": patronictl_commands(spec, change),
+        "price": [
+            {"settings": list(cost.settings), "severity": cost.severity.name.lower(), "text": cost.text}
+            for cost in price(spec, recommendation)
+        ],
         **results_document(recommendation.results),
     }

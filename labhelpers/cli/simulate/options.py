@@ -28,7 +28,7 @@ def _parse_nodes(ctx: click.Context, param: click.Parameter, value: str | None) 
     names = tuple(name.strip() for name in value.split(","))
     if value.isdigit() or len(set(names)) < len(names) or not all(re.fullmatch(r"\w[\w.:-]*", name) for name in names):
         raise click.BadParameter(
-            tr("Give a number from 1 to {most}, or different names such as db1,db2.", most=MOST_NODES)
+            tr("Give a number from 1 to {maximum}, or different names such as db1,db2.", maximum=MOST_NODES)
         )
     return names
 
@@ -38,7 +38,7 @@ def _parse_span(ctx: click.Context, param: click.Parameter, value: str | None) -
         return None
     match = re.fullmatch(f"{_SECONDS}(?:[-–]{_SECONDS})?", value)
     if not match or not float(match[1]) <= float(match[2] or match[1]) <= LONGEST_SECONDS:
-        raise click.BadParameter(tr("Give at most {most} seconds, such as 20 or 10-30.", most=LONGEST_SECONDS))
+        raise click.BadParameter(tr("Give at most {maximum} seconds, such as 20 or 10-30.", maximum=LONGEST_SECONDS))
     return float(match[1]), float(match[2] or match[1])
 
 
@@ -58,11 +58,11 @@ def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[st
         machines = tuple(filter(None, (node.strip() for node in nodes.split(","))))
         # With "cut-from" in a site's name, two scenarios could have the same name.
         if not re.fullmatch(r"\w[\w.-]*", name) or name in sites or not machines or "cut-from" in name:
-            raise UsageError(tr("{given!r} is not a site. One looks like this: paris=pg-1,e1", given=value))
+            raise UsageError(tr("{site!r} is not a valid site. Example: paris=pg-1,e1", site=value))
         sites[name] = machines
     site_counts = Counter(node for site in sites.values() for node in set(site))
     if duplicates := [node for node, count in site_counts.items() if count > 1]:
-        raise UsageError(tr("A node is in one site only: {nodes}.", nodes=", ".join(sorted(duplicates))))
+        raise UsageError(tr("These nodes are in more than one site: {nodes}.", nodes=", ".join(sorted(duplicates))))
     return sites
 
 
@@ -79,7 +79,7 @@ _OPTIONS = (
     click.option(
         "--dcs-nodes",
         "--etcd",
-        "etcd",
+        "dcs_nodes",
         callback=_parse_nodes,
         metavar="N|NAMES",
         help=tr("The number of the DCS's servers, or their names. A member's name means that member's machine."),
@@ -93,7 +93,7 @@ _OPTIONS = (
         "--etcd-two-names",
         "etcd_has_two_names",
         is_flag=True,
-        help=tr("etcd advertises other names than Patroni's file has for it, as in the lab: Patroni tries each twice."),
+        help=tr("etcd advertises other addresses than Patroni's file lists, so Patroni tries each server twice."),
     ),
     click.option(
         "--site",
@@ -101,7 +101,7 @@ _OPTIONS = (
         multiple=True,
         callback=_parse_sites,
         metavar="NAME=NODES",
-        help=tr("The nodes of a site, such as paris=pg-1,e1. It can be lost or cut off; once for each site."),
+        help=tr("A site and its nodes, such as paris=pg-1,e1; adds its loss and its isolation. Repeatable."),
     ),
     click.option(
         "--watchdog/--no-watchdog",
@@ -130,7 +130,12 @@ _OPTIONS = (
         "--harmless",
         multiple=True,
         metavar="KEY",
-        help=tr("A key that is not simulated, and that you know not to change the verdict. It may contain *."),
+        help=tr("A key that is not simulated, and that you have checked. Its sections can be left out."),
+    ),
+    click.option(
+        "--read-as",
+        type=click.Choice(["member", "dynamic"]),
+        help=tr("How to read a file that may be either a member's file or the output of patronictl show-config."),
     ),
     click.option("--cacert", type=EXISTING_FILE, metavar="FILE", help=tr("The CA certificate of the REST API.")),
     click.option("--cert", type=EXISTING_FILE, metavar="FILE", help=tr("A client certificate for the REST API.")),

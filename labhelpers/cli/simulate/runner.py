@@ -9,16 +9,22 @@ from pathlib import Path
 from rich.console import Console
 from rich.markup import escape
 
-from labhelpers.cli.simulate import json_output, text_output
+from labhelpers.cli.simulate import description, json_output, text_output
 from labhelpers.common import schemas
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.advice.changes import Change, assignments
+from labhelpers.simulation.advice.changes import Change, apply_change, assignments
 from labhelpers.simulation.advice.objectives import Objectives
-from labhelpers.simulation.advice.search import recommend
-from labhelpers.simulation.advice.unknowns import find_unknowns
-from labhelpers.simulation.advice.verdict import Paragraph, recommendation_paragraphs, verdict_paragraphs
+from labhelpers.simulation.advice.search import Recommendation, recommend
+from labhelpers.simulation.advice.unknowns import assumptions_sentence, find_unknowns, unchecked_key_sentences
+from labhelpers.simulation.advice.verdict import (
+    Paragraph,
+    miss_rows,
+    recommendation_paragraphs,
+    remaining_risks,
+    verdict_title,
+)
 from labhelpers.simulation.report.comparison import differences
-from labhelpers.simulation.report.formatting import settings_text
+from labhelpers.simulation.report.formatting import legend, settings_text
 from labhelpers.simulation.report.pool import Simulator, require_all
 from labhelpers.simulation.report.results import ScenarioResult, Surprise, surprises
 from labhelpers.simulation.report.scenarios import Scenario
@@ -30,7 +36,7 @@ OBJECTIVES_MISSED = 3
 
 
 class Report:
-    """One call of the command. Call ``table``, ``compare`` or ``tell``, and then ``finish``.
+    """One call of the command. Call ``table``, ``gate``, ``compare`` or ``tell``, and then ``finish``.
 
     Args:
         simulator: The pool that runs the simulations.
@@ -38,16 +44,23 @@ class Report:
         sources: The paths or the address from which it was read.
         as_json: Print one JSON document at the end, instead of text as the results arrive.
         page: The HTML file to write as well, if any.
+        verbose: Also print every scenario, every assumption and the smaller effects of a change.
     """
 
     def __init__(
-        self, simulator: Simulator, spec: ClusterSpec, sources: Sequence[str], as_json: bool, page: Path | None
+        self,
+        simulator: Simulator,
+        spec: ClusterSpec,
+        sources: Sequence[str],
+        as_json: bool,
+        page: Path | None,
+        verbose: bool,
     ) -> None:
         if page:
             from labhelpers.cli.simulate.html_output import require_place
 
             require_place(page)
-        self._simulator, self._spec, self._page = simulator, spec, page
+        self._simulator, self._spec, self._page, self._verbose = simulator, spec, page, verbose
         self._sources = [_without_password(source) for source in sources]
         self._settings = effective_settings(spec)
         self._sheet = None if as_json else text_output.Sheet(spec)
@@ -57,61 +70,106 @@ class Report:
         self._advice: list[Paragraph] = []
         self._document = json_output.document(spec, self._settings, simulator.seeds, [])
 
-    def table(self, scenarios: Sequence[Scenario], objectives: Objectives | None) -> None:
-        """Report each scenario, the findings, and the verdict.
+    def table(self, scenarios: Sequence[Scenario]) -> None:
+        """Report each scenario, then the warnings, the findings and the main assumptions.
 
         Args:
             scenarios: The scenarios to simulate.
-            objectives: The user's objectives, if any.
         """
-        spec, sheet = self._spec, self._sheet
+        spec, settings, sheet = self._spec, self._settings, self._sheet
         stream = self._simulator.results(spec, scenarios)
-        self._results = (
-            text_output.print_table(spec, self._settings, stream, self._simulator.seeds) if sheet else list(stream)
-        )
-        self._findings = list(surprises(self._results, self._settings.synchronous))
-        for finding in self._findings:
-            self._document["surprises"].append(json_output.finding_document(finding))
-            if sheet:
-                sheet.line()
-                sheet.paragraph(f"{finding.text} ({', '.join(finding.faults)})", "! ")
-                sheet.paragraph(settings_text(finding))
-        if objectives:
-            misses = list(objectives.misses(*self._results))
-            unknowns = [] if misses else list(find_unknowns(self._simulator, spec, objectives))
-            self._document["gate"] = json_output.gate_document(objectives, misses, unknowns)
-            self._advise(verdict_paragraphs(objectives, self._results, unknowns))
+        if sheet:
+            sheet.paragraph(description.headline(spec, settings), mark="")
+        self._record(text_output.print_table(sheet, spec, settings, stream) if sheet else stream)
+        self._print_warnings(*description.warnings(spec, settings), *unchecked_key_sentences(spec))
+        self._print_footer(assumptions_sentence(spec))
 
-    def recommend(self, objectives: Objectives, allowed: Sequence[str]) -> None:
-        """After ``table``, report a change that meets the objectives, unless a simulation has failed.
+    def gate(self, scenarios: Sequence[Scenario], objectives: Objectives, allowed: Sequence[str] | None) -> None:
+        """Report the verdict, the recommendation, and the risks that remain.
 
         Args:
+            scenarios: The scenarios to simulate.
             objectives: The user's objectives.
-            allowed: The settings that may be weakened although they protect data.
+            allowed: The settings that a recommendation may weaken although they protect data; None for no
+                recommendation.
         """
-        if any(result.failure for result in self._results):
-            return
-        console, tried = Console(stderr=True, highlight=False, soft_wrap=True), set[str]()
-        with console.status("") as status:
+        spec, sheet = self._spec, self._sheet
+        if sheet:
+            sheet.paragraph(description.headline(spec, self._settings), mark="")
+        self._record(self._simulator.results(spec, scenarios))
+        misses = list(objectives.misses(*self._results))
+        unknowns = [] if misses else list(find_unknowns(self._simulator, spec, objectives))
+        self._document["gate"] = json_output.gate_document(objectives, misses, unknowns)
+        self._advise([verdict_title(objectives, bool(misses), bool(unknowns))])
+        recommendation = Recommendation({})
+        if allowed is not None and not any(result.failure for result in self._results):
+            recommendation = self._search(objectives, allowed)
+            self._document["recommendation"] = json_output.recommendation_document(spec, recommendation)
+        self._advise(miss_rows(misses, recommendation.results))
+        warnings = [*(unknown.text for unknown in unknowns), *description.warnings(spec, self._settings)]
+        self._advise(_warnings(warnings))
+        if not recommendation.change:
+            missed = {miss.scenario for miss in misses}
+            self._print(_finding_paragraphs(one for one in self._findings if missed & set(one.scenarios)))
+            self._advise(_warnings(unchecked_key_sentences(spec) if misses else []))
+        if recommendation.change != {}:
+            self._advise(recommendation_paragraphs(spec, objectives, recommendation))
+        if not recommendation.change:
+            self._advise(remaining_risks(spec, objectives, self._results))
+        if sheet and self._verbose:
+            self._print([Paragraph("title", tr("With the present settings"))])
+            text_output.print_table(sheet, spec, self._settings, self._results)
+            self._print_warnings()
+            if recommendation.change:
+                self._print([Paragraph("title", tr("After the change"))])
+                settings = effective_settings(apply_change(spec, recommendation.change))
+                text_output.print_table(sheet, spec, settings, recommendation.results)
+        self._print_footer("" if recommendation.change else assumptions_sentence(spec))
+
+    def _record(self, results: Iterable[ScenarioResult]) -> None:
+        self._results = list(results)
+        self._findings = list(surprises(self._results, self._settings.synchronous))
+        self._document["surprises"] = [json_output.finding_document(finding) for finding in self._findings]
+
+    def _search(self, objectives: Objectives, allowed: Sequence[str]) -> Recommendation:
+        tried = set[str]()
+        with Console(stderr=True, highlight=False).status("") as status:
 
             def show_progress(change: Change) -> None:
-                listed = " ".join(assignments(change))
-                if listed not in tried:
-                    tried.add(listed)
-                    text = escape(tr("Trying change {number}: {listed}", number=len(tried), listed=listed))
-                    status.update(text)
-                    if self._sheet and not console.is_terminal and len(tried) % 10 == 0:
-                        console.print(text)
+                settings = " ".join(assignments(change))
+                tried.add(settings)
+                status.update(escape(tr("Trying change {number}: {settings}", number=len(tried), settings=settings)))
 
-            recommendation = recommend(self._simulator, self._spec, objectives, self._results, show_progress, allowed)
-        self._document["recommendation"] = json_output.recommendation_document(self._spec, objectives, recommendation)
-        self._advise(recommendation_paragraphs(self._spec, objectives, recommendation))
+            return recommend(self._simulator, self._spec, objectives, self._results, show_progress, allowed)
 
     def _advise(self, paragraphs: Iterable[Paragraph]) -> None:
-        for paragraph in paragraphs:
-            self._advice.append(paragraph)
-            if self._sheet:
-                self._sheet.advice(paragraph)
+        """Print paragraphs, and keep them for the page."""
+        paragraphs = list(paragraphs)
+        self._advice += paragraphs
+        self._print(paragraphs)
+
+    def _print(self, paragraphs: Iterable[Paragraph]) -> None:
+        if self._sheet:
+            self._sheet.paragraphs([paragraph for paragraph in paragraphs if self._verbose or not paragraph.is_detail])
+
+    def _print_warnings(self, *texts: str) -> None:
+        """Print warnings and then the findings, below a table."""
+        if self._sheet and (texts or self._findings):
+            self._sheet.line()
+            self._print([*_warnings(texts), *_finding_paragraphs(self._findings)])
+
+    def _print_footer(self, assumptions: str) -> None:
+        if not self._sheet:
+            return
+        if self._verbose:
+            text_output.print_assumptions(self._sheet, self._spec, self._settings)
+            texts = [*legend(self._simulator.seeds), description.limits_sentence()]
+        else:
+            hint = tr("All details: --verbose or --html FILE. Patroni's log: --tell SCENARIO.")
+            texts = [assumptions, description.limits_sentence(), hint]
+        self._sheet.line()
+        for text in texts:
+            self._sheet.paragraph(text, mark="")
 
     def compare(self, other: ClusterSpec, source: str, scenarios: Sequence[Scenario]) -> None:
         """Report the scenarios that end differently with another configuration.
@@ -127,6 +185,8 @@ class Report:
         self._document["against"] = json_output.results_document(self._compared)
         if self._sheet:
             text_output.print_differences(specs, settings, pairs, (*self._sources, _without_password(source)))
+            if self._verbose:
+                text_output.print_assumptions(self._sheet, self._spec, self._settings)
 
     def tell(self, scenario: Scenario) -> None:
         """Report the log of a typical run.
@@ -162,7 +222,7 @@ class Report:
                 seeds=self._simulator.seeds,
             )
             if self._sheet:
-                self._sheet.line(tr("The page: {address}", address=self._page.absolute().as_uri()))
+                self._sheet.line(tr("HTML report: {address}", address=self._page.absolute().as_uri()))
         results = [*self._results, *self._compared]
         if self._sheet:
             require_all(results)
@@ -171,6 +231,14 @@ class Report:
         if any(result.failure for result in results):
             return 1
         return OBJECTIVES_MISSED if "gate" in self._document and not self._document["gate"]["passed"] else 0
+
+
+def _warnings(texts: Iterable[str]) -> list[Paragraph]:
+    return [Paragraph("warning", text) for text in dict.fromkeys(texts)]
+
+
+def _finding_paragraphs(findings: Iterable[Surprise]) -> list[Paragraph]:
+    return _warnings(f"{one.text} ({', '.join(one.scenarios)}) {settings_text(one)}" for one in findings)
 
 
 def _without_password(source: str) -> str:

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterable, Sequence
-from itertools import zip_longest
+from itertools import groupby, zip_longest
 
 from rich.console import Console
 from rich.text import Text
 
-from labhelpers.cli.simulate import preamble
+from labhelpers.cli.simulate import description
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import decimal, tr
+from labhelpers.simulation.advice.unknowns import assumptions_sentence, unchecked_key_sentences
 from labhelpers.simulation.advice.verdict import Paragraph
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.results import ScenarioResult
@@ -19,7 +20,7 @@ from labhelpers.simulation.spec.clamping import EffectiveSettings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
 NAME_WIDTH, OUTAGE_WIDTH = 25, 8
-"""Column widths of the fault and the outage, in characters."""
+"""Column widths of the scenario and the outage, in characters."""
 NARROWEST_COLUMN = 12
 BAD_STYLE = "bold red"
 
@@ -61,28 +62,40 @@ class Sheet:
             mark_style: The Rich style of the mark.
         """
         width = max(min(self.width, 100) - len(mark), 20)
-        lines = textwrap.wrap(printable(text), width, break_long_words=False, break_on_hyphens=False)
-        for number, line in enumerate(lines):
+        for number, line in enumerate(_wrap(text, width)):
             self.line((" " * len(mark) if number else mark, mark_style), (line, style))
 
-    def advice(self, paragraph: Paragraph) -> None:
-        """Print a paragraph of the verdict or of the recommendation.
+    def paragraphs(self, paragraphs: Sequence[Paragraph]) -> None:
+        """Print paragraphs. The labels of adjacent rows have the same width.
 
         Args:
-            paragraph: The paragraph.
+            paragraphs: The paragraphs.
         """
-        kind, text = paragraph
-        if kind == "title":
-            self.line()
-        if kind == "command":
-            for line in text.splitlines():
-                self.line(f"    {line}")  # not wrapped, so that it can be copied
-        elif kind in ("title", "heading"):
-            self.paragraph(text, "", "bold")
-        elif kind == "item":
-            self.paragraph(text, "  - ", mark_style="")
-        else:
-            self.paragraph(text, "! " if kind == "warning" else "  ", "dim" if kind == "note" else "")
+        for is_row, group in groupby(paragraphs, key=lambda paragraph: paragraph.kind == "row"):
+            if is_row:
+                self._labelled_rows(list(group))
+                continue
+            for kind, text, *_ in group:
+                if kind == "title":
+                    self.line()
+                    self.paragraph(text, "", "bold")
+                elif kind == "command":
+                    for line in text.splitlines():
+                        self.line(f"    {line}")  # not wrapped, so that it can be copied
+                elif kind == "item":
+                    self.paragraph(text, "  - ", mark_style="")
+                else:
+                    self.paragraph(text, "! " if kind == "warning" else "  ", "dim" if kind == "note" else "")
+
+    def _labelled_rows(self, rows: Sequence[Paragraph]) -> None:
+        label_width = max(len(word) for row in rows for word in row.label.split())
+        if all(len(row.text) < self.width - NAME_WIDTH for row in rows):  # short texts leave room for longer labels
+            label_width = max(label_width, min(max(len(row.label) for row in rows), NAME_WIDTH + 2))
+        text_width = max(min(self.width, 100) - label_width - 4, 20)
+        for row in rows:
+            columns = _wrap(row.label, label_width), _wrap(row.text, text_width)
+            for label, text in zip_longest(*columns, fillvalue=""):
+                self.line(f"  {label:{label_width}}  {text}")
 
     def heading(self, prefix: str = "  ") -> None:
         """Print the table's column headings.
@@ -90,16 +103,16 @@ class Sheet:
         Args:
             prefix: The indentation that aligns the headings with the rows.
         """
-        fault, writers, outage = tr("Fault"), tr("Who writes then"), tr("Outage")
+        scenario, writers, outage = tr("Scenario"), tr("Accepts writes"), tr("Outage")
         writers_width, outage_width = self._column_widths(len(prefix))
-        columns = f"{fault:{NAME_WIDTH}}  {writers:{writers_width}}  {outage:{outage_width}}"
+        columns = f"{scenario:{NAME_WIDTH}}  {writers:{writers_width}}  {outage:{outage_width}}"
         self.line((f"{prefix}{columns}  {tr('Lost commits')}", "bold"))
 
     def _column_widths(self, indent: int) -> list[int]:
         """Return the widths for the writers and for the outage, which leave room for the lost commits."""
         outage_width = max(OUTAGE_WIDTH, len(tr("Outage")))
         free_width = self.width - indent - NAME_WIDTH - outage_width - NARROWEST_COLUMN - 3 * len("  ")
-        return [max(min(self._writers_width, free_width), len(tr("Who writes then"))), outage_width]
+        return [max(min(self._writers_width, free_width), len(tr("Accepts writes"))), outage_width]
 
     def row(
         self, result: ScenarioResult, leader: str, synchronous: bool, prefix: str = "", show_name: bool = True
@@ -142,69 +155,50 @@ class Sheet:
             mark = name = ""
 
 
-def print_preamble(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings) -> None:
-    """Print what the results depend on: the settings, the assumptions with their options, and the warnings.
+def _wrap(text: str, width: int) -> list[str]:
+    return textwrap.wrap(printable(text), width, break_long_words=False, break_on_hyphens=False)
+
+
+def print_assumptions(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings) -> None:
+    """Print what the results depend on: the settings, and every assumption with its option.
 
     Args:
         sheet: The printer.
         spec: The simulated cluster.
         settings: The cluster's settings as Patroni uses them.
     """
-    for line in preamble.settings_lines(spec, settings):
+    sheet.line()
+    for line in description.settings_lines(spec, settings):
         sheet.paragraph(line, mark="")
     option_width = max((len(assumption.option) for assumption in spec.assumptions), default=0)
-    for heading, assumptions in preamble.assumptions_by_origin(spec):
+    for heading, assumptions in description.assumptions_by_origin(spec):
         sheet.line()
         sheet.line((heading, "bold"))
         for assumption in assumptions:
             sheet.paragraph(assumption.text, f"  {assumption.option:{option_width}}  ", mark_style="dim")
-    sheet.line()
-    print_warnings(sheet, spec, settings)
-    sheet.line()
+    sheet.paragraph(description.key_counts(spec), style="dim")
 
 
-def print_warnings(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings) -> None:
-    """Print the warnings about a configuration, and what becomes of its keys.
+def print_table(
+    sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings, result_stream: Iterable[ScenarioResult]
+) -> list[ScenarioResult]:
+    """Print the table of all scenarios.
 
     Args:
         sheet: The printer.
         spec: The simulated cluster.
         settings: The cluster's settings as Patroni uses them.
-    """
-    for sentence in preamble.warnings(spec, settings):
-        sheet.paragraph(sentence, "! ")
-    sheet.paragraph(preamble.key_counts(spec), style="dim")
-
-
-def print_table(
-    spec: ClusterSpec, settings: EffectiveSettings, result_stream: Iterable[ScenarioResult], seeds: range
-) -> list[ScenarioResult]:
-    """Print the table of all scenarios, after the assumptions and before the legend.
-
-    Args:
-        spec: The simulated cluster.
-        settings: The cluster's settings as Patroni uses them.
         result_stream: The results; each row is printed as soon as its result arrives.
-        seeds: The seeds of each scenario's runs.
 
     Returns:
         The printed results.
     """
-    sheet = Sheet(spec)
-    print_preamble(sheet, spec, settings)
+    sheet.line()
     sheet.heading()
     results = []
     for result in result_stream:
         sheet.row(result, spec.leader, settings.synchronous)
         results.append(result)
-    sheet.line()
-    for sentence in formatting.legend(seeds):
-        sheet.paragraph(sentence, style="dim")
-    bad_results = (
-        result for result in results if any(effect.is_bad(settings.synchronous) for effect in result.effects)
-    )
-    example = next(bad_results, results[0]).scenario.name
-    sheet.paragraph(tr("To see why, in Patroni's own words: --tell {fault}", fault=example))
     return results
 
 
@@ -222,16 +216,11 @@ def print_differences(
         pairs: The results that differ, from ``simulation.report.comparison.differences``.
         names: The sources of the first configuration, followed by the one source of the second.
     """
-    spec, other_spec = specs
+    spec = specs[0]
     sheet = Sheet(spec)
     before, after = settings
     sheet.line(f"- {', '.join(names[:-1])}")
-    print_preamble(sheet, spec, before)
     sheet.line(f"+ {names[-1]}")
-    for line in preamble.settings_lines(other_spec, after):
-        sheet.paragraph(line, mark="")
-    print_warnings(sheet, other_spec, after)
-    sheet.line()
     for line in formatting.settings_that_differ(specs, settings):
         sheet.line(line)
     number = 0
@@ -243,12 +232,17 @@ def print_differences(
         sheet.row(new_result, spec.leader, after.synchronous, "+ ", show_name=False)
     if not number:
         sheet.paragraph(
-            tr(
-                "No fault exercises these settings, or they change too little to tell from chance. "
-                "They may still matter in other situations."
-            ),
+            tr("No scenario ends differently by more than chance. The settings may still matter in other situations."),
             mark="",
         )
+    sheet.line()
+    old, new = (
+        [*description.warnings(one, effective), *unchecked_key_sentences(one)]
+        for one, effective in zip(specs, settings, strict=True)
+    )
+    for text in dict.fromkeys([*old, *new]):
+        sheet.paragraph(text, "! " if text in old and text in new else "- " if text in old else "+ ")
+    sheet.paragraph(assumptions_sentence(spec))
 
 
 def print_trace(spec: ClusterSpec, settings: EffectiveSettings, result: ScenarioResult) -> None:
@@ -263,12 +257,14 @@ def print_trace(spec: ClusterSpec, settings: EffectiveSettings, result: Scenario
     sheet.line((f"{result.scenario.name}{tr(':')} {result.scenario.title}", "bold"))
     sheet.heading()
     sheet.row(result, spec.leader, settings.synchronous)
+    if result.scenario.name == "postgres-hung":
+        sheet.paragraph(description.limits_sentence(), style="dim")
     if result.typical is None:
         return
     member_width = max((len(line.member) for line in result.log), default=0)
     sections = {
         tr(
-            "The deciding lines of a typical run (seed {seed})", seed=result.typical.seed
+            "The decisive log lines of a typical run (seed {seed})", seed=result.typical.seed
         ): result.typical.deciding_lines,
         tr("The whole log"): result.log,
     }
@@ -280,4 +276,4 @@ def print_trace(spec: ClusterSpec, settings: EffectiveSettings, result: Scenario
             source = (f"{line.source:{source_width}}  ", "dim")
             sheet.line(f"{decimal(line.at, 2):>7} s  {line.member:{member_width}}  ", source, line.text)
         if not lines:
-            sheet.paragraph(tr("Patroni had nothing to decide."))
+            sheet.paragraph(tr("Patroni logged no change of role."))

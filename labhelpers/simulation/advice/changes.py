@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple, TypeAlias
@@ -10,8 +11,7 @@ from typing import Any, NamedTuple, TypeAlias
 import yaml
 
 from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.settings import Settings
-from labhelpers.simulation.sources.deployment import NAME
+from labhelpers.simulation.settings import TIMES, Settings
 from labhelpers.simulation.sources.operators import manifest_field
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
@@ -73,6 +73,28 @@ def parameters_of(spec: ClusterSpec, member: str) -> dict[str, Any]:
     return {name: value for config in configs for name, value in section(config, "postgresql", "parameters").items()}
 
 
+def sender_timeout_seconds(spec: ClusterSpec) -> int:
+    """Return the leader's ``wal_sender_timeout`` in whole seconds, or an hour if it has none.
+
+    Args:
+        spec: The cluster.
+    """
+    from patroni.utils import parse_int
+
+    milliseconds = parse_int(parameters_of(spec, spec.leader).get("wal_sender_timeout", "60s"), "ms")
+    return math.ceil(milliseconds / 1000) if milliseconds else 3600
+
+
+def setting_groups(change: Change) -> list[tuple[str, ...]]:
+    """Return the paths of a change, each alone except for the times of the HA loop, which constrain each other.
+
+    Args:
+        change: The new values.
+    """
+    groups = (tuple(name for name in TIMES if name in change) if path in TIMES else (path,) for path in change)
+    return list(dict.fromkeys(groups))
+
+
 def weakened_settings(spec: ClusterSpec, change: Change) -> set[str]:
     """Return the settings that protect data, and that a change weakens.
 
@@ -85,7 +107,6 @@ def weakened_settings(spec: ClusterSpec, change: Change) -> set[str]:
     is_weakened = {
         # In quorum mode, a primary without its Patroni can still get its commits confirmed: docs/surprises.md
         "synchronous_mode": new_mode is False or (old_mode, new_mode) == ("on", "quorum"),
-        "synchronous_mode_strict": change.get("synchronous_mode_strict") is False,
         "synchronous_standby_names": old_mode == "off" and new_mode and has_own_names,  # Patroni overwrites it
     }
     return {name for name, applies in is_weakened.items() if applies}
@@ -142,14 +163,29 @@ def assignments(change: Change) -> list[str]:
     return [f"{path}={value if isinstance(value, str) else json.dumps(value)}" for path, value in change.items()]
 
 
-def edit_config_command(spec: ClusterSpec, change: Change) -> str:
-    """Return the ``patronictl`` command for the dynamic settings of a change, or an empty string if it has none.
+def needs_pause(spec: ClusterSpec, change: Change) -> bool:
+    """Return whether a change can start a leader race: on Consul, a new ``ttl`` makes the leader recreate its key.
 
     Args:
         spec: The cluster before the change.
         change: The new values.
     """
-    dynamic = assignments(places_of(spec, change).dynamic)
+    return "ttl" in change and spec.cluster.dcs.kind == "consul"
+
+
+def patronictl_commands(spec: ClusterSpec, change: Change) -> str:
+    """Return the shell commands that safely set the dynamic settings of a change, or an empty string if it has none.
+
+    Args:
+        spec: The cluster before the change.
+        change: The new values.
+    """
+    options = [f"-s {text}".replace(f"-s {PARAMETERS}", "-p ") for text in assignments(places_of(spec, change).dynamic)]
     # With the cluster's name, a patronictl that is set up for another cluster does not change that one.
-    scope = next((f" {member.scope}" for member in spec.deployment.members if NAME.fullmatch(member.scope)), "")
-    return " -s ".join([f"patronictl edit-config{scope}", *dynamic]) if dynamic else ""
+    scope = f" {spec.deployment.scope}".rstrip()
+    edit = " ".join([f"patronictl edit-config{scope}", *options]) if options else ""
+    if not needs_pause(spec, change):
+        return edit
+    seconds = 2 * Settings.from_config(spec.cluster.settings).timing.loop_wait_seconds  # two of the old cycles
+    # The braces keep the pasted lines from answering edit-config's question, and resume even if the edit fails.
+    return f"patronictl pause --wait{scope} && {{\n  {edit}\n  sleep {seconds:g}\n  patronictl resume --wait{scope}\n}}"

@@ -11,6 +11,7 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario, scenario_named, scenarios_for
+from labhelpers.simulation.settings import Settings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
 
@@ -38,12 +39,22 @@ class Objectives:
         rpo_seconds: The longest acceptable period of lost commits; infinite for any.
         scenarios: The names of the scenarios to which the RTO and the RPO apply.
         patterns: The patterns that have selected them, if any.
+        is_strict: Whether the cluster has ``synchronous_mode_strict``.
     """
 
     rto_seconds: float
     rpo_seconds: float
     scenarios: tuple[str, ...]
     patterns: tuple[str, ...] = ()
+    is_strict: bool = False
+
+    def is_protected(self, result: ScenarioResult) -> bool:
+        """Return whether every outage without end in a result is strict mode waiting for a standby, which is no miss.
+
+        Args:
+            result: The result to judge.
+        """
+        return self.is_strict and result.waiting_runs == result.endless_runs > 0
 
     def misses(self, *results: ScenarioResult) -> Iterator[Miss]:
         """Yield each way in which results miss the objectives.
@@ -58,8 +69,11 @@ class Objectives:
                 continue
             if result.worst_two_writers_seconds:
                 yield Miss(name, "split-brain", result.worst_two_writers_seconds)
-            if name in self.scenarios and result.worst_outage_seconds > self.rto_seconds:
-                yield Miss(name, "rto", result.worst_outage_seconds)
+            outage_seconds = result.worst_outage_seconds
+            if self.is_protected(result):
+                outage_seconds = max((effect.outage[1] for effect in result.effects if effect.outage), default=0)
+            if name in self.scenarios and outage_seconds > self.rto_seconds:
+                yield Miss(name, "rto", outage_seconds)
             if name in self.scenarios and result.worst_lost_seconds > self.rpo_seconds:
                 yield Miss(name, "rpo", result.worst_lost_seconds)
 
@@ -96,7 +110,10 @@ def objectives_for(spec: ClusterSpec, rto: float | None, rpo: float | None, patt
     names = counted_scenarios(spec, patterns)
     if not names or math.isnan(rto or 0) or math.isnan(rpo or 0):
         raise UsageError(tr("--rto and --rpo need a number of seconds, and a scenario other than longest-*."))
-    return Objectives(math.inf if rto is None else rto, math.inf if rpo is None else rpo, names, tuple(patterns))
+    rto_seconds, rpo_seconds = (math.inf if seconds is None else seconds for seconds in (rto, rpo))
+    return Objectives(
+        rto_seconds, rpo_seconds, names, tuple(patterns), Settings.from_config(spec.cluster.settings).strict
+    )
 
 
 def counted_scenarios(spec: ClusterSpec, patterns: Sequence[str]) -> tuple[str, ...]:
@@ -115,6 +132,8 @@ def counted_scenarios(spec: ClusterSpec, patterns: Sequence[str]) -> tuple[str, 
 
 
 def _is_single_failure(spec: ClusterSpec, scenario: Scenario) -> bool:
+    if any(fault.kind == "hang-start" for fault in scenario.faults):
+        return False  # only a short primary_start_timeout ends it, which would also abort a real crash recovery
     nodes = {node for fault in scenario.faults for node in fault.nodes}
     is_site = any(nodes == set(machines) for machines in spec.sites.values())
     return len(nodes) == 1 or is_site or any(fault.groups for fault in scenario.faults)

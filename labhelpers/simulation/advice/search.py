@@ -2,7 +2,7 @@
 
 The combinations of modes are tried from the smallest, each with the shortest times. In the first that meets the
 objectives, every time is restored if possible, and otherwise raised as far as possible. So no setting of the result
-can be left out, but another change of the same size may exist.
+can be left out, except for the watchdog against a split brain, but another change of the same size may exist.
 
 A candidate is first tested on the runs that earlier candidates have failed, which rejects most with a single run.
 
@@ -27,9 +27,11 @@ from labhelpers.simulation.advice.changes import (
     Change,
     apply_change,
     parameters_of,
+    sender_timeout_seconds,
     weakened_settings,
 )
 from labhelpers.simulation.advice.objectives import Miss, Objectives
+from labhelpers.simulation.advice.side_effects import SideEffect, side_effects
 from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.report.pool import Simulator, require_all
@@ -54,6 +56,7 @@ class Recommendation:
         change: The settings to change; empty if the objectives are already met, None if no change meets them.
         before: The result of every scenario before the change, whether it counts or not.
         results: The result of every scenario after the change.
+        side_effects: The ways in which these results are worse.
         obstacles: If no change meets the objectives, the misses of the best one that was tried.
         protected: If no change meets the objectives, the settings that were not tried because they protect data.
     """
@@ -61,6 +64,7 @@ class Recommendation:
     change: Change | None
     before: tuple[ScenarioResult, ...] = ()
     results: tuple[ScenarioResult, ...] = ()
+    side_effects: tuple[SideEffect, ...] = ()
     obstacles: tuple[Miss, ...] = ()
     protected: tuple[str, ...] = ()
 
@@ -86,9 +90,10 @@ def recommend(
     Raises:
         LabError: A simulation has failed.
     """
-    if not any(objectives.misses(*results)):
+    miss_kinds = {miss.kind for miss in objectives.misses(*results)}
+    if not miss_kinds:
         return Recommendation({})
-    modes = _mode_changes(spec)
+    modes = _mode_changes(spec, has_rpo=objectives.rpo_seconds < math.inf, needs_fencing="split-brain" in miss_kinds)
     protected = {name for mode in modes for name in weakened_settings(spec, mode)} - set(allowed)
     modes = [mode for mode in modes if not weakened_settings(spec, mode) & protected]
     search = _Search(simulator, spec, objectives, modes, on_candidate)
@@ -108,7 +113,8 @@ def recommend(
         else:
             before, after = (tuple(simulator.results(one, scenarios_for(one))) for one in (spec, changed))
             require_all((*before, *after))
-            return Recommendation(change, before, after)
+            effects = side_effects(simulator, spec, change, list(zip(before, after, strict=True)))
+            return Recommendation(change, before, after, tuple(effects))
     return Recommendation(None, obstacles=search.obstacles(), protected=tuple(sorted(protected)))
 
 
@@ -123,21 +129,18 @@ class _Search:
         modes: Sequence[Change],
         on_candidate: Callable[[Change], None],
     ) -> None:
-        from patroni.utils import parse_int
-
         self._simulator, self._spec, self._objectives, self._on_candidate = simulator, spec, objectives, on_candidate
         self.seeds = range(simulator.seeds.start, simulator.seeds.start + max(len(simulator.seeds), RUNS))
         """Never fewer than a gate's default, or a change would fit only some moments of the HA loop cycle."""
         self._failed_runs: list[_Run] = []
         self._rejections: dict[object, _Run] = {}
         """The run that each rejected change has failed."""
-        settings, parameters = Settings.from_config(spec.cluster.settings), parameters_of(spec, spec.leader)
-        sender_milliseconds = parse_int(parameters.get("wal_sender_timeout", "60s"), "ms")
+        settings = Settings.from_config(spec.cluster.settings)
         self._current = {
             "ttl": int(settings.timing.ttl_seconds),
             "retry_timeout": int(settings.timing.retry_timeout_seconds),
             "loop_wait": int(settings.timing.loop_wait_seconds),
-            SENDER_TIMEOUT: math.ceil(sender_milliseconds / 1000) if sender_milliseconds else 3600,  # 0 is no timeout
+            SENDER_TIMEOUT: sender_timeout_seconds(spec),
             "primary_start_timeout": settings.primary_start_timeout_seconds,
         }
         self._shortest = {name: min(seconds, self._current[name]) for name, seconds in SHORTEST_TIMES.items()}
@@ -148,9 +151,10 @@ class _Search:
         require_all(results)
         misses = [(result, miss) for result in results for miss in self._objectives.misses(result)]
         for result, miss in misses:
+            endless_seconds = 0 if self._objectives.is_protected(result) else math.inf
             severities = [
                 {
-                    "rto": math.inf if outcome.outage_seconds is None else outcome.outage_seconds,
+                    "rto": endless_seconds if outcome.outage_seconds is None else outcome.outage_seconds,
                     "rpo": math.inf if outcome.kind == "both" else outcome.lost,
                 }.get(miss.kind, math.inf if outcome.kind == "both" else outcome.two_writers_seconds)
                 for outcome in result.outcomes
@@ -263,28 +267,32 @@ def _can_add_watchdog(spec: ClusterSpec) -> bool:
     return cluster.watchdogs != set(cluster.members) and not lacks_device
 
 
-def _mode_changes(spec: ClusterSpec) -> list[Change]:
+def _mode_changes(spec: ClusterSpec, has_rpo: bool, needs_fencing: bool) -> list[Change]:
     """Return every combination of the modes that the cluster does not have yet, the safest and smallest first."""
     cluster, settings = spec.cluster, Settings.from_config(spec.cluster.settings)
     replication: list[Change] = [{}]
-    if settings.synchronous != "on":
+    may_wait = has_rpo or settings.synchronous != "off"  # nobody who asks only for an RTO expects slower commits
+    if may_wait and settings.synchronous != "on":
         replication.append(SYNCHRONOUS)
-    if settings.synchronous != "quorum" and len(cluster.members) > 2 and spec.deployment.operator != "zalando":
+    has_quorum_mode = len(cluster.members) > 2 and spec.deployment.operator != "zalando"
+    if may_wait and has_quorum_mode and settings.synchronous != "quorum":
         replication.append({"synchronous_mode": "quorum"})
     if settings.synchronous != "off":
         replication.append({"synchronous_mode": False})
     levels = {str(parameters_of(spec, name).get("synchronous_commit", "on")).lower() for name in cluster.members}
     switches = [
-        (COMMITS_WAIT, not levels <= {"on", "true"} and "remote_apply" not in levels),
+        (COMMITS_WAIT, has_rpo and not levels <= {"on", "true"} and "remote_apply" not in levels),
         (FAILSAFE, not settings.failsafe),
         (WATCHDOG, _can_add_watchdog(spec)),
-        ({"synchronous_mode_strict": False}, settings.strict),
     ]
     choices: list[tuple[Change, Change]] = [({}, switch) for switch, applies in switches if applies]
     combinations = (
         {path: value for part in parts for path, value in part.items()}
         for parts in itertools.product(*choices, replication)
     )
-    return sorted(
-        combinations, key=lambda change: (len(weakened_settings(spec, change)), len(change), "watchdog.mode" in change)
-    )
+
+    def rank(change: Change) -> tuple[int, bool, int, bool]:
+        has_watchdog = "watchdog.mode" in change
+        return len(weakened_settings(spec, change)), needs_fencing and not has_watchdog, len(change), has_watchdog
+
+    return sorted(combinations, key=rank)

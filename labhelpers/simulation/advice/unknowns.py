@@ -1,13 +1,13 @@
 """Finds what a verdict depends on although neither the configuration nor the options say it.
 
-An assumption about the topology is tested by simulating its alternatives, one assumption at a time. A key that is not
-simulated cannot be tested, so it counts unless it is known not to bear on the objectives.
+An assumption about the topology is tested by simulating its alternatives, one assumption at a time. What the sources do
+not show, and a key that can change the result but is not simulated, cannot be tested, and always count.
 """
 
 from __future__ import annotations
 
-import math
 import shlex
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
@@ -20,12 +20,11 @@ from labhelpers.simulation.report.pool import Simulator, require_all
 from labhelpers.simulation.report.scenarios import scenarios_for
 from labhelpers.simulation.settings import is_on, may_lead
 from labhelpers.simulation.sources.keys import matches
+from labhelpers.simulation.sources.risks import unknown_risk
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
 _FAILSAFE_KEYS = ("restapi.allowlist*", "restapi.auth*", "ctl.auth*")
 """They guard only the requests that change something, of which members send each other only ``POST /failsafe``."""
-_DURATION_KEYS = ("*.checkpoint_*", "*.m??_wal_size", "*.shared_buffers", "*.bgwriter_*")
-"""They bear only on the time that PostgreSQL needs to recover and to stop."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,9 +53,8 @@ def find_unknowns(simulator: Simulator, spec: ClusterSpec, objectives: Objective
     Raises:
         LabError: A simulation has failed.
     """
+    yield from (Unknown("", caveat.text) for caveat in spec.caveats if caveat.is_blocking)
     for assumption in spec.assumptions:
-        if (assumption.topic, assumption.value) == ("settings", "defaults"):
-            yield Unknown("", assumption.text)
         field, values = _alternatives(spec).get(assumption.topic, ("", ()))
         for value in values if assumption.origin == "assumed" else ():
             if failure := _failure(simulator, spec, objectives, field, value):
@@ -64,34 +62,63 @@ def find_unknowns(simulator: Simulator, spec: ClusterSpec, objectives: Objective
                 if field == "watchdog":
                     option, other = "--watchdog/--no-watchdog", assumption.option
                 text = tr(
-                    "With {other}, the objectives are missed ({failure}). Say what your cluster has with {option}.",
-                    other=other,
+                    "With {alternative}, the objectives are missed ({failure}). Describe your cluster with {option}.",
+                    alternative=other,
                     failure=failure,
                     option=option,
                 )
                 yield Unknown(option, text)
                 break
-    if keys := unsettled_keys(spec, objectives):
-        text = tr(
-            "Keys that are not simulated may change the verdict. Name those that you have checked: {option}",
-            option=" ".join(f"--harmless {shlex.quote(key)}" for key in keys),
-        )
-        yield Unknown("--harmless", text, keys)
+    for reason, keys in unchecked_keys(spec).items():
+        option = " ".join(f"--harmless {shlex.quote(key)}" for key in keys)
+        text = f"{_key_sentence(keys, reason)} {tr('Once you have checked that, add {option}', option=option)}"
+        yield Unknown("--harmless", text, tuple(keys))
 
 
-def unsettled_keys(spec: ClusterSpec, objectives: Objectives) -> tuple[str, ...]:
-    """Return the keys that are not simulated, may bear on the objectives, and are not declared harmless.
+def unchecked_keys(spec: ClusterSpec) -> dict[str, list[str]]:
+    """Return the keys that are not simulated, can change the result, and are not declared harmless, by their reason.
 
     Args:
         spec: The cluster.
-        objectives: The user's objectives.
     """
-    settled = list(spec.options.harmless)
-    if not is_on(spec.cluster.settings.get("failsafe_mode")):
-        settled += _FAILSAFE_KEYS
-    if objectives.rto_seconds == math.inf or (spec.options.crash_recovery and spec.options.shutdown):
-        settled += _DURATION_KEYS
-    return tuple(key for key in spec.not_simulated if not matches(key, settled))
+    has_failsafe = is_on(spec.cluster.settings.get("failsafe_mode"))
+    suffixes = tuple(f".{name}" for name in spec.options.harmless)
+    keys = defaultdict(list)
+    for path, reason in {key.path: key.reason for key in spec.keys if key.status == "not-simulated"}.items():
+        if not f".{path}".endswith(suffixes) and (has_failsafe or not matches(path, _FAILSAFE_KEYS)):
+            keys[reason or unknown_risk()].append(path)
+    return keys
+
+
+def unchecked_key_sentences(spec: ClusterSpec) -> list[str]:
+    """Return the result of ``unchecked_keys`` as translated sentences.
+
+    Args:
+        spec: The cluster.
+    """
+    return [_key_sentence(keys, reason) for reason, keys in unchecked_keys(spec).items()]
+
+
+def _key_sentence(keys: Sequence[str], reason: str) -> str:
+    return tr("Not simulated: {keys}. {reason}", keys=", ".join(keys), reason=reason)
+
+
+def assumptions_sentence(spec: ClusterSpec, except_topic: str = "") -> str:
+    """Return the guesses that can change a result by more than a few seconds, each with the option that replaces it.
+
+    Args:
+        spec: The cluster.
+        except_topic: The topic of an assumption to leave out.
+
+    Returns:
+        A translated sentence, or an empty string if nothing of the kind is assumed.
+    """
+    phrases = [
+        assumption.summary + (f" ({assumption.option})" if assumption.option else "")
+        for assumption in spec.assumptions
+        if assumption.origin == "assumed" and assumption.summary and assumption.topic != except_topic
+    ]
+    return tr("Assumed: {assumptions}.", assumptions=tr("; ").join(phrases)) if phrases else ""
 
 
 def _alternatives(spec: ClusterSpec) -> dict[str, tuple[str, Sequence[object]]]:
@@ -107,7 +134,7 @@ def _alternatives(spec: ClusterSpec) -> dict[str, tuple[str, Sequence[object]]]:
         "members": ("members", range(described, count) or [min(count + 1, MOST_NODES)]),
         "leader": ("leader", [name for key, name in leaders.items() if key != traits(spec.leader)]),
         "dcs": ("dcs", ["consul", "kubernetes"]),
-        "dcs_nodes": ("etcd", [1, 2]),
+        "dcs_nodes": ("dcs_nodes", [1, 2]),
         "dcs_placement": ("dcs_placement", ["dedicated", "shared"]),
         "watchdog": ("watchdog", [False] if spec.is_in_containers else [False, True]),
     }

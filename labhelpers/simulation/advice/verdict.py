@@ -9,149 +9,217 @@ from dataclasses import replace
 from typing import Literal, NamedTuple
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.advice.changes import Change, as_yaml, assignments, edit_config_command, places_of
+from labhelpers.simulation.advice.changes import (
+    PARAMETERS,
+    Change,
+    apply_change,
+    as_yaml,
+    assignments,
+    needs_pause,
+    parameters_of,
+    patronictl_commands,
+    places_of,
+)
 from labhelpers.simulation.advice.objectives import Miss, Objectives
 from labhelpers.simulation.advice.preconditions import preconditions
-from labhelpers.simulation.advice.price import gain, price
+from labhelpers.simulation.advice.price import price
 from labhelpers.simulation.advice.search import SHORTEST_TIMES, Recommendation
-from labhelpers.simulation.advice.unknowns import Unknown
+from labhelpers.simulation.advice.side_effects import Severity
 from labhelpers.simulation.model import RUNS
-from labhelpers.simulation.report import formatting
+from labhelpers.simulation.prediction import UNNOTICED_SECONDS
+from labhelpers.simulation.report.formatting import time_text
 from labhelpers.simulation.report.results import ScenarioResult
+from labhelpers.simulation.settings import Settings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
 
 class Paragraph(NamedTuple):
-    """One paragraph of the advice.
+    """One paragraph of the output.
 
     Attributes:
-        kind: How it is shown. A ``title`` begins a section, and a ``heading`` a list of ``item`` paragraphs.
+        kind: How it is shown. A ``title`` begins a section, and a ``row`` has a label in a column of its own.
         text: The translated text.
+        label: What a ``row`` is about.
+        is_detail: True if the terminal shows it only with ``--verbose``.
     """
 
-    kind: Literal["title", "heading", "text", "warning", "note", "command", "item"]
+    kind: Literal["title", "text", "warning", "note", "command", "item", "row"]
     text: str
+    label: str = ""
+    is_detail: bool = False
 
 
-def verdict_paragraphs(
-    objectives: Objectives, results: Sequence[ScenarioResult], unknowns: Sequence[Unknown]
-) -> Iterator[Paragraph]:
-    """Yield whether the objectives are met, and which scenarios do not count.
+def verdict_title(objectives: Objectives, is_missed: bool, has_unknowns: bool) -> Paragraph:
+    """Return whether the objectives are met.
 
     Args:
         objectives: The user's objectives.
-        results: The result of each scenario.
-        unknowns: What keeps objectives that are met from being confirmed.
+        is_missed: Whether the simulated cluster misses them.
+        has_unknowns: Whether the real cluster may miss them although the simulated one does not.
     """
-    misses = list(objectives.misses(*results))
-    goals = {"RTO": objectives.rto_seconds, "RPO": objectives.rpo_seconds}
-    listed = ", ".join(f"{name} {formatting.time_text(value)}" for name, value in goals.items() if value < math.inf)
-    verdict = (
-        tr("Objectives missed: {listed}", listed=listed) if misses else tr("Objectives met: {listed}", listed=listed)
-    )
-    yield Paragraph("title", tr("Objectives not confirmed: {listed}", listed=listed) if unknowns else verdict)
-    for sentence in (*_miss_sentences(misses), *(unknown.text for unknown in unknowns)):
-        yield Paragraph("warning", sentence)
-    if objectives.rpo_seconds < math.inf:
-        text = tr("The RPO is for replicas without lag, and leaves out what a manual failover would lose.")
-        yield Paragraph("note", text)
-    names = (result.scenario.name for result in results if not result.scenario.finds_limit)
-    if others := [name for name in names if name not in objectives.scenarios]:
-        text = tr("Not counted, since more than one thing fails (--scenario): {listed}.", listed=", ".join(others))
-        yield Paragraph("note", text)
+    limits = {"RTO": objectives.rto_seconds, "RPO": objectives.rpo_seconds}
+    text = ", ".join(f"{name} {time_text(seconds)}" for name, seconds in limits.items() if seconds < math.inf)
+    if is_missed:
+        return Paragraph("title", tr("Objectives missed: {objectives}", objectives=text))
+    if has_unknowns:
+        return Paragraph("title", tr("Objectives not confirmed: {objectives}", objectives=text))
+    return Paragraph("title", tr("Objectives met: {objectives}", objectives=text))
 
 
-def _miss_sentences(misses: Sequence[Miss]) -> Iterator[str]:
+def miss_rows(misses: Sequence[Miss], results_after: Sequence[ScenarioResult] = ()) -> Iterator[Paragraph]:
+    """Yield one row for the scenarios that miss an objective by the same time, the worst first.
+
+    Args:
+        misses: Each way in which the objectives are missed.
+        results_after: The results after the recommended change, if there is one.
+    """
     labels = {
-        "rto": tr("Outage"),
-        "rpo": tr("Lost commits"),
-        "split-brain": tr("Split brain"),
-        "failed": tr("not known"),
+        "failed": tr("the simulation failed"),
+        "split-brain": tr("split brain"),
+        "rpo": tr("lost commits"),
+        "rto": tr("outage"),
     }
     groups = defaultdict(list)
-    for miss in misses:
-        time = "" if miss.kind == "failed" else f" ({formatting.time_text(miss.seconds)})"
-        groups[miss.kind].append(miss.scenario + time)
-    return (f"{labels[kind]}{tr(':')} {', '.join(entries)}" for kind, entries in groups.items())
+    for miss in sorted(misses, key=lambda miss: (list(labels).index(miss.kind), -miss.seconds)):
+        groups[miss.kind, miss.seconds].append(miss.scenario)
+    for (kind, seconds), names in groups.items():
+        label, text = ", ".join(names), labels[kind] + ("" if kind == "failed" else f" {time_text(seconds)}")
+        if results := [result for result in results_after if result.scenario.name in names]:
+            worst = max(_worst_seconds(result, kind) for result in results)
+            text = tr("{miss}; after the change {time}", miss=text, time=time_text(worst))
+            label = tr("{scenario} and {count} more", scenario=names[0], count=len(names) - 1) if names[2:] else label
+        yield Paragraph("row", text, label)
+
+
+def _worst_seconds(result: ScenarioResult, kind: str) -> float:
+    times = {"rto": result.worst_outage_seconds, "rpo": result.worst_lost_seconds}
+    return times.get(kind, result.worst_two_writers_seconds)
+
+
+def remaining_risks(spec: ClusterSpec, objectives: Objectives, results: Sequence[ScenarioResult]) -> list[Paragraph]:
+    """Return the harm that the objectives do not count, the worst first.
+
+    Args:
+        spec: The cluster, with the recommended change if there is one.
+        objectives: The user's objectives.
+        results: The result of each scenario on that cluster.
+    """
+    results = [result for result in results if result.outcomes]
+    judged = (result for result in results if not objectives.patterns or result.scenario.name in objectives.scenarios)
+    missed = {(miss.scenario, miss.kind) for miss in objectives.misses(*judged)}
+    # Without an objective for it, an outage without end or more than the last commits are still worth knowing.
+    everywhere = replace(
+        objectives,
+        rto_seconds=min(objectives.rto_seconds, 1e9),
+        rpo_seconds=UNNOTICED_SECONDS if objectives.rpo_seconds == math.inf else objectives.rpo_seconds,
+        scenarios=tuple(result.scenario.name for result in results),
+    )
+    misses = [miss for miss in everywhere.misses(*results) if (miss.scenario, miss.kind) not in missed]
+    timed = {miss: f"{miss.scenario} ({time_text(miss.seconds)})" for miss in misses}
+    outages = [miss for miss in misses if miss.kind == "rto"]
+    scenarios = {
+        tr("Split brain"): [miss.scenario for miss in misses if miss.kind == "split-brain"],
+        tr("Lost commits"): [timed[miss] for miss in misses if miss.kind == "rpo" and miss.seconds < math.inf],
+        tr("No writes until an operator intervenes"): [miss.scenario for miss in outages if miss.seconds == math.inf],
+        tr("Strict mode blocks writes, as intended, until a standby is back"): [
+            result.scenario.name for result in results if objectives.is_protected(result)
+        ],
+        tr("A longer outage"): [timed[miss] for miss in outages if miss.seconds < math.inf],
+        tr("A member does not rejoin by itself"): [result.scenario.name for result in results if result.stranded],
+    }
+    texts = [f"{harm}{tr(':')} {', '.join(names)}." for harm, names in scenarios.items() if names]
+    if _lacks_fencing(spec):
+        texts.append(
+            tr(
+                "Synchronous replication is not fencing. Without a watchdog, a primary whose Patroni dies stays open: "
+                "its clients read stale data and hang in COMMIT, and a cancelled commit is lost."
+            )
+        )
+    title = Paragraph("title", tr("Risks that the objectives do not cover"))
+    return [title, *(Paragraph("item", text) for text in texts)] if texts else []
+
+
+def _lacks_fencing(spec: ClusterSpec) -> bool:
+    is_synchronous = Settings.from_config(spec.cluster.settings).synchronous != "off"
+    commits_wait = is_synchronous or parameters_of(spec, spec.leader).get("synchronous_standby_names")
+    return bool(commits_wait) and spec.cluster.watchdogs != set(spec.cluster.members)
 
 
 def recommendation_paragraphs(
     spec: ClusterSpec, objectives: Objectives, recommendation: Recommendation
 ) -> Iterator[Paragraph]:
-    """Yield the change to make with its preconditions, its gain and its price, or why there is none.
+    """Yield the change to make with its preconditions, its price and the remaining risks, or why there is none.
 
     Args:
-        spec: The cluster before the change.
+        spec: The cluster before the change. It misses the objectives.
         objectives: The user's objectives.
         recommendation: The result of the search.
     """
     change = recommendation.change
     if change is None:
-        yield Paragraph("title", tr("No setting meets these objectives."))
+        yield from _obstacles(recommendation)
+        return
+    yield Paragraph("title", tr("This change meets them in the simulation, without a margin. Check first:"))
+    yield from (Paragraph("item", text) for text in preconditions(spec, change))
+    yield from _instructions(spec, change)
+    texts = defaultdict(list)
+    for cost in price(spec, recommendation):
+        texts[cost.settings, cost.severity == Severity.MINOR].append(cost.text)
+    yield Paragraph("title", tr("Its price, worst first"))
+    for (settings, is_minor), sentences in texts.items():
+        label = ", ".join(path.removeprefix(PARAMETERS) for path in settings)
+        yield Paragraph("row", " ".join(sentences), label, is_minor)
+    if len(recommendation.results[0].outcomes) < RUNS:
+        yield Paragraph("warning", tr("With fewer than {runs} runs (--runs), a price may be missing.", runs=RUNS))
+    yield from remaining_risks(apply_change(spec, change), objectives, recommendation.results)
+
+
+def _obstacles(recommendation: Recommendation) -> Iterator[Paragraph]:
+    yield Paragraph("title", tr("No setting meets these objectives. The best combination still misses at least:"))
+    yield from miss_rows(recommendation.obstacles)
+    times = ", ".join(assignments(SHORTEST_TIMES)).replace(PARAMETERS, "")
+    yield Paragraph("note", tr("The shortest times that were tried: {times}.", times=times))
+    if any(miss.kind == "split-brain" for miss in recommendation.obstacles):
         text = tr(
-            "The modes that this deployment allows were tried, with times down to {times}. The best combination still "
-            "misses at least these:",
-            times=", ".join(assignments(SHORTEST_TIMES)),
+            "A split brain needs a watchdog device (--watchdog). Synchronous mode only keeps the former primary from "
+            "committing, and is tried only with --rpo."
         )
         yield Paragraph("text", text)
-        for sentence in _miss_sentences(recommendation.obstacles):
-            yield Paragraph("warning", sentence)
-        if recommendation.protected:
-            text = tr(
-                "Not weakened: {listed}. Without that protection, commits can be acknowledged with a single copy, and "
-                "lost. If you accept that, name the setting with --allow.",
-                listed=", ".join(recommendation.protected),
-            )
-            yield Paragraph("text", text)
-        return
-    if not change:
-        yield Paragraph("title", tr("The cluster as it was simulated needs no change."))
-        return
-    yield Paragraph("title", tr("One change meets the objectives in the simulation, perhaps without a margin."))
-    yield from _list(tr("Preconditions"), list(preconditions(spec, objectives, change)))
-    yield Paragraph("heading", tr("The change"))
-    yield from _instructions(spec, change)
-    yield from _list(tr("Gain"), gain(recommendation))
-    yield from _list(tr("Price"), price(spec, recommendation))
-    if len(recommendation.results[0].outcomes) < RUNS:
-        text = tr("With fewer than {runs} runs (--runs), a gain may be chance, and a price may be missing.", runs=RUNS)
-        yield Paragraph("warning", text)
-    everywhere = replace(objectives, scenarios=tuple(result.scenario.name for result in recommendation.results))
-    remaining = list(everywhere.misses(*recommendation.results))
-    yield from _list(tr("Missed afterwards, in scenarios that do not count"), list(_miss_sentences(remaining)))
-
-
-def _list(heading: str, items: Sequence[str]) -> Iterator[Paragraph]:
-    if items:
-        yield Paragraph("heading", heading)
-        yield from (Paragraph("item", item) for item in items)
+    if recommendation.protected:
+        text = tr(
+            "Not weakened: {settings}. Without that protection, commits can be acknowledged with a single copy, and "
+            "lost. If you accept that, name the setting with --allow.",
+            settings=", ".join(recommendation.protected),
+        )
+        yield Paragraph("text", text)
 
 
 def _instructions(spec: ClusterSpec, change: Change) -> Iterator[Paragraph]:
     """Yield where to make each part of a change, for this kind of deployment."""
     places = places_of(spec, change)
     if places.manifest:
-        text = tr("Merge this into the manifest: for these settings, the operator overwrites patronictl edit-config.")
-        yield from (Paragraph("text", text), Paragraph("command", as_yaml(places.manifest)))
+        yield Paragraph("title", tr("Merge this into the manifest; the operator would overwrite edit-config:"))
+        yield Paragraph("command", as_yaml(places.manifest))
     if places.dynamic:
         if spec.deployment.operator:
-            text = tr(
-                "The manifest has no field for the following, so the operator leaves it alone. Run this in a Pod, and "
-                "again if the cluster is recreated:"
-            )
+            text = tr("The manifest has no field for this. Run it in a Pod, and again if the cluster is recreated:")
         else:
             text = tr(
-                "Run this on one member, with PATRONICTL_CONFIG_FILE set to that member's file. Editing bootstrap.dcs "
-                "does not change a running cluster. If an operator, a Helm chart or Ansible manages these settings, "
-                "change them there instead, or it may overwrite them."
+                "Save the output of show-config, then run this on a member. If Ansible or Helm manages these settings, "
+                "change them there instead:"
             )
-        yield from (Paragraph("text", text), Paragraph("command", edit_config_command(spec, change)))
+        yield from (Paragraph("title", text), Paragraph("command", patronictl_commands(spec, change)))
+        text = tr("patronictl reads PATRONICTL_CONFIG_FILE. Editing bootstrap.dcs does not change a running cluster.")
+        yield Paragraph("note", text, is_detail=True)
+        if needs_pause(spec, change):
+            text = tr("The pause prevents a leader race: on Consul, a new ttl makes the leader recreate its key.")
+            yield Paragraph("text", text)
     if places.local:
         if "watchdog.mode" in change:
             text = tr(
-                "Merge this into each member's file. A reload may not open the device, so restart Patroni on one "
-                "replica at a time, switch over, and restart it on the former leader. Each step ends sessions."
+                "Merge this into each member's file. Restart Patroni on one replica at a time, switch over, and "
+                "restart it on the former leader; each step ends sessions:"
             )
         else:
             text = tr("Merge this into each member's file, which overrides the DCS, and reload Patroni:")
-        yield from (Paragraph("text", text), Paragraph("command", as_yaml(places.local)))
+        yield from (Paragraph("title", text), Paragraph("command", as_yaml(places.local)))

@@ -139,7 +139,7 @@ class World:
             messages = [text for _, name, text, _ in self.scheduler.log_lines if name == first_leader]
             reason = decision("nobody", messages) or messages[-1]
             raise ImpossibleStateError(
-                tr("With these settings {name} does not become leader: {why}", name=first_leader, why=reason)
+                tr("With these settings {name} does not become leader: {reason}", name=first_leader, reason=reason)
             )
         leader_server = self.servers[first_leader]
         if self.dcs.get(self._key("sync")) is None and not leader_server.is_confirmed:

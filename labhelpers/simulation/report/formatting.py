@@ -110,12 +110,12 @@ def time_text(seconds: float) -> str:
 
 
 def settings_text(finding: Surprise) -> str:
-    """Return the sentence that names the settings that bear on a finding.
+    """Return the sentence that names the settings that affect a finding.
 
     Args:
         finding: The finding.
     """
-    return tr("Settings that bear on it: {listed}.", listed=", ".join(finding.settings))
+    return tr("Related settings: {settings}.", settings=", ".join(finding.settings))
 
 
 def legend(seeds: range) -> Iterator[str]:
@@ -127,7 +127,7 @@ def legend(seeds: range) -> Iterator[str]:
     yield tr(
         "Outage: the time in which no client can commit, from the shortest run to the longest; – is less than a "
         "second. Lost commits: acknowledged, but missing on the member that writes afterwards. A ! marks a split "
-        "brain, an outage without end, or more loss than the replication mode allows."
+        "brain, an outage that needs an operator, or more loss than the replication mode allows."
     )
     yield tr(
         "Runs of each scenario: {runs} (--runs), from seed {seed} (--seed). Rarer outcomes may be missing.",

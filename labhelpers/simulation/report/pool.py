@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Self
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
-from labhelpers.simulation import InitialState, SimulatedCluster, SimulationSummary
+from labhelpers.simulation import InitialState, SimulatedCluster
 from labhelpers.simulation.report.fork_server import start_fork_server
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
@@ -103,7 +103,7 @@ def _simulate(
             limit, trace = survival_limit(cluster, scenario.faults, state, seeds, timing, _worlds())
             return ScenarioResult(scenario, (), (), trace, limit=limit)
         trace = simulate(cluster, scenario.faults, state, seeds[0], worlds=_worlds())
-        return ScenarioResult.of(scenario, SimulationSummary.of([trace]))
+        return ScenarioResult.of(scenario, [trace])
     except LabError:
         raise
     except Exception as error:  # from Patroni or a stub; the other scenarios are still reported
@@ -114,7 +114,7 @@ def _simulate(
 def _merge(parts: Sequence[ScenarioResult]) -> ScenarioResult:
     if whole := next((part for part in parts if part.failure or part.limit), None):
         return whole
-    return ScenarioResult.of(parts[0].scenario, SimulationSummary.of([part.typical for part in parts if part.typical]))
+    return ScenarioResult.of(parts[0].scenario, [part.typical for part in parts if part.typical])
 
 
 def require_all(results: Iterable[ScenarioResult]) -> None:

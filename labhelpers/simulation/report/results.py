@@ -1,4 +1,4 @@
-"""Holds each simulated scenario's worst outage, data loss and split brain, and finds the surprising results."""
+"""Holds each simulated scenario's worst outage, data loss and split brain, and explains the harmful ones."""
 
 from __future__ import annotations
 
@@ -41,6 +41,7 @@ class ScenarioResult:
         failure: The error message, if the simulation failed.
         limit: The result of a scenario with ``finds_limit``. It has no outcomes and no effects, and its ``typical``
             run is the shortest that the leader does not survive.
+        waiting_runs: The number of runs that end with a healthy leader whose commits wait for a standby.
     """
 
     scenario: Scenario
@@ -49,16 +50,39 @@ class ScenarioResult:
     typical: Trace | None
     failure: str = ""
     limit: SurvivalLimit | None = None
+    waiting_runs: int = 0
 
     @classmethod
-    def of(cls, scenario: Scenario, summary: SimulationSummary) -> ScenarioResult:
+    def of(cls, scenario: Scenario, traces: Sequence[Trace]) -> ScenarioResult:
         """Return the result of a scenario whose runs have all finished.
 
         Args:
             scenario: The scenario that was simulated.
-            summary: The summary of its runs.
+            traces: The trace of each run.
         """
-        return cls(scenario, summary.outcomes, effects(summary.outcomes), summary.typical)
+        summary = SimulationSummary.of(traces)
+        waiting_runs = sum(map(_commits_wait, traces))
+        return cls(scenario, summary.outcomes, effects(summary.outcomes), summary.typical, waiting_runs=waiting_runs)
+
+    @property
+    def endless_runs(self) -> int:
+        """The number of runs whose outage lasts until an operator intervenes."""
+        return sum(run.outage_seconds is None for run in self.outcomes)
+
+    @property
+    def has_failover(self) -> bool:
+        """True if another member accepts writes at the end of any run."""
+        return any(run.kind in ("another", "both") for run in self.outcomes)
+
+    @property
+    def has_watchdog_reset(self) -> bool:
+        """True if the watchdog resets a machine in the typical run."""
+        return any(line.text == WATCHDOG_RESET for line in self.log)
+
+    @property
+    def stranded(self) -> list[str]:
+        """The members that, in some run, do not follow the leader again after the faults are over."""
+        return sorted({name for effect in self.effects for name in effect.stranded})
 
     @property
     def worst_outage_seconds(self) -> float:
@@ -92,16 +116,16 @@ class Surprise:
         kind: ``nobody-leads``, ``two-writers``, ``synchronous-loss``, ``asynchronous-loss``,
             ``watchdog-reset``, ``no-dcs``, ``no-failover``, ``lag-limit``, ``commits-wait`` or ``stranded``.
         text: The explanation for the user.
-        faults: The names of the scenarios that show it.
+        scenarios: The names of the scenarios that show it.
     """
 
     kind: str
     text: str
-    faults: tuple[str, ...]
+    scenarios: tuple[str, ...]
 
     @property
     def settings(self) -> tuple[str, ...]:
-        """The settings that bear on it. They are no advice, since each has a price in other scenarios."""
+        """The settings that affect it. They are no advice, since each has a price in other scenarios."""
         return tuple(_SETTINGS[self.kind].split())
 
 
@@ -129,7 +153,7 @@ def _surprise(kind: str, text: str, results: Iterable[ScenarioResult]) -> Iterat
 def _double_losses(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
     for result in filter(_is_double_loss, results):
         yield from _surprise(
-            "nobody-leads", f"{tr('Nobody leads after two losses.')} {_quote(result)}".strip(), [result]
+            "nobody-leads", f"{tr('After two members are lost, none is promoted.')} {_quote(result)}".strip(), [result]
         )
 
 
@@ -154,10 +178,10 @@ def _dcs_outages(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
         "The watchdog resets the leader while its Patroni still waits for the DCS: before it can demote, and "
         "before failsafe mode can begin."
     )
-    yield from _surprise("watchdog-reset", text, filter(_has_watchdog_reset, endless))
+    yield from _surprise("watchdog-reset", text, (one for one in endless if one.has_watchdog_reset))
     text = tr("Without the DCS, the leader demotes itself and nobody writes.")
     text += " " + tr("Failsafe mode prevents that only while every member answers the leader.")
-    yield from _surprise("no-dcs", text, filterfalse(_has_watchdog_reset, endless))
+    yield from _surprise("no-dcs", text, (one for one in endless if not one.has_watchdog_reset))
 
 
 def _missing_failovers(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
@@ -171,7 +195,7 @@ def _missing_failovers(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
 
 def _why_nobody_writes(result: ScenarioResult) -> tuple[str, str]:
     """Return the kind and the text of the finding, which tells a configured protection from a failure."""
-    if _commits_wait(result):
+    if result.waiting_runs:
         return "commits-wait", tr(
             "Commits wait for a standby that is gone. With strict mode or your own synchronous_standby_names, this is "
             "the protection working: no commit is acknowledged with too few copies."
@@ -186,17 +210,18 @@ def _why_nobody_writes(result: ScenarioResult) -> tuple[str, str]:
     return "no-failover", f"{tr('No replica takes over.')} {_quote(result)}".strip()
 
 
-def _commits_wait(result: ScenarioResult) -> bool:
-    """Return whether the typical run ends with a leader that is a primary, and acknowledges nothing."""
-    trace = result.typical
-    if trace is None or trace.outcome.writers or not trace.keys:
+def _commits_wait(trace: Trace) -> bool:
+    """Return whether a run ends with a healthy leader that is a primary, and acknowledges nothing."""
+    leader = (trace.keys[-1].holder if trace.keys else None) or ""
+    is_impaired = any(leader in fault.nodes and fault.kind != "switchover" for fault in trace.faults)
+    if trace.outcome.outage_seconds is not None or leader not in trace.could_lead or is_impaired:
         return False
-    return {state.member: state.role for state in trace.states}.get(trace.keys[-1].holder or "") == "primary"
+    return {state.member: state.role for state in trace.states}.get(leader) == "primary"
 
 
 def _stranded_members(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
     for result in results:
-        if stranded := sorted({name for effect in result.effects for name in effect.stranded}):
+        if stranded := result.stranded:
             text = tr("{members} does not follow the leader until an operator intervenes.", members=", ".join(stranded))
             yield from _surprise("stranded", text, [result])
 
@@ -204,7 +229,7 @@ def _stranded_members(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
 def _quote(result: ScenarioResult) -> str:
     """Return the log message that explains the typical run; empty if there is none."""
     reason = result.typical.reason if result.typical else None
-    return tr("{member} says: “{said}”", member=reason.member, said=reason.text) if reason else ""
+    return tr("{member} logs: “{message}”", member=reason.member, message=reason.text) if reason else ""
 
 
 def _is_about_dcs(result: ScenarioResult) -> bool:
@@ -213,15 +238,11 @@ def _is_about_dcs(result: ScenarioResult) -> bool:
 
 def _is_double_loss(result: ScenarioResult) -> bool:
     losses = sum(fault.kind in ("power-cut", "freeze") for fault in result.scenario.faults)
-    return losses > 1 and not _is_about_dcs(result) and _ends_without_leader(result) and not _commits_wait(result)
+    return losses > 1 and not _is_about_dcs(result) and _ends_without_leader(result) and not result.waiting_runs
 
 
 def _has_split_brain(result: ScenarioResult) -> bool:
     return bool(result.effects) and result.worst_two_writers_seconds >= UNNOTICED_SECONDS
-
-
-def _has_watchdog_reset(result: ScenarioResult) -> bool:
-    return any(line.text == WATCHDOG_RESET for line in result.log)
 
 
 def _ends_without_leader(result: ScenarioResult) -> bool:

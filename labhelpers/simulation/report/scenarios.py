@@ -83,7 +83,11 @@ def scenario_named(spec: ClusterSpec, name: str) -> Scenario:
     """
     scenarios = {known: scenario for scenario in scenarios_for(spec) for known in (scenario.name, *scenario.aliases)}
     if name not in scenarios:
-        message = tr("This cluster has no fault {name!r}. They are: {listed}.", name=name, listed=", ".join(scenarios))
+        message = tr(
+            "There is no scenario {name!r} for this cluster. Choose from: {scenarios}.",
+            name=name,
+            scenarios=", ".join(scenarios),
+        )
         raise UsageError(message + did_you_mean(name, scenarios))
     return scenarios[name]
 
@@ -155,7 +159,7 @@ def _dcs_scenarios(spec: ClusterSpec) -> Iterator[Scenario]:
     )
     if set(majority) & set(cluster.members):
         title = tr(
-            "A power cut of {names} takes the majority of {dcs} with it.",
+            "A power cut of {names} also stops the majority of {dcs}.",
             names=", ".join(majority),
             dcs=cluster.dcs.name,
         )
@@ -184,10 +188,10 @@ def _site_scenarios(spec: ClusterSpec) -> Iterator[Scenario]:
         yield Scenario(f"site-{name}-lost", title, (Fault("power-cut", machines),), breaks_quorum=breaks_quorum)
     for (site, site_machines), (other_site, other_machines) in itertools.combinations(sites.items(), 2):
         partition = Fault("partition", groups=(site_machines, other_machines))
-        title = tr("{one} and {other} no longer hear each other.", one=site, other=other_site)
+        title = tr("A network partition separates {site} from {other_site}.", site=site, other_site=other_site)
         yield Scenario(f"site-{site}-cut-from-{other_site}", title, (partition,))
     if len(sites) > 2:
         for name, site_machines in sites.items():
             rest = tuple(machine for machine in spec.cluster.machines if machine not in site_machines)
             partition = Fault("partition", groups=(site_machines, rest))
-            yield Scenario(f"site-{name}-isolated", tr("{site} no longer hears the others.", site=name), (partition,))
+            yield Scenario(f"site-{name}-isolated", tr("A network partition isolates {site}.", site=name), (partition,))

@@ -128,7 +128,7 @@ def _image_caveat(services: Sequence[str]) -> Caveat:
         "settings are missing here.",
         services=", ".join(sorted(set(services))),
     )
-    return Caveat("file-in-image", text)
+    return Caveat("file-in-image", text, is_blocking=True)
 
 
 def file_for(name: str, candidates: Sequence[Fragment], source: str) -> Fragment | None:
@@ -178,7 +178,7 @@ def _env_files(service: Mapping[Any, Any], directory: Path) -> list[Path]:
 
 def _missing_env_files(service: Mapping[Any, Any], directory: Path, source: str) -> Iterator[KeyReport]:
     if not all(path.is_file() for path in _env_files(service, directory)):
-        yield KeyReport(source, "env_file", "not-simulated")
+        yield KeyReport(source, "env_file", "not-simulated", tr("The file is missing, so its variables were not read."))
 
 
 def _variables(service: Mapping[Any, Any], directory: Path) -> dict[str, str]:

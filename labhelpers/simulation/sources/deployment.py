@@ -12,7 +12,7 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.allowlist import SHARED_PARAMETERS, chosen, own_settings_of, section, settings_of
 from labhelpers.simulation.model import MOST_NODES, DcsSettings, RestartPolicy
-from labhelpers.simulation.settings import dcs_sections, local_configuration
+from labhelpers.simulation.settings import dcs_sections, is_usable_address, local_configuration
 from labhelpers.simulation.sources.documents import UnusableSourceError, refuse_placeholders
 from labhelpers.simulation.sources.keys import KeyReport
 
@@ -33,10 +33,12 @@ class Caveat:
     Attributes:
         topic: A stable identifier, such as ``paused``.
         text: A translated sentence.
+        is_blocking: True if the real cluster may differ so much from the simulated one that no objective is confirmed.
     """
 
     topic: str
     text: str
+    is_blocking: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +68,9 @@ class ConfiguredMember:
         dcs: Its DCS, or None if the configuration has none.
         bootstrap: The allowed part of ``bootstrap.dcs``, or None if there is no such section.
         shared_parameters: The PostgreSQL parameters that it sets although only the dynamic configuration can.
+        unusable_addresses: The sections, ``restapi`` or ``postgresql``, whose published address is of no use to other
+            machines.
+        has_file: False if only the REST API describes it.
     """
 
     name: str
@@ -75,6 +80,8 @@ class ConfiguredMember:
     dcs: ConfiguredDcs | None = None
     bootstrap: Mapping[str, Any] | None = None
     shared_parameters: Mapping[str, Any] = field(default_factory=dict)
+    unusable_addresses: frozenset[str] = frozenset()
+    has_file: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,6 +122,11 @@ class Deployment:
     def not_simulated(self) -> tuple[str, ...]:
         """The keys that may change the real result, but that the simulation leaves out."""
         return tuple(dict.fromkeys(report.path for report in self.keys if report.status == "not-simulated"))
+
+    @property
+    def scope(self) -> str:
+        """The cluster's name, or an empty string if it is not known."""
+        return next((member.scope for member in self.members if NAME.fullmatch(member.scope)), "")
 
     @property
     def dcs(self) -> ConfiguredDcs | None:
@@ -167,7 +179,14 @@ def configured_member(config: Mapping[Any, Any], source: str) -> ConfiguredMembe
         _configured_dcs(effective, source),
         dynamic_settings(bootstrap, source) if bootstrap else None,
         chosen(section(config, "postgresql", "parameters"), SHARED_PARAMETERS),
+        frozenset(part for part in ("restapi", "postgresql") if _publishes_unusable_address(section(config, part))),
     )
+
+
+def _publishes_unusable_address(config: Mapping[Any, Any]) -> bool:
+    """Without ``connect_address``, Patroni publishes the address in ``listen``, and prefers a local one."""
+    address = config.get("connect_address") or config.get("listen")
+    return bool(address) and not all(is_usable_address(part.strip()) for part in str(address).split(","))
 
 
 _OWN_ADDRESSES = ("connect_address", "listen")
@@ -232,7 +251,9 @@ def member_count(value: object, source: str, key: str) -> int:
     """
     refuse_placeholders({key: value}, source)
     if not re.fullmatch(r"[0-9]{1,3}", str(value)) or not 0 < int(str(value)) <= MOST_NODES:
-        raise UnusableSourceError(source, tr("{key} must be a number from 1 to {most}.", key=key, most=MOST_NODES))
+        raise UnusableSourceError(
+            source, tr("{key} must be a number from 1 to {maximum}.", key=key, maximum=MOST_NODES)
+        )
     return int(str(value))
 
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterator, Mapping
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -53,19 +55,21 @@ def read_text(path: Path) -> str:
     """Return the contents of a file.
 
     Args:
-        path: A text file in UTF-8.
+        path: A text file in UTF-8, or ``-`` for the standard input.
 
     Raises:
         UnusableSourceError: The file cannot be read, is too large or is not text.
     """
     try:
-        with path.open("rb") as file:
+        with nullcontext(sys.stdin.buffer) if str(path) == "-" else path.open("rb") as file:
             content = file.read(LARGEST_BYTES + 1)
         if len(content) > LARGEST_BYTES:
             raise UnusableSourceError(path, tr("it is larger than {size}.", size=bytes_text(LARGEST_BYTES)))
         return content.decode("utf-8-sig").replace("\r\n", "\n")
     except OSError as error:
-        raise UnusableSourceError(path, tr("it cannot be read ({why}).", why=error.strerror)) from None
+        if re.fullmatch(r"[\w.-]+:\d+", str(path)):
+            raise UnusableSourceError(path, tr("for a REST API, write http://{address}.", address=path)) from None
+        raise UnusableSourceError(path, tr("it cannot be read ({reason}).", reason=error.strerror)) from None
     except ValueError:
         raise UnusableSourceError(path, tr("it is not text in UTF-8.")) from None
 
@@ -89,7 +93,7 @@ def parse_yaml(text: str, source: str) -> list[Any]:
                 raise TemplateError(f"{source}:{number}") from None
         mark = error.problem_mark or error.context_mark if isinstance(error, yaml.MarkedYAMLError) else None
         location = f"{source}:{mark.line + 1}" if mark else source
-        raise UnusableSourceError(location, tr("it is not valid YAML ({why}).", why=_problem(error))) from None
+        raise UnusableSourceError(location, tr("it is not valid YAML ({reason}).", reason=_problem(error))) from None
     pending: list[Any] = list(documents)
     for _ in range(MOST_VALUES):
         if not pending:

@@ -1,8 +1,9 @@
 """Accounts for every key of a configuration: simulated, irrelevant, not simulated, or ignored by Patroni.
 
 The keys that Patroni reads are those of its own schema (``patroni/validator.py``), so they depend on the installed
-version, and those in ``_READ_WITHOUT_SCHEMA``. A key that Patroni reads counts as not simulated unless a list here says
-otherwise, so a setting that a later version adds is never passed over in silence.
+version, and those in ``_READ_WITHOUT_SCHEMA``. A key of Patroni's counts as not simulated unless a list here says
+otherwise, so a setting that a later version adds is never passed over in silence. A PostgreSQL parameter counts as
+irrelevant unless ``risks`` has a reason against it.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from labhelpers.simulation import settings
 from labhelpers.simulation.model import SIMULATED_PARAMETERS
 from labhelpers.simulation.patroni_versions import patroni_version
 from labhelpers.simulation.sources.documents import UnusableSourceError
+from labhelpers.simulation.sources.risks import is_safe_parameter, risk_of
 
 KeyStatus: TypeAlias = Literal["simulated", "irrelevant", "not-simulated", "ignored"]
 """What becomes of a key.
@@ -29,7 +31,7 @@ KeyStatus: TypeAlias = Literal["simulated", "irrelevant", "not-simulated", "igno
 simulated      its value shapes the simulated cluster
 irrelevant     if its value is valid, it cannot change how a healthy cluster reacts to a fault
 not-simulated  it takes effect in the real cluster and may change the result, but the simulation leaves it out
-ignored        it has no effect in the real cluster: it is misplaced, misspelt, or unknown to this Patroni
+ignored        it has no effect in the real cluster: it is misplaced or misspelt
 """
 
 DYNAMIC = "bootstrap.dcs."
@@ -44,7 +46,8 @@ class KeyReport:
         source: The file or address, followed by the service's name for a Compose file.
         path: The key with its sections, such as ``bootstrap.dcs.ttl``, or the name of a variable.
         status: See ``KeyStatus``.
-        reason: For an ignored key, why it is ignored, as a translated phrase.
+        reason: Why an ignored key is ignored, as a translated phrase; or, if that is known, why a key that is not
+            simulated can change the result, as a translated sentence.
     """
 
     source: str
@@ -82,7 +85,7 @@ _READ_WITHOUT_SCHEMA = {
 _SECTIONS = {
     *_paths("", "log ctl restapi bootstrap bootstrap.dcs postgresql.authentication watchdog tags"),
     *_paths("", "consul etcd etcd3 exhibitor kubernetes raft zookeeper"),
-    *_paths("postgresql bootstrap.dcs.postgresql", ("", ".parameters")),
+    *_paths("postgresql bootstrap.dcs.postgresql", ("", ".parameters", ".recovery_conf")),
 }
 """The mappings whose keys are reported one by one. The keys of any other, such as ``bootstrap.users``, are data."""
 _PLAIN_VALUES = {
@@ -99,31 +102,25 @@ _SIMULATED = {
     *_paths("consul.", "host url checks consistency"),
     *_paths("kubernetes.", "use_endpoints bypass_api_service"),
 }
-_ADDRESSES = _paths("restapi. postgresql.", "listen connect_address")
 _LOOPBACK = re.compile(r"((localhost|127[\d.]+|\[?::1]?),? *)+(:\d+)?")
 _IRRELEVANT = {
-    *_paths("", "scope namespace log.*"),
-    *_paths("restapi.", "listen http_extra_headers https_extra_headers server_tokens"),
+    *_paths("", "scope namespace log.* watchdog.device"),
+    *_paths("restapi.", "listen http_extra_headers https_extra_headers server_tokens request_queue_size"),
+    *_paths("restapi.", "certfile keyfile keyfile_password cafile ciphers"),
+    *_paths("ctl.", "insecure cacert keyfile keyfile_password"),
     *_paths("bootstrap.", "initdb method post_bootstrap post_init users"),
+    *_paths(DYNAMIC, "slots permanent_slots permanent_replication_slots ignore_slots"),
     *_paths(f"{_ETCD} consul.", "port protocol scheme username password token verify cacert ca_cert cert key"),
+    *_paths("consul.", "dc service_*"),
     *_paths("kubernetes.", "namespace context cacert labels scope_label bootstrap_labels"),
-    *_paths("postgresql. postgresql.authentication.", "replication superuser"),
+    *_paths("postgresql. postgresql.authentication.", "replication superuser rewind"),
     *_paths("postgresql.", "listen proxy_address data_dir config_dir pgpass"),
-    *_paths(_POSTGRESQL, "bin_dir config_base_name database krbsrvname use_unix_socket"),
+    *_paths(_POSTGRESQL, "bin_dir bin_name config_base_name database krbsrvname use_unix_socket*"),
+    *_paths(_POSTGRESQL, "pg_ident pg_rewind rewind basebackup create_replica_method*"),
 }
-"""Patterns of logging, of what only creates a cluster, and of the addresses, credentials and paths that a healthy
-cluster uses all the time. What is first used in a failover does not belong here: the members' access to each other's
-REST API, ``pg_hba``, the user for ``pg_rewind``, and the labels and services by which clients find the leader."""
-_IRRELEVANT_PARAMETERS = _paths(
-    "",
-    "log_* logging_collector syslog_* track_* compute_query_id update_process_title stats_* pg_stat_statements.* "
-    "auto_explain.* enable_* geqo* jit* *_cost *_collapse_limit default_statistics_target effective_cache_size "
-    "effective_io_concurrency constraint_exclusion plan_cache_mode max_parallel_* min_parallel_* *work_mem "
-    "hash_mem_multiplier temp_buffers autovacuum* vacuum_* lc_* datestyle intervalstyle timezone* bytea_output "
-    "extra_float_digits default_text_search_config password_encryption unix_socket_* hot_standby",
-)
-"""Patterns of PostgreSQL parameters for logs, statistics, query plans, vacuum and formats. Patroni forces
-``hot_standby``."""
+"""Patterns of logging, of what only creates or repairs a member, and of the addresses, credentials and paths that a
+healthy cluster uses all the time. Members check each other's certificates only with ``ctl.certfile`` or
+``restapi.verify_client`` (patroni/request.py), so these two stand for all keys of TLS."""
 _DERIVED_PARAMETERS = {"listen_addresses": "postgresql.listen", "port": "postgresql.listen", "cluster_name": "scope"}
 
 
@@ -222,7 +219,7 @@ class _Accountant:
 
     def walk(self, config: Mapping[Any, Any], parent: str) -> Iterator[KeyReport]:
         for key, value in config.items():
-            is_parameter = parent.endswith("postgresql.parameters.")
+            is_parameter = parent.endswith(("postgresql.parameters.", "postgresql.recovery_conf."))
             name = str(key).lower() if is_parameter else str(key)
             path = parent + name
             if path in _SECTIONS and "." not in name:
@@ -236,7 +233,7 @@ class _Accountant:
             elif is_parameter:
                 yield self._parameter(parent, name, value)
             elif path in _known_paths() and "." not in name:
-                yield self._report(path, _status(path, value))
+                yield self._report(path, _status(path, value, config))
             else:
                 yield self._unknown(parent, name, value)
 
@@ -244,42 +241,39 @@ class _Accountant:
         return self.prefix + path.removeprefix(self.root)
 
     def _report(self, path: str, status: KeyStatus, reason: str = "") -> KeyReport:
-        return KeyReport(self.source, self._written(path), status, reason)
+        risk = risk_of(path) if status == "not-simulated" else ""
+        return KeyReport(self.source, self._written(path), status, reason or risk)
 
     def _parameter(self, parent: str, name: str, value: object) -> KeyReport:
         path, (parameters, recovery_parameters) = parent + name, settings.parameter_names()
-        if name in SIMULATED_PARAMETERS:
+        if path in _PLAIN_VALUES:
             return self._report(path, "simulated")
         if name in allowed.SHARED_PARAMETERS and not parent.startswith(DYNAMIC):
             return self._report(path, "ignored", tr("read only from the dynamic configuration"))
         if name in _DERIVED_PARAMETERS:
             return self._report(path, "ignored", tr("Patroni derives it from {key}", key=_DERIVED_PARAMETERS[name]))
         # Patroni also applies recovery parameters from here, and those of extensions, which have a dot.
-        if name in parameters or name in recovery_parameters or "." in name:
-            is_irrelevant = matches(name, _IRRELEVANT_PARAMETERS) or settings.is_default_parameter(name, value)
-            path = parent + printable_key(name, value) if "." in name else path
-            return self._report(path, "irrelevant" if is_irrelevant else "not-simulated")
-        if reason := self._misplaced(parent, name) or _misspelt(name, allowed.PARAMETERS):
-            return self._report(path, "ignored", reason)
-        # It may belong to a PostgreSQL that is newer than this Patroni.
-        return self._report(parent + printable_key(name, value), "not-simulated")
+        if name not in parameters and name not in recovery_parameters:
+            if "." not in name and (reason := self._misplaced(parent, name) or _misspelt(name, allowed.PARAMETERS)):
+                return self._report(path, "ignored", reason)
+            path = parent + printable_key(name, value)
+        return self._report(path, "irrelevant" if is_safe_parameter(name, value) else "not-simulated")
 
     def _unknown(self, parent: str, name: str, value: object) -> KeyReport:
-        path, version = parent + printable_key(name, value), patroni_version()
+        path = parent + printable_key(name, value)
+        risk = tr("Patroni {version} does not know it, but the version that you run may.", version=patroni_version())
         if parent == "tags." and name in allowed.TAGS:
-            return self._report(path, "ignored", tr("this Patroni ({version}) does not know the tag", version=version))
+            return self._report(path, "not-simulated", risk)
         if isinstance(value, Mapping) and "command" in value and parent.endswith(("bootstrap.", "postgresql.")):
-            # The user's own method for creating the cluster, or a replica.
-            return self._report(path, "irrelevant" if parent == "bootstrap." else "not-simulated")
+            return self._report(path, "irrelevant")  # the user's own method for creating the cluster, or a replica
         if parent in ("exhibitor.", "raft.", "zookeeper."):  # their clients read more keys than the schema has
             return self._report(path, "not-simulated")
         if reason := self._misplaced(parent, name) or _misspelt(name, _children(parent)):
             return self._report(parent + name, "ignored", reason)
-        if isinstance(value, Mapping) and parent.endswith("postgresql."):  # a method's command defaults to its name
-            return self._report(path, "not-simulated")
-        if parent == "tags.":  # Patroni publishes any other tag, and does nothing else with it
+        # A method's command defaults to its name. Patroni publishes any other tag, and does nothing else with it.
+        if parent in ("tags.", "bootstrap.", "log.") or (isinstance(value, Mapping) and parent.endswith("postgresql.")):
             return self._report(path, "irrelevant")
-        return self._report(path, "ignored", tr("this Patroni ({version}) does not know the key", version=version))
+        return self._report(path, "not-simulated", risk)
 
     def _misplaced(self, parent: str, name: str) -> str:
         """Return where Patroni would read a key, or an empty string if it reads it nowhere."""
@@ -307,9 +301,12 @@ def _misspelt(name: str, candidates: Iterable[str]) -> str:
     return tr("misspelt; Patroni reads {key}", key=match) if match else ""
 
 
-def _status(path: str, value: object) -> KeyStatus:
-    if path in _ADDRESSES and _LOOPBACK.fullmatch(str(value)):  # a member on another machine could not connect
-        return "not-simulated"
-    if path in _SIMULATED or (path, value) == ("watchdog.device", "/dev/watchdog"):
+def _status(path: str, value: object, siblings: Mapping[Any, Any]) -> KeyStatus:
+    if path in _SIMULATED:
         return "simulated"
-    return "irrelevant" if value is None or matches(path, _IRRELEVANT) else "not-simulated"
+    if path.endswith(".listen") and _LOOPBACK.fullmatch(str(value)):
+        # An address that is published but unusable has its own caveat.
+        is_reported = _LOOPBACK.fullmatch(str(siblings.get("connect_address")))
+        return "irrelevant" if is_reported else "not-simulated"
+    is_safe = "replication" in str(value) if path.endswith(".pg_hba") else matches(path, _IRRELEVANT)
+    return "irrelevant" if is_safe or value in (None, False, "none", [], {}) else "not-simulated"

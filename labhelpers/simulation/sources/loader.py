@@ -6,14 +6,13 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import settings
 from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.sources import compose, keys, operators
-from labhelpers.simulation.sources import member_files as sources_member_files
+from labhelpers.simulation.sources import compose, keys, member_files, operators
 from labhelpers.simulation.sources.deployment import (
     Caveat,
     Deployment,
@@ -40,37 +39,95 @@ class _Sources:
     compose_files: list[tuple[Path, Mapping[Any, Any]]] = field(default_factory=list)
     clusters: list[Deployment] = field(default_factory=list)
     caveats: list[Caveat] = field(default_factory=list)
+    read_as: Literal["member", "dynamic"] | None = None
+
+    def kind_of_ambiguous(self, source: str) -> Literal["member", "dynamic"]:
+        if self.read_as is None:
+            reason = tr(
+                "this may be a member's file or the output of patronictl show-config, and Patroni ignores different "
+                "keys in each. Add --read-as member or --read-as dynamic."
+            )
+            raise UnusableSourceError(source, reason)
+        return self.read_as
 
 
-def read_sources(names: Sequence[str], tls: TlsFiles) -> Deployment:
+def read_sources(names: Sequence[str], tls: TlsFiles, read_as: Literal["member", "dynamic"] | None) -> Deployment:
     """Read everything that the user's sources say about one cluster. Their order does not matter.
 
     Args:
         names: Paths of members' files, directories of fragments, environment files, one Compose file, one operator's
-            manifest, or the output of ``patronictl show-config``; or the URL of one member's REST API.
+            manifest, or the output of ``patronictl show-config``; and the URL of one member's REST API.
         tls: The certificates for a REST API.
+        read_as: The kind of a document that may be either a member's file or a dynamic configuration.
 
     Raises:
-        UsageError: A source is of no supported kind or is a template, or the sources do not describe one cluster.
+        UsageError: A source is of no supported kind, ambiguous or a template, or the sources are not one cluster.
         LabError: The REST API does not respond.
     """
     urls = [name for name in names if re.match("https?://", name, re.IGNORECASE)]
-    if urls and len(names) > 1:
-        raise UsageError(tr("The address of one member is enough: its cluster knows the rest."))
-    if urls:
+    paths = {Path(name) for name in names if name not in urls}
+    if len(urls) > 1:
+        raise UsageError(tr("Give the URL of one member only: its REST API lists the others."))
+    if not paths:
         return read_rest_api(urls[0], tls)
-    sources = _Sources()
-    for path in sorted(set(map(Path, names)), key=lambda path: (path.name, str(path))):
+    sources = _Sources(read_as=read_as)
+    for path in sorted(paths, key=lambda path: (path.name, str(path))):
         if path.is_dir():
             _add_directory(sources, path)
         else:
             _add_file(sources, path)
     deployment = _combine(sources)
+    if urls:
+        if sources.dynamic:
+            reason = tr(
+                "this looks like a dynamic configuration, which the REST API already gives. Use --against to compare "
+                "the two, or --read-as member if it is a member's file."
+            )
+            raise UnusableSourceError(sources.dynamic[0].source, reason)
+        deployment = _with_running_cluster(deployment, read_rest_api(urls[0], tls))
     return replace(deployment, keys=tuple(dict.fromkeys(_without_unused_dcs(deployment))))
 
 
+def _with_running_cluster(configured: Deployment, running: Deployment) -> Deployment:
+    """Add the members' files to what the REST API shows. A file without a name is that of every member."""
+    files = {member.name: member for member in configured.members}
+    names = [member.name for member in running.members]
+    if set(files) - {"", *names} or len({configured.scope, running.scope} - {""}) > 1:
+        raise UsageError(
+            tr(
+                "The files have another scope than the cluster at the URL, or name a member that it does not list. "
+                "Its members are: {members}.",
+                members=", ".join(names),
+            )
+        )
+    members = []
+    for member in running.members:
+        file = files.get(member.name) or configured.members[0]
+        settings = {key: value for key, value in file.settings.items() if key != "tags"} | dict(member.settings)
+        members.append(
+            replace(
+                file,
+                name=member.name,
+                settings=settings,
+                hosts=member.hosts | (file.hosts if member.name in files else frozenset()),
+                unusable_addresses=member.unusable_addresses,
+                has_file=file.name in (member.name, ""),
+            )
+        )
+    return replace(
+        configured,
+        members=tuple(members),
+        settings=running.settings,
+        keys=(*map(_superseded, configured.keys), *running.keys),
+        caveats=(*running.caveats, *configured.caveats),
+        lists_all_members=True,
+        leader=running.leader,
+        patroni_version=running.patroni_version,
+    )
+
+
 def _add_directory(sources: _Sources, directory: Path) -> None:
-    paths = sources_member_files.fragment_paths(directory)
+    paths = member_files.fragment_paths(directory)
     if not paths:
         raise UnusableSourceError(directory, tr("this directory has no .yml or .yaml file."))
     contents = _Sources()
@@ -90,7 +147,7 @@ def _add_directory(sources: _Sources, directory: Path) -> None:
         for path in paths:
             _add_file(sources, path)
     else:
-        sources.fragments.append(replace(sources_member_files.merged(contents.fragments), source=str(directory)))
+        sources.fragments.append(replace(member_files.merged(contents.fragments), source=str(directory)))
 
 
 def _add_file(sources: _Sources, path: Path, in_directory: bool = False) -> None:
@@ -100,7 +157,7 @@ def _add_file(sources: _Sources, path: Path, in_directory: bool = False) -> None
             path, tr("this is a script. Give the configuration or the variables that it produces.")
         )
     if re.search(r"^(export +)?PATRONI_\w+=", text, re.MULTILINE):
-        sources.environments.append((source, sources_member_files.parse_variables(text)))
+        sources.environments.append((source, member_files.parse_variables(text)))
         return
     documents = parse_yaml(text, source)
     if any(map(operators.is_manifest, documents)):
@@ -109,19 +166,19 @@ def _add_file(sources: _Sources, path: Path, in_directory: bool = False) -> None
     if len(documents) > 1:
         raise UnusableSourceError(path, tr("it has several YAML documents, and Patroni reads files with one."))
     document = documents[0] if documents else None
-    kind = sources_member_files.document_kind(document)
+    kind = member_files.document_kind(document)
     if document is not None and compose.is_compose_file(document):
         sources.compose_files.append((path, document))
     elif (reason := _why_tool_input(document)) and not (kind and {"restapi", "ttl"} & set(section(document))):
         raise UnusableSourceError(path, reason)
     elif document is None or (kind is None and not (in_directory and isinstance(document, Mapping))):
         raise UnusableSourceError(path, _why_foreign())
-    elif kind == "local" or in_directory:
-        sources.fragments.append(sources_member_files.fragment_of(document, source, text))
+    elif in_directory or (sources.kind_of_ambiguous(source) if kind == "either" else kind) == "member":
+        sources.fragments.append(member_files.fragment_of(document, source, text))
     else:
         reports = (
             *keys.account_dynamic(document, source),
-            *sources_member_files.overwritten_keys(text, source),
+            *member_files.overwritten_keys(text, source),
         )
         sources.dynamic.append(Fragment(source, document, reports))
 
@@ -155,31 +212,32 @@ def _why_foreign() -> str:
 
 
 def _combine(sources: _Sources) -> Deployment:
-    if len(sources.dynamic) > 1 or sources.fragments:
-        # Beside other files, one with nothing but a postgresql section is a fragment.
+    if len(sources.dynamic) > 1 or sources.fragments or sources.read_as == "member":
+        # Beside another dynamic configuration, a document with nothing but a postgresql section is a fragment.
         for fragment in [fragment for fragment in sources.dynamic if set(fragment.config) == {"postgresql"}]:
-            sources.dynamic.remove(fragment)
-            sources.fragments.append(sources_member_files.fragment_of(fragment.config, fragment.source))
+            if len(sources.dynamic) > 1 or sources.kind_of_ambiguous(fragment.source) == "member":
+                sources.dynamic.remove(fragment)
+                sources.fragments.append(member_files.fragment_of(fragment.config, fragment.source))
         sources.fragments.sort(key=lambda fragment: (Path(fragment.source).name, fragment.source))
     if len(sources.dynamic) > 1:
         raise UsageError(
             tr(
-                "A cluster has one dynamic configuration, but these files are several: {files}. To compare two, use "
-                "--against.",
+                "A cluster has only one dynamic configuration, but each of these files is one: {files}. To compare "
+                "two, use --against.",
                 files=", ".join(fragment.source for fragment in sources.dynamic),
             )
         )
     whole_clusters = len(sources.clusters) + len(sources.compose_files)
     if whole_clusters + bool(sources.environments) > 1 or (sources.clusters and sources.fragments):
         raise UsageError(tr("A manifest or a Compose file describes a whole cluster. Give one at a time."))
-    member_files = _member_files(sources)
+    files = _member_files(sources)
     if sources.clusters:
         [deployment] = sources.clusters
     elif sources.compose_files:
         [(path, document)] = sources.compose_files
-        deployment = compose.read_compose_file(document, path, member_files)
+        deployment = compose.read_compose_file(document, path, files)
     else:
-        fragments = _with_environments(member_files, sources.environments)
+        fragments = _with_environments(files, sources.environments)
         reports = tuple(report for fragment in fragments for report in fragment.keys)
         if not sources.dynamic and not any(_has_setting(fragment) for fragment in fragments):
             raise UnusableSourceError(fragments[0].source, _why_foreign())
@@ -196,52 +254,50 @@ def _has_setting(fragment: Fragment) -> bool:
 def _member_files(sources: _Sources) -> list[Fragment]:
     """Merge the fragments of each member in the order of their file names. One without a name belongs to all."""
     names = sorted({fragment.name for fragment in sources.fragments} - {""}) or [""]
-    member_files = []
+    files = []
     for name in names if sources.fragments else ():
         parts = [fragment for fragment in sources.fragments if fragment.name in (name, "")]
-        member_files.append(sources_member_files.merged(parts))
+        files.append(member_files.merged(parts))
         if len({str(section(part.config, "restapi").get("connect_address") or "") for part in parts} - {""}) > 1:
             reason = tr("these files have different addresses, but not different names. Give each member its own name.")
-            raise UnusableSourceError(member_files[-1].source, reason)
+            raise UnusableSourceError(files[-1].source, reason)
         if len(parts) > 1:
-            text = tr("Merged into one member's configuration, in this order: {files}.", files=member_files[-1].source)
+            text = tr("Merged into one member's configuration, in this order: {files}.", files=files[-1].source)
             sources.caveats.append(Caveat("merged-fragments", text))
-    return member_files
+    return files
 
 
 def _with_environments(
-    member_files: Sequence[Fragment], environments: Sequence[tuple[str, Mapping[str, str]]]
+    files: Sequence[Fragment], environments: Sequence[tuple[str, Mapping[str, str]]]
 ) -> list[Fragment]:
     """Apply environment files. One that names a member stands for that member, and any other applies to all."""
     if not environments:
-        return list(member_files)
+        return list(files)
     named = [item for item in environments if {"PATRONI_NAME", "PATRONI_CONFIGURATION"} & set(item[1])]
     common = {name: value for item in environments if item not in named for name, value in item[1].items()}
-    pairs = [
-        (compose.file_for(own.get("PATRONI_NAME", ""), member_files, source), own, source) for source, own in named
-    ]
-    unused_files = [base for base in member_files if not any(base is pair[0] for pair in pairs)]
+    pairs = [(compose.file_for(own.get("PATRONI_NAME", ""), files, source), own, source) for source, own in named]
+    unused_files = [base for base in files if not any(base is pair[0] for pair in pairs)]
     pairs += [(base, {}, environments[0][0]) for base in unused_files]
     return [
-        sources_member_files.with_variables(base, {**common, **own}, source)
+        member_files.with_variables(base, {**common, **own}, source)
         for base, own, source in pairs or [(None, {}, environments[0][0])]
     ]
 
 
 def _with_dynamic(deployment: Deployment, dynamic: Fragment) -> Deployment:
     """Let the current dynamic configuration replace ``bootstrap.dcs``, or the settings of a manifest."""
+    reports = (*map(_superseded, deployment.keys), *dynamic.keys)
+    return replace(deployment, settings=dynamic_settings(dynamic.config, dynamic.source), keys=reports)
 
-    def superseded(report: KeyReport) -> KeyReport:
-        if report.path.startswith(keys.DYNAMIC) and not report.reason:
-            return replace(report, status="irrelevant")
-        is_setting = report.path.startswith(("spec.patroni.", "spec.postgresql.", "spec.config."))
-        # Unlike bootstrap.dcs, a manifest is applied again.
-        return replace(report, status="not-simulated") if is_setting and report.status == "simulated" else report
 
-    reports = map(superseded, deployment.keys)
-    return replace(
-        deployment, settings=dynamic_settings(dynamic.config, dynamic.source), keys=(*reports, *dynamic.keys)
-    )
+def _superseded(report: KeyReport) -> KeyReport:
+    """Return the report on a key of the files, given that the current dynamic configuration is known."""
+    if report.path.startswith(keys.DYNAMIC) and report.status != "ignored":
+        return replace(report, status="irrelevant", reason="")
+    if report.path.startswith(("spec.patroni.", "spec.postgresql.", "spec.config.")) and report.status == "simulated":
+        reason = tr("The operator applies it again, and overwrites the dynamic configuration that was simulated.")
+        return replace(report, status="not-simulated", reason=reason)
+    return report
 
 
 def _without_unused_dcs(deployment: Deployment) -> Iterator[KeyReport]:
@@ -249,8 +305,8 @@ def _without_unused_dcs(deployment: Deployment) -> Iterator[KeyReport]:
     dcs = deployment.dcs
     for report in deployment.keys:
         name = report.path.partition(".")[0]
-        is_exhibitor = report.path == "zookeeper.exhibitor"
-        if dcs and name != dcs.section and name in settings.dcs_sections() and not (report.reason or is_exhibitor):
+        is_kept = report.status == "ignored" or report.path == "zookeeper.exhibitor"
+        if dcs and name != dcs.section and name in settings.dcs_sections() and not is_kept:
             yield replace(
                 report, status="ignored", reason=tr("Patroni uses the {section} section", section=dcs.section)
             )

@@ -47,8 +47,8 @@ class Fragment:
         return str(self.config.get("name") or section(self.config, "postgresql").get("name") or "")
 
 
-def document_kind(document: object) -> Literal["local", "dynamic"] | None:
-    """Return whether a document is a member's file or a dynamic configuration, or None if it is neither.
+def document_kind(document: object) -> Literal["member", "dynamic", "either"] | None:
+    """Return whether a document is a member's file, a dynamic configuration or has keys of both; None if of neither.
 
     A document is Patroni's if Patroni knows at least half of its top-level keys, and a key in one of its sections.
 
@@ -62,13 +62,15 @@ def document_kind(document: object) -> Literal["local", "dynamic"] | None:
         return None
     if any(name in document for name in ("name", "scope", "restapi", "bootstrap", *settings.dcs_sections())):
         has_setting = any(has_known_key(section(document, name), name) for name in local_keys)
-        return "local" if has_setting or "scope" in document or set(document) <= local_keys else None
+        if (dynamic_keys - local_keys) & set(document):
+            return "either"
+        return "member" if has_setting or "scope" in document or set(document) <= local_keys else None
     if any(similar(name, dynamic_keys - local_keys) for name in document):
         return "dynamic"
     postgresql = section(document, "postgresql")
     if set(document) == {"postgresql"} and not any(name in postgresql for name in _ONLY_LOCAL):
         return "dynamic" if has_known_key(postgresql, f"{DYNAMIC}postgresql") else None
-    return "local" if any(has_known_key(section(document, name), name) for name in local_keys) else None
+    return "member" if any(has_known_key(section(document, name), name) for name in local_keys) else None
 
 
 _ONLY_LOCAL = ("listen", "connect_address", "proxy_address", "config_dir", "data_dir", "pgpass", "authentication")

@@ -40,8 +40,9 @@ _IRRELEVANT = (
     "additionalVolumes", "image", "imagePullPolicy", "imagePullSecrets", "postgresVersion", "port", "dataSource",
     "databaseInitSQL", "monitoring", "customTLSSecret", "customReplicationTLSSecret", "userInterface", "metadata",
     "openshift", "version", "initdb", "crVersion", "logging", "name", "dataVolumeClaimSpec", "walVolumeClaimSpec",
+    "resources", "initContainers", "affinity", "nodeAffinity", "tolerations", "topologySpreadConstraints", "pg_hba",
 )  # fmt: skip
-"""Fields of either operator for storage, credentials and the creation of a cluster."""
+"""Fields of either operator for storage, scheduling, credentials and the creation of a cluster."""
 
 
 def is_manifest(document: object) -> bool:
@@ -189,7 +190,7 @@ def _other_fields(
 ) -> Iterator[KeyReport]:
     reason = tr("the operator does not pass it on to Patroni") if status == "ignored" else ""
     for name, value in fields.items():
-        if name in _IRRELEVANT:
+        if name in _IRRELEVANT or (value is False and status != "ignored"):
             yield KeyReport(source, f"{prefix}{name}", "irrelevant")
         elif name not in handled:
             yield KeyReport(source, prefix + keys.printable_key(name, value), status, reason)

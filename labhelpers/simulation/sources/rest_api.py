@@ -6,8 +6,8 @@ import json
 import re
 import ssl
 import time
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.allowlist import section
+from labhelpers.simulation.settings import Settings, streams
 from labhelpers.simulation.sources import keys
 from labhelpers.simulation.sources.deployment import (
     Caveat,
@@ -56,7 +57,9 @@ class TlsFiles:
             if self.cert:
                 context.load_cert_chain(self.cert, self.key)
         except OSError as error:
-            raise UsageError(tr("--cacert, --cert or --key cannot be loaded as PEM ({why}).", why=error)) from None
+            raise UsageError(
+                tr("--cacert, --cert or --key cannot be loaded as PEM ({reason}).", reason=error)
+            ) from None
         return context
 
 
@@ -77,26 +80,54 @@ def read_rest_api(url: str, tls: TlsFiles) -> Deployment:
     )
     if not entries:
         raise _no_answer(api.address, tr("it lists no members"))
-    version = str(section(api.get("/patroni"), "patroni").get("version"))
+    patroni = section(api.get("/patroni"), "patroni")
+    version, settings = str(patroni.get("version")), dynamic_settings(config, api.address)
     reports, members = keys.account_dynamic(config, api.address), []
     for entry in entries:
-        local = {"name": entry["name"], "tags": entry.get("tags"), "postgresql": {"connect_address": entry.get("host")}}
-        members.append(configured_member(local, api.address))
+        local = {
+            "scope": patroni.get("scope"),
+            "name": entry["name"],
+            "tags": entry.get("tags"),
+            "restapi": {"connect_address": str(entry.get("api_url", "")).rpartition("//")[2].partition("/")[0]},
+            "postgresql": {"connect_address": entry.get("host") and f"{entry['host']}:{entry.get('port', 5432)}"},
+        }
+        members.append(replace(configured_member(local, api.address), has_file=False))
         reports += keys.account_local({"tags": local["tags"]}, api.address)
-    text = tr(
-        "The REST API does not show the members' own files. Their watchdog and postgresql sections are missing here, "
-        "and every member is simulated as healthy before the fault."
-    )
-    leaders = (str(entry["name"]) for entry in entries if entry.get("role") in ("leader", "standby_leader"))
+    leader = next((str(entry["name"]) for entry in entries if entry.get("role") in ("leader", "standby_leader")), None)
+    problems = _health_problems(entries, leader, Settings.from_config(settings).maximum_lag_bytes)
     return Deployment(
         one_cluster(members),
-        dynamic_settings(config, api.address),
+        settings,
         tuple(dict.fromkeys(reports)),
-        (Caveat("rest-api", text),),
+        tuple(Caveat("unhealthy", text, is_blocking=True) for text in problems),
         lists_all_members=True,
-        leader=next(leaders, None),
-        patroni_version=version if re.fullmatch(r"[0-9.]{1,16}", version) else "",
+        leader=leader,
+        patroni_version=version if re.fullmatch(r"[0-9.]{1,16}", version) else "?",
     )
+
+
+def _health_problems(entries: Sequence[Mapping[str, Any]], leader: str | None, maximum_lag_bytes: int) -> Iterator[str]:
+    """Yield each way in which the members in ``/cluster`` differ from the healthy ones that are simulated."""
+    if leader is None:
+        yield tr("The cluster has no leader, but a healthy cluster is simulated. Repair it first.")
+    for entry in entries:
+        name, state, lag = str(entry["name"]), str(entry.get("state")), entry.get("lag")
+        replica_state = "streaming" if streams(section(entry, "tags")) else "in archive recovery"
+        expected = "running" if name == leader else replica_state
+        if state != expected:
+            yield tr(
+                "{member} is in the state “{state}”, but is simulated as “{expected}”. It may be unable to lead: "
+                "repair it first.",
+                member=name,
+                state=state[:40],
+                expected=expected,
+            )
+        elif isinstance(lag, int) and lag > maximum_lag_bytes:
+            yield tr(
+                "{member} lags by more than maximum_lag_on_failover, but is simulated without lag. It cannot be "
+                "promoted until it catches up.",
+                member=name,
+            )
 
 
 class RestApi:
@@ -117,9 +148,9 @@ class RestApi:
             parts = urlsplit(url)
             port = parts.port or 8008
         except ValueError:
-            raise UsageError(tr("This is not an address. One looks like this: http://db1:8008")) from None
+            raise UsageError(tr("This is not a valid URL. Example: http://db1:8008")) from None
         if not parts.hostname:
-            raise UsageError(tr("This is not an address. One looks like this: http://db1:8008"))
+            raise UsageError(tr("This is not a valid URL. Example: http://db1:8008"))
         name = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
         self.address = f"{parts.scheme.lower()}://{name}:{port}"
         if tls != TlsFiles() and self.address.startswith("http:"):
@@ -150,7 +181,7 @@ class RestApi:
                 for chunk in response.iter_raw():
                     body += chunk
                     if len(body) > LARGEST_BYTES or time.monotonic() > deadline:
-                        raise _no_answer(self.address, tr("too long"))
+                        raise _no_answer(self.address, tr("the response is too large or too slow"))
                 status = response.status_code
         except (httpx.HTTPError, httpx.InvalidURL, ssl.SSLError) as error:
             # With TLS 1.3, a server rejects a client's certificate after the handshake, and may just disconnect.
@@ -158,10 +189,10 @@ class RestApi:
             if "[SSL" in str(error) or (is_dropped and self.address.startswith("https:")):
                 raise LabError(
                     tr(
-                        "The TLS connection to {address} failed ({why}). Give the server's CA with --cacert, and a "
+                        "The TLS connection to {address} failed ({reason}). Give the server's CA with --cacert, and a "
                         "client certificate with --cert and --key.",
                         address=self.address,
-                        why=error,
+                        reason=error,
                     )
                 ) from None
             raise _no_answer(self.address, str(error) or type(error).__name__) from None
@@ -177,9 +208,9 @@ class RestApi:
 def _no_answer(address: str, reason: str) -> LabError:
     return LabError(
         tr(
-            "Patroni's REST API at {address} gives no usable answer ({why}). Or take a file: patronictl "
-            "show-config > now.yml",
+            "Patroni's REST API at {address} gives no usable answer ({reason}). Check the URL, or give the output of "
+            "patronictl show-config instead.",
             address=address,
-            why=reason,
+            reason=reason,
         )
     )

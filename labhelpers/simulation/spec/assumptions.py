@@ -13,10 +13,10 @@ from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.model import DcsSettings, Durations, HealthCheck, RestartPolicy, SimulatedCluster, Span
-from labhelpers.simulation.patroni_versions import patroni_version
+from labhelpers.simulation.patroni_versions import patroni_version, supported_versions
 from labhelpers.simulation.settings import Settings, is_on, may_lead, watchdog_mode
 from labhelpers.simulation.sources.deployment import Caveat, Deployment
-from labhelpers.simulation.spec.options import Assumption, ClusterOptions, origin_of
+from labhelpers.simulation.spec.options import Assumption, ClusterOptions, Topic, origin_of
 from labhelpers.simulation.spec.topology import standby_names
 
 Members = Mapping[str, Mapping[str, Any]]
@@ -29,7 +29,7 @@ def choose_settings(deployment: Deployment) -> tuple[Mapping[str, Any], Assumpti
         deployment: What the sources say.
 
     Returns:
-        The settings, the assumption, and a caveat if the members' ``bootstrap.dcs`` differ.
+        The settings, the assumption, and a caveat if there is no ``bootstrap.dcs`` or the members' differ.
     """
     if deployment.settings is not None:
         text = tr("The dynamic configuration is the one given, with defaults for what it leaves out.")
@@ -38,7 +38,8 @@ def choose_settings(deployment: Deployment) -> tuple[Mapping[str, Any], Assumpti
     candidates = {member.name: member.bootstrap for member in deployment.members if member.bootstrap is not None}
     if not candidates:
         text = tr("There is no bootstrap.dcs, so the settings are Patroni's defaults.")
-        return {}, Assumption("settings", "defaults", "assumed", "", f"{text} {remedy}"), []
+        caveat = Caveat("no-settings", f"{text} {remedy}", is_blocking=True)
+        return {}, Assumption("settings", "defaults", "assumed", "", text), [caveat]
     name, settings = next(iter(candidates.items()))
     caveats = []
     if differing := sorted(
@@ -52,7 +53,8 @@ def choose_settings(deployment: Deployment) -> tuple[Mapping[str, Any], Assumpti
         )
         caveats.append(Caveat("bootstrap-differs", text))
     text = tr("The settings are those of bootstrap.dcs, which Patroni reads only when it creates a cluster.")
-    return settings, Assumption("settings", "bootstrap.dcs", "assumed", "", f"{text} {remedy}"), caveats
+    summary = tr("patronictl show-config agrees with bootstrap.dcs")
+    return settings, Assumption("settings", "bootstrap.dcs", "assumed", "", f"{text} {remedy}", summary), caveats
 
 
 def choose_leader(deployment: Deployment, members: Members, options: ClusterOptions) -> tuple[str, Assumption]:
@@ -104,12 +106,14 @@ def choose_watchdogs(
     names = tuple(name for name, mode in modes.items() if mode != "off" and has_device(name))
     if not names:
         text = tr("There is no watchdog device. Patroni would use /dev/watchdog if it could open it.")
+        summary = tr("no watchdog device")
     else:
+        summary = tr("a watchdog device that Patroni can open")
         text = tr("The watchdog device exists on {names}, and Patroni can open it.", names=", ".join(names))
         if any(modes[name] == "automatic" for name in names):
             text += " " + tr("If not, mode automatic runs without fencing.")
     option = "--no-watchdog" if names else "--watchdog"
-    return frozenset(names), Assumption("watchdog", names, origin_of(options.watchdog), option, text)
+    return frozenset(names), Assumption("watchdog", names, origin_of(options.watchdog), option, text, summary)
 
 
 def choose_restart(
@@ -132,9 +136,8 @@ def choose_restart(
         text = tr("Restart={policy}: a Patroni that crashes is started again.", policy=restart)
     if is_pod or deployment.platform == "containers":
         text += " " + tr("PostgreSQL survives the crash, although in a container it often stops with Patroni.")
-    return restart, Assumption(
-        "restart", restart, origin_of(options.restart, bool(deployment.restart)), "--restart", text
-    )
+    origin = origin_of(options.restart, bool(deployment.restart))
+    return restart, Assumption("restart", restart, origin, "--restart", text, f"Restart={restart}")
 
 
 def choose_clients(deployment: Deployment, options: ClusterOptions) -> tuple[HealthCheck | None, list[Assumption]]:
@@ -152,7 +155,7 @@ def choose_clients(deployment: Deployment, options: ClusterOptions) -> tuple[Hea
     option = options.clients or ("haproxy" if options.health_check else None)
     if (option or ("haproxy" if deployment.has_haproxy else "libpq")) == "libpq":
         text = tr("Clients find any member that accepts writes at once, as with libpq's target_session_attrs.")
-        return None, [Assumption("clients", "libpq", origin_of(option), "--clients", text)]
+        return None, [Assumption("clients", "libpq", origin_of(option), "--clients", text, tr("no proxy"))]
     check = options.health_check or HealthCheck()
     text = tr(
         "HAProxy checks with inter {interval:g}s, fall {fall}, rise {rise} and on-marked-down shutdown-sessions.",
@@ -160,9 +163,14 @@ def choose_clients(deployment: Deployment, options: ClusterOptions) -> tuple[Hea
         fall=check.fall,
         rise=check.rise,
     )
+    summary = f"inter {check.interval_seconds:g}s fall {check.fall} rise {check.rise}"
     return check, [
-        Assumption("clients", "haproxy", origin_of(option), "--clients", tr("Clients connect through HAProxy.")),
-        Assumption("health_check", astuple(check)[:3], origin_of(options.health_check), "--health-check", text),
+        Assumption(
+            "clients", "haproxy", origin_of(option), "--clients", tr("Clients connect through HAProxy."), "HAProxy"
+        ),
+        Assumption(
+            "health_check", astuple(check)[:3], origin_of(options.health_check), "--health-check", text, summary
+        ),
     ]
 
 
@@ -175,13 +183,14 @@ def choose_durations(options: ClusterOptions) -> tuple[Durations, list[Assumptio
     defaults = Durations()
     recovery = options.crash_recovery or defaults.crash_recovery
     shutdown, promotion = options.shutdown or defaults.shutdown, options.promotion or defaults.promotion
-    recovery_text = tr("Crash recovery takes {span}.", span=_span_text(recovery))
-    shutdown_text = tr("A shutdown of PostgreSQL takes {span}.", span=_span_text(shutdown))
-    promotion_text = tr("A promotion takes {span}.", span=_span_text(promotion))
+    phrases: dict[Topic, tuple[Span, str, str]] = {
+        "crash_recovery": (recovery, "--recovery-time", tr("crash recovery in {span}", span=_span_text(recovery))),
+        "shutdown": (shutdown, "--shutdown-time", tr("shutdown in {span}", span=_span_text(shutdown))),
+        "promotion": (promotion, "--promotion-time", tr("promotion in {span}", span=_span_text(promotion))),
+    }
     return Durations(recovery, shutdown, promotion), [
-        Assumption("crash_recovery", recovery, origin_of(options.crash_recovery), "--recovery-time", recovery_text),
-        Assumption("shutdown", shutdown, origin_of(options.shutdown), "--shutdown-time", shutdown_text),
-        Assumption("promotion", promotion, origin_of(options.promotion), "--promotion-time", promotion_text),
+        Assumption(topic, span, origin_of(getattr(options, topic)), option, f"{text.capitalize()}.", text)
+        for topic, (span, option, text) in phrases.items()
     ]
 
 
@@ -213,7 +222,7 @@ def software_assumptions(deployment: Deployment, cluster: SimulatedCluster) -> I
             "The Kubernetes servers are the control plane nodes. Nothing evicts or moves a Pod, and clients do not "
             "connect through a Service."
         )
-        yield Assumption("dcs_model", "kubernetes", "assumed", "", text)
+        yield Assumption("dcs_model", "kubernetes", "assumed", "", text, tr("no Service and no eviction of Pods"))
     version = patroni_version()
     text = tr("Patroni is version {version}. For another: pip install patroni==VERSION", version=version)
     yield Assumption("patroni", version, origin_of(None, deployment.patroni_version == version), "", text)
@@ -223,7 +232,8 @@ def _consul_agent(cluster: SimulatedCluster) -> Assumption:
     """Say which agent Patroni uses. Its session ends with that agent's node, so this can decide the outage."""
     if server := cluster.dcs.consul_server:
         text = tr("Every Patroni connects only to the Consul server {server}, without a load balancer.", server=server)
-        return Assumption("consul_agent", "remote", "assumed", "", text)
+        summary = tr("every Patroni connects only to {server}", server=server)
+        return Assumption("consul_agent", "remote", "assumed", "", text, summary)
     if set(cluster.etcd) & set(cluster.members):
         text = tr(
             "Each Patroni connects to the Consul agent on its machine. Where that is a server, its failure ends the "
@@ -238,28 +248,17 @@ def _consul_agent(cluster: SimulatedCluster) -> Assumption:
 
 
 def caveats_for(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[Caveat]:
-    """Yield a caveat for each setting that does something other than its author probably expects.
+    """Yield what the sources do not show, and each setting that does something other than its author expects.
 
     Args:
         deployment: What the sources say.
         cluster: The cluster to simulate.
     """
+    yield from _address_caveats(deployment, cluster)
+    yield from _unseen_caveats(deployment)
     if is_on(cluster.settings.get("pause")):
         yield Caveat("paused", tr("The cluster is paused: no failover until patronictl resume."))
     yield from _replication_caveats(cluster)
-    if is_on(cluster.settings.get("failsafe_mode")) and "restapi.allowlist" in deployment.not_simulated:
-        text = tr(
-            "The table assumes that restapi.allowlist itself covers every member. If not, POST /failsafe gets 403, "
-            "even with allowlist_include_members, and the leader demotes itself when the DCS fails."
-        )
-        yield Caveat("failsafe-allowlist", text)
-    if deployment.patroni_version not in ("", patroni_version()):
-        text = tr(
-            "The cluster runs Patroni {real}, but {simulated} is simulated.",
-            real=deployment.patroni_version,
-            simulated=patroni_version(),
-        )
-        yield Caveat("other-patroni", text)
     member_names = {name.lower() for name in cluster.members}
     if strangers := [
         name for name in standby_names(cluster.settings, cluster.members) if name.lower() not in member_names
@@ -282,8 +281,49 @@ def caveats_for(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[C
             )
         for tag in ("nofailover", "nosync"):
             if tags.get(tag) and not is_on(tags[tag]):
-                text = tr("The tag {tag} is a text, which Patroni takes as true whatever it says.", tag=tag)
+                text = tr("The tag {tag} is a string, and Patroni treats any string as true.", tag=tag)
                 yield Caveat("tag-is-text", text)
+
+
+def _address_caveats(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[Caveat]:
+    consequences = {
+        "restapi": tr(
+            "Each member calls itself instead: switchover and failsafe mode fail, and a failover can promote a stale "
+            "replica and lose commits."
+        ),
+        "postgresql": tr("Replicas on other machines cannot stream from that address."),
+    }
+    for part, consequence in consequences.items() if len(cluster.members) > 1 else ():
+        first_name = next(iter(cluster.members))
+        if names := [member.name or first_name for member in deployment.members if part in member.unusable_addresses]:
+            text = tr(
+                "The {section} address of {members} is a wildcard, local or invalid, which the simulation ignores. "
+                "{consequence} Set {section}.connect_address to an address that the others can reach.",
+                section=part,
+                members=", ".join(names),
+                consequence=consequence,
+            )
+            yield Caveat(f"{part}-address", text, is_blocking=True)
+
+
+def _unseen_caveats(deployment: Deployment) -> Iterator[Caveat]:
+    names = [member.name for member in deployment.members if not member.has_file]
+    if names or not deployment.members:
+        text = tr(
+            "No configuration file was given for {members}. Add each member's file: it can override "
+            "synchronous_commit, and it sets the watchdog and the addresses.",
+            members=", ".join(names) or tr("the members"),
+        )
+        yield Caveat("no-member-file", text, is_blocking=True)
+    if deployment.patroni_version not in ("", patroni_version()):
+        text = tr(
+            "The cluster runs Patroni {real}, but {simulated} is simulated.",
+            real=deployment.patroni_version,
+            simulated=patroni_version(),
+        )
+        if deployment.patroni_version in supported_versions():
+            text += " " + tr("To simulate it: pip install patroni=={version}", version=deployment.patroni_version)
+        yield Caveat("other-patroni", text, is_blocking=True)
 
 
 def _replication_caveats(cluster: SimulatedCluster) -> Iterator[Caveat]:

@@ -88,7 +88,7 @@ def describe(sources: Sequence[str], options: ClusterOptions) -> ClusterSpec:
         LabError: The REST API does not respond.
         NotSimulatedError: The cluster cannot be simulated.
     """
-    return _build_spec(read_sources(sources, TlsFiles(options.cacert, options.cert, options.key)), options)
+    return _build_spec(_read(sources, options), options)
 
 
 def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> ClusterSpec:
@@ -102,7 +102,7 @@ def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> 
     Returns:
         The cluster with the second configuration.
     """
-    before, after = first.deployment, read_sources([source], TlsFiles(options.cacert, options.cert, options.key))
+    before, after = first.deployment, _read([source], options)
     names = tuple(first.cluster.members)
     if not after.members:
         deployment = replace(before, settings=after.settings, keys=after.keys)
@@ -119,14 +119,18 @@ def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> 
         deployment = after
     dcs = options.dcs or (None if deployment.dcs else first.cluster.dcs.kind)
     return _build_spec(
-        deployment, replace(options, members=names, etcd=first.cluster.etcd, leader=first.leader, dcs=dcs)
+        deployment, replace(options, members=names, dcs_nodes=first.cluster.etcd, leader=first.leader, dcs=dcs)
     )
+
+
+def _read(sources: Sequence[str], options: ClusterOptions) -> Deployment:
+    return read_sources(sources, TlsFiles(options.cacert, options.cert, options.key), options.read_as)
 
 
 def _build_spec(deployment: Deployment, options: ClusterOptions) -> ClusterSpec:
     dcs, dcs_assumption, dcs_caveats = topology.choose_dcs(deployment, options)
     settings, settings_assumption, settings_caveats = choose_settings(deployment)
-    members, members_assumption = topology.choose_members(deployment, settings, options)
+    members, member_assumptions = topology.choose_members(deployment, settings, options)
     dcs_nodes, dcs, node_assumptions = topology.choose_dcs_nodes(deployment, dcs, list(members), options)
     leader, leader_assumption = choose_leader(deployment, members, options)
     watchdogs, watchdog_assumption = choose_watchdogs(deployment, members, options)
@@ -148,7 +152,7 @@ def _build_spec(deployment: Deployment, options: ClusterOptions) -> ClusterSpec:
         if name not in cluster.machines:
             raise UnknownNodeError(name, cluster.machines)
     all_assumptions = (
-        *(settings_assumption, members_assumption, leader_assumption, dcs_assumption, *node_assumptions),
+        *(settings_assumption, *member_assumptions, leader_assumption, dcs_assumption, *node_assumptions),
         *(watchdog_assumption, restart_assumption, *client_assumptions, *time_assumptions),
         *software_assumptions(deployment, cluster),
     )

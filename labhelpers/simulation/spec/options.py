@@ -12,6 +12,7 @@ from labhelpers.simulation.model import DcsKind, HealthCheck, RestartPolicy, Spa
 Topic: TypeAlias = Literal[
     "settings", "members", "leader", "dcs", "dcs_nodes", "dcs_placement", "etcd_two_names", "watchdog", "restart",
     "clients", "health_check", "crash_recovery", "shutdown", "promotion", "patroni", "consul_agent", "dcs_model",
+    "member_files",
 ]  # fmt: skip
 Origin: TypeAlias = Literal["assumed", "configuration", "option"]
 """Whether a value is the simulator's guess, follows from the user's sources, or was given on the command line."""
@@ -27,6 +28,7 @@ class Assumption:
         origin: See ``Origin``.
         option: The command-line option that changes it, or an empty string if ``text`` says how to.
         text: A translated sentence.
+        summary: The same in a few words, if another value can change a result by more than a few seconds.
     """
 
     topic: Topic
@@ -34,6 +36,7 @@ class Assumption:
     origin: Origin
     option: str
     text: str
+    summary: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +45,7 @@ class ClusterOptions:
 
     Attributes:
         members: The number of members, or their names.
-        etcd: The number of the DCS's servers, or their names. A member's name means that member's machine.
+        dcs_nodes: The number of the DCS's servers, or their names. A member's name means that member's machine.
         leader: The leader's name.
         sites: The machines of each site.
         etcd_has_two_names: See ``SimulatedCluster``.
@@ -55,14 +58,15 @@ class ClusterOptions:
         crash_recovery: See ``Durations``.
         shutdown: See ``Durations``.
         promotion: See ``Durations``.
-        harmless: Patterns of keys that are not simulated, and that the user knows not to change the verdict.
+        harmless: The keys that are not simulated, and that the user has checked; with or without their sections.
+        read_as: The kind of a document that may be either a member's file or a dynamic configuration.
         cacert: See ``TlsFiles``.
         cert: See ``TlsFiles``.
         key: See ``TlsFiles``.
     """
 
     members: int | tuple[str, ...] | None = None
-    etcd: int | tuple[str, ...] | None = None
+    dcs_nodes: int | tuple[str, ...] | None = None
     leader: str | None = None
     sites: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     etcd_has_two_names: bool = False
@@ -76,6 +80,7 @@ class ClusterOptions:
     shutdown: Span | None = None
     promotion: Span | None = None
     harmless: tuple[str, ...] = ()
+    read_as: Literal["member", "dynamic"] | None = None
     cacert: Path | None = None
     cert: Path | None = None
     key: Path | None = None

@@ -57,16 +57,17 @@ def choose_dcs(deployment: Deployment, options: ClusterOptions) -> tuple[DcsSett
                 real=real_name,
                 simulated=dcs.name,
             )
-            caveats.append(Caveat("other-dcs", text))
+            caveats.append(Caveat("other-dcs", text, is_blocking=True))
     text = tr("The DCS is {dcs}.", dcs=dcs.name)
     if configured and configured.section == "etcd" and dcs.kind == "etcd":
         text = tr("The DCS is etcd. The etcd section uses API v2; it is simulated with v3.")
-    return dcs, Assumption("dcs", dcs.kind, origin_of(options.dcs, bool(configured)), "--dcs", text), caveats
+    origin = origin_of(options.dcs, bool(configured))
+    return dcs, Assumption("dcs", dcs.kind, origin, "--dcs", text, dcs.name), caveats
 
 
 def choose_members(
     deployment: Deployment, settings: Mapping[str, Any], options: ClusterOptions
-) -> tuple[dict[str, Mapping[str, Any]], Assumption]:
+) -> tuple[dict[str, Mapping[str, Any]], list[Assumption]]:
     """Return the members to simulate. One without a file copies the first file, except for its tags.
 
     Args:
@@ -75,7 +76,7 @@ def choose_members(
         options: The user's options.
 
     Returns:
-        Each member's local configuration by name, and the assumption.
+        Each member's local configuration by name, and the assumptions.
 
     Raises:
         UsageError: The options leave out a member that the sources describe.
@@ -100,12 +101,14 @@ def choose_members(
     members = {name: configs.get(name, default) for name in names}
     if "" in configs and not described:
         members[names[0]] = first_config
-    text = plural("{count} member: {names}.", "{count} members: {names}.", len(names), names=", ".join(names))
+    summary = plural("{count} member", "{count} members", len(names))
+    origin, text = origin_of(options.members, deployment.lists_all_members), f"{summary}{tr(':')} {', '.join(names)}."
+    assumptions = [Assumption("members", tuple(names), origin, "--members", text, summary)]
     if configs and (copies := [name for name in names[not described :] if name not in described]):
-        text += " " + tr("{names}: the same file, without its tags.", names=", ".join(copies))
-    return members, Assumption(
-        "members", tuple(names), origin_of(options.members, deployment.lists_all_members), "--members", text
-    )
+        text = tr("{names}: the same file, without its tags.", names=", ".join(copies))
+        summary = tr("the same file for {names}", names=", ".join(copies))
+        assumptions.append(Assumption("member_files", tuple(copies), "assumed", "", text, summary))
+    return members, assumptions
 
 
 def standby_names(settings: Mapping[str, Any], members: Mapping[str, Mapping[str, Any]]) -> list[str]:
@@ -190,37 +193,30 @@ def choose_dcs_nodes(
         is_shared = options.dcs_placement == "shared"
     if dcs.kind == "consul" and not is_shared:
         hosts = [host for host in hosts if host not in owners]
-    if isinstance(options.etcd, tuple):
-        names = options.etcd
+    if isinstance(options.dcs_nodes, tuple):
+        names = options.dcs_nodes
     else:
         usual = max(len(members), USUAL_NODES) if is_local and is_shared else USUAL_NODES
-        node_count = options.etcd or (len(hosts) if is_complete else usual)
+        node_count = options.dcs_nodes or (len(hosts) if is_complete else usual)
         names = tuple(islice(_server_names(hosts, owners, members, is_shared, deployment, options), node_count))
-    text = plural(
-        "{count} {dcs} server: {names}.",
-        "{count} {dcs} servers: {names}.",
-        len(names),
-        dcs=dcs.name,
-        names=", ".join(names),
-    )
-    if len(hosts) == 1 and not is_complete and options.etcd is None:
-        text += " " + tr(
-            "The configuration names only one. If it is your only one (--dcs-nodes 1), its loss stops all writes, "
-            "unless failsafe_mode is on."
-        )
+    summary = plural("{count} {dcs} server", "{count} {dcs} servers", len(names), dcs=dcs.name)
+    if len(hosts) == 1 and not is_complete and options.dcs_nodes is None:
+        summary += tr(", although only one is configured, and the loss of a sole server stops all writes")
+    text = f"{summary}{tr(':')} {', '.join(names)}."
     shared = tuple(name for name in names if name in members)
-    placement = (
-        tr("{dcs} shares the machines of {names}.", dcs=dcs.name, names=", ".join(shared))
+    placement_summary = (
+        tr("{dcs} on the machines of {names}", dcs=dcs.name, names=", ".join(shared))
         if shared
-        else tr("{dcs} runs on machines of its own.", dcs=dcs.name)
+        else tr("{dcs} on machines of its own", dcs=dcs.name)
     )
-    placement_option = options.etcd if isinstance(options.etcd, tuple) else options.dcs_placement
+    placement = f"{placement_summary}."
+    placement_option = options.dcs_nodes if isinstance(options.dcs_nodes, tuple) else options.dcs_placement
     if deployment.dcs_servers and not shared:
         placement += " " + tr("Each container counts as a machine, although several may share a host.")
-    is_placed = is_complete and len(owners) == len(members)
+    placement_origin = origin_of(placement_option, is_complete and len(owners) == len(members))
     assumptions = [
-        Assumption("dcs_nodes", names, origin_of(options.etcd, is_complete), "--dcs-nodes", text),
-        Assumption("dcs_placement", shared, origin_of(placement_option, is_placed), "--dcs-placement", placement),
+        Assumption("dcs_nodes", names, origin_of(options.dcs_nodes, is_complete), "--dcs-nodes", text, summary),
+        Assumption("dcs_placement", shared, placement_origin, "--dcs-placement", placement, placement_summary),
     ]
     listed_hosts = _dcs_hosts(deployment)
     if dcs.kind == "consul" and len(listed_hosts) == 1 and (not owners or len(deployment.members) > 1):

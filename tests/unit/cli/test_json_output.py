@@ -36,7 +36,7 @@ PROMISED = {
     Problem: "kind node text log line",
     labs.LabOnMachine: "name state size_bytes",
     Correction: "name given used",
-    Surprise: "kind text faults",
+    Surprise: "kind text scenarios",
     Tally: "chapters calibration outages challenges shifts answers stuck",
     ChapterTally: "chapter checks passed hints solutions right wrong last",
     Calibration: "answers right durations durations_right off_seconds",

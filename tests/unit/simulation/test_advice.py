@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -19,7 +20,7 @@ from labhelpers.simulation.advice.changes import (
     PARAMETERS,
     WATCHDOG,
     apply_change,
-    edit_config_command,
+    patronictl_commands,
     weakened_settings,
 )
 from labhelpers.simulation.advice.objectives import Miss, Objectives, objectives_for
@@ -75,7 +76,7 @@ def test_a_failed_simulation_never_passes() -> None:
 def test_single_failures_and_sites_count_by_default() -> None:
     names = set(objectives_for(SPEC, 30, None, ()).scenarios)
     assert {"primary-frozen", "primary-isolated", "site-eu-1-lost"} <= names
-    assert not {"dcs-lost", "replica-then-primary", "longest-partition"} & names
+    assert not {"dcs-lost", "replica-then-primary", "postgres-start-hangs", "longest-partition"} & names
     assert objectives_for(SPEC, 30, None, ["dcs-l*"]).scenarios == ("dcs-lost",)
     for pattern in ("longest-*", "primary-forzen"):
         with pytest.raises(UsageError):
@@ -86,7 +87,7 @@ def test_a_local_parameter_is_not_changed_with_patronictl() -> None:
     path = PARAMETERS + "synchronous_commit"
     spec = ClusterSpec(SimulatedCluster({"a": {"postgresql": {"parameters": {"synchronous_commit": "local"}}}}), "a")
     change = {path: "on", "ttl": 25, **WATCHDOG}
-    assert edit_config_command(spec, change) == "patronictl edit-config -s ttl=25"
+    assert patronictl_commands(spec, change) == "patronictl edit-config -s ttl=25"
     cluster = apply_change(spec, change).cluster
     assert cluster.members["a"]["postgresql"]["parameters"] == {"synchronous_commit": "on"}
     assert (cluster.settings, cluster.watchdogs) == ({"ttl": 25}, frozenset("a"))
@@ -122,7 +123,7 @@ def test_an_endless_outage_fails_the_gate_and_nothing_is_prescribed(simulate: Si
     status, output = simulate("ttl: 30", "--rto 30 --scenario dcs-lost --runs 2 --seed 5 --json")
     document: Any = read_document(output, schemas.SimulateJson)
     assert (status, document["seed"], document["settings"]["ttl"]) == (3, 5, 30) and "null" not in output
-    assert document["faults"][0]["worst_outage_seconds"] == 1e9
+    assert document["scenarios"][0]["worst_outage_seconds"] == 1e9
     assert "failsafe_mode" in document["surprises"][0]["settings"] and "edit-config" not in output
 
 
@@ -131,9 +132,9 @@ def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simul
     gate = f"--rto 30 --rpo 0 --scenario primary-power-cut {TOPOLOGY}"
     status, output = simulate("ttl: 30", f"{gate} --runs 1 --recommend --json")
     change = json.loads(output)["recommendation"]["dynamic"]
-    assert status == 3 and simulate(json.dumps(change), gate)[0] == 0
+    assert status == 3 and simulate(json.dumps({"bootstrap": {"dcs": change}}), gate)[0] == 0
     for name in ("synchronous_mode", "ttl"):
-        assert simulate(json.dumps({key: change[key] for key in change.keys() - {name}}), gate)[0] == 3
+        assert "missed" in simulate(json.dumps({key: change[key] for key in change.keys() - {name}}), gate)[1]
 
 
 @pytest.mark.long
@@ -143,8 +144,8 @@ def test_a_recommendation_names_its_price_in_scenarios_that_do_not_count(simulat
     _, output = simulate("ttl: 30", options)
     for text in (output, page.read_text(encoding="utf-8")):
         assert "Objectives missed: RPO 0 s" in text and "patronictl edit-config -s synchronous_mode=true" in text
-        assert "→" in next(line for line in text.split("Price")[1].splitlines() if "replica-frozen" in line)
-        assert text.index("Preconditions") < text.index("patronictl edit-config") < text.index("Commit latency")
+        assert re.search(r"→\s+\d+\s+s\s+\(replica-frozen", text.split("Its price")[1])
+        assert text.index("Check first") < text.index("patronictl edit-config") < text.index("latency")
 
 
 def test_nothing_is_recommended_for_a_dcs_that_is_not_simulated(simulate: Simulate) -> None:
@@ -166,7 +167,7 @@ def test_a_comparison_reports_only_what_the_settings_change(simulate: Simulate, 
     _, output = simulate(
         "ttl: 30", f"--against {other} --scenario dcs-majority-lost --scenario *-hangs --runs 1 --json"
     )
-    assert [scenario["name"] for scenario in json.loads(output)["faults"]] == ["postgres-start-hangs"]
+    assert [scenario["name"] for scenario in json.loads(output)["scenarios"]] == ["postgres-start-hangs"]
 
 
 @pytest.mark.slow
@@ -197,16 +198,6 @@ def test_a_change_of_mode_may_weaken_a_protection(
 
 
 @pytest.mark.long
-def test_strict_mode_is_turned_off_only_if_the_user_allows_it(simulate: Simulate) -> None:
-    strict = "{synchronous_mode: true, synchronous_mode_strict: true}"
-    options = "--members 2 --rto 60 --rpo 0 --scenario primary-power-cut --runs 1 --recommend --json"
-    document = json.loads(simulate(strict, options)[1])
-    assert not document["recommendation"]["exists"] and "protection working" in document["surprises"][0]["text"]
-    change = json.loads(simulate(strict, f"{options} --allow synchronous_mode_strict")[1])["recommendation"]
-    assert change["dynamic"] == {"synchronous_mode_strict": False} and "single copy" in change["price"][0]
-
-
-@pytest.mark.long
 def test_a_watchdog_is_recommended_with_its_precondition_and_never_without_a_device(simulate: Simulate) -> None:
     # No other change ends this split brain: after a failover, commits that wait would lack their second standby.
     config = "postgresql: {parameters: {synchronous_standby_names: 'ANY 2 (*)', synchronous_commit: local}}"
@@ -230,7 +221,7 @@ def test_a_watchdog_is_recommended_with_its_precondition_and_never_without_a_dev
             "--watchdog/--no-watchdog",
             "--watchdog",
         ),
-        ("postgresql: {pre_promote: fence}", f"primary-frozen {TOPOLOGY}", "--harmless", "--harmless *.pre_promote"),
+        ("postgresql: {pre_promote: fence}", f"primary-frozen {TOPOLOGY}", "--harmless", "--harmless pre_promote"),
     ],
 )
 def test_the_gate_names_the_option_that_its_verdict_depends_on(

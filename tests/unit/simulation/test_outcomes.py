@@ -58,7 +58,7 @@ def test_runs_without_a_change_have_no_interval() -> None:
 
 def test_result_of_a_scenario_keeps_all_outcomes_and_the_typical_run() -> None:
     scenario = Scenario("primary-frozen", "The leader freezes.", ())
-    result = ScenarioResult.of(scenario, SimulationSummary.of(MOSTLY_FAILOVERS))
+    result = ScenarioResult.of(scenario, MOSTLY_FAILOVERS)
     assert result.scenario == scenario
     assert result.outcomes == tuple(trace.outcome for trace in MOSTLY_FAILOVERS)
     assert [effect.kind for effect in result.effects] == ["another", "read-only"]

@@ -152,16 +152,14 @@ def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[
     exit_status, output = answer(capfd, file, *ONE_RUN, "--json")
     document: Any = read_document(output, schemas.SimulateJson)
     assert (exit_status, SECRET in output) == (0, False)
-    assert {"restapi.authentication", "postgresql.parameters.archive_command", "postgresql.callbacks"} <= set(
-        document["not_simulated"]
-    )
+    assert document["not_simulated"] == ["restapi.authentication", "postgresql.callbacks"]
     assert answer(capfd, file, *ONE_RUN, "--json") == (0, output), "the same call gives another answer"
 
 
 def test_a_file_that_is_no_page_is_not_overwritten(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file = written(tmp_path, MEMBER)
     exit_status, output = answer(capfd, file, "--html", file)
-    assert exit_status == 2 and "stays as it is" in output and Path(file).read_text(encoding="utf-8") == MEMBER
+    assert exit_status == 2 and "not overwritten" in output and Path(file).read_text(encoding="utf-8") == MEMBER
 
 
 class Member(BaseHTTPRequestHandler):

@@ -135,7 +135,7 @@ def test_expected_results_are_no_surprise() -> None:
 
 def test_every_outage_without_end_is_a_finding() -> None:
     results = [result_of("one-loss", READ_ONLY), result_of("dcs-lost", READ_ONLY)]
-    findings = {finding.kind: finding.faults for finding in surprises(results, synchronous=False)}
+    findings = {finding.kind: finding.scenarios for finding in surprises(results, synchronous=False)}
     assert findings == {"no-failover": ("one-loss",), "no-dcs": ("dcs-lost",)}
 
 
@@ -160,6 +160,6 @@ def test_no_leader_after_two_losses_is_a_surprise_with_patronis_reason(has_trace
     line = LogLine(40, "pg-3", "following a different leader because i am not the healthiest node", "ha.py:1")
     trace = Trace(0, "pg-1", replace(READ_ONLY_RUN, kind="nobody"), {}, (), (), (line,), (), 90)
     result = result_of("two-losses", FAILOVER, READ_ONLY, fault_count=2, trace=trace if has_trace else None)
-    text = "Nobody leads after two losses." + (f" pg-3 says: “{line.text}”" if has_trace else "")
+    text = "After two members are lost, none is promoted." + (f" pg-3 logs: “{line.text}”" if has_trace else "")
     assert list(surprises([result], synchronous=False)) == [Surprise("nobody-leads", text, ("two-losses",))]
     assert result.log == ([line] if has_trace else [])

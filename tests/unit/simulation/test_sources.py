@@ -11,19 +11,19 @@ from typing import Any
 
 import pytest
 
-from labhelpers.cli.simulate import preamble
+from labhelpers.cli.simulate import description
 from labhelpers.cli.simulate.command import simulate
 from labhelpers.common.errors import UsageError
-from labhelpers.simulation.advice.changes import edit_config_command, places_of
-from labhelpers.simulation.advice.objectives import Objectives, select_scenarios
+from labhelpers.simulation.advice.changes import patronictl_commands, places_of
+from labhelpers.simulation.advice.objectives import select_scenarios
 from labhelpers.simulation.advice.preconditions import preconditions
 from labhelpers.simulation.advice.price import price
 from labhelpers.simulation.advice.search import Recommendation
-from labhelpers.simulation.advice.unknowns import unsettled_keys
+from labhelpers.simulation.advice.unknowns import unchecked_key_sentences, unchecked_keys
 from labhelpers.simulation.model import Durations, HealthCheck
 from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
 from labhelpers.simulation.settings import schema_paths
-from labhelpers.simulation.sources.keys import account_local
+from labhelpers.simulation.sources.keys import KeyReport, account_local
 from labhelpers.simulation.spec.clamping import effective_settings
 from labhelpers.simulation.spec.cluster import ClusterSpec, describe
 from labhelpers.simulation.spec.options import Assumption, ClusterOptions
@@ -80,7 +80,7 @@ def assumption(spec: ClusterSpec, topic: str) -> Assumption:
 
 
 def warnings_of(spec: ClusterSpec) -> str:
-    return "\n".join(preamble.warnings(spec, effective_settings(spec)))
+    return "\n".join([*description.warnings(spec, effective_settings(spec)), *unchecked_key_sentences(spec)])
 
 
 @pytest.mark.parametrize(
@@ -176,7 +176,8 @@ def test_the_order_of_the_files_changes_nothing() -> None:
 def test_every_key_is_accounted_for() -> None:
     spec = spec_of(
         MEMBER + "failsafe_mode: true\ntags: {no_sync: true}\npostgresql: {pre_promote: /bin/fence}\n"
-        "bootstrap: {loop_wait: 5, dcs: {ttl: 40, retry_timout: 5, postgresql: {synchronous_mode: true}}}"
+        "bootstrap: {loop_wait: 5, dcs: {ttl: 40, retry_timout: 5, postgresql: {synchronous_mode: true}}}",
+        read_as="member",
     )
     assert {report.path: report.status for report in spec.keys} == {
         "scope": "irrelevant",
@@ -194,7 +195,7 @@ def test_every_key_is_accounted_for() -> None:
 
 def test_a_tag_of_a_later_patroni_is_named() -> None:
     warnings = warnings_of(spec_of(MEMBER + "tags: {sync_priority: 2}"))
-    assert ("does not know the tag" in warnings) == ("tags.sync_priority" not in schema_paths())
+    assert ("does not know it" in warnings) == ("tags.sync_priority" not in schema_paths())
 
 
 @pytest.mark.parametrize(
@@ -217,7 +218,7 @@ def test_etcd_on_localhost_does_not_imply_a_single_member() -> None:
 
 def test_single_etcd_address_is_assumed_to_be_the_only_server() -> None:
     servers = assumption(spec_of(MEMBER + "etcd3: {host: 'store:2379'}"), "dcs_nodes")
-    assert servers.origin == "assumed" and "its loss stops all writes" in servers.text
+    assert servers.origin == "assumed" and "stops all writes" in servers.summary
 
 
 def test_the_watchdog_device_is_an_assumption() -> None:
@@ -273,30 +274,47 @@ def test_patroni_in_a_pod_is_restarted() -> None:
     assert spec.cluster.restart == "always" and "evicts" in assumption(spec, "dcs_model").text
 
 
-def status_of(path: str, value: object = "x") -> str:
+def report_on(path: str, value: object = "x") -> KeyReport:
     config: Any = value
     for name in reversed(path.split(".", 2)):
         config = {name: config}
     [report] = account_local(config, "")
-    return report.status
+    return report
+
+
+@pytest.mark.parametrize(
+    ("path", "value", "reason"),
+    [
+        ("restapi.verify_client", "required", "certificates"),
+        ("restapi.listen", "127.0.0.1:8008", "only local connections"),
+        ("postgresql.pg_hba", ["local all all peer"], "no line for replication"),
+        ("postgresql.parameters.recovery_min_apply_delay", "1h", "replay"),
+        ("postgresql.recovery_conf.restore_command", "cp", "backup host"),
+        ("postgresql.parameters.fsync", False, "lose commits"),
+        ("postgresql.parameters.default_transaction_read_only", "on", "refuses writes"),
+        ("kubernetes.role_label", "role", "clients"),
+        ("bootstrap.dcs.brand_new_mode", True, "does not know it"),
+    ],
+)
+def test_key_that_can_change_a_verdict_has_its_reason(path: str, value: object, reason: str) -> None:
+    report = report_on(path, value)
+    assert report.status == "not-simulated" and reason in report.reason
 
 
 @pytest.mark.parametrize(
     ("path", "value"),
     [
-        ("restapi.verify_client", "required"),
-        ("restapi.listen", "127.0.0.1:8008"),
-        ("ctl.cacert", "ca.pem"),
-        ("postgresql.pg_hba", ["local all all peer"]),
-        ("postgresql.parameters.recovery_min_apply_delay", "1h"),
-        ("postgresql.parameters.restore_command", "cp"),
+        ("postgresql.parameters.shared_buffers", "2GB"),
+        ("postgresql.parameters.max_wal_size", "4GB"),
+        ("postgresql.parameters.fsync", True),
         ("postgresql.parameters.cron.log_statement", "on"),
-        ("postgresql.parameters.transaction_read_only", "on"),
-        ("kubernetes.role_label", "role"),
+        ("postgresql.recovery_conf.recovery_target_timeline", "latest"),
+        ("postgresql.pg_hba", ["host replication all all md5"]),
+        ("restapi.verify_client", "none"),
     ],
 )
-def test_a_key_that_may_matter_is_not_simulated(path: str, value: object) -> None:
-    assert status_of(path, value) == "not-simulated"
+def test_tuning_and_safe_values_are_irrelevant(path: str, value: object) -> None:
+    assert report_on(path, value).status == "irrelevant"
 
 
 @pytest.mark.parametrize(
@@ -317,13 +335,14 @@ def test_no_key_that_patronis_source_reads_is_called_ignored(
 ) -> None:
     source = files("patroni").joinpath(module).read_text(encoding="utf-8")
     names = set(re.findall(r"\b_?config(?:\.get\(|\.pop\(|\[)'([a-z_]+)'", source)) - set(not_from_the_section.split())
-    assert names and [name for name in names if status_of(f"{section}.{name}") == "ignored"] == []
+    reports = [report for name in names for report in account_local({section: {name: None}}, "")]
+    assert names and [one.path for one in reports if one.status == "ignored" or "does not know" in one.reason] == []
 
 
 @pytest.mark.parametrize("failsafe", [False, True])
 def test_an_allowlist_matters_in_failsafe_mode(failsafe: bool) -> None:
     spec = spec_of(MEMBER + "restapi: {allowlist: [127.0.0.1]}", f"failsafe_mode: {failsafe}")
-    assert bool(unsettled_keys(spec, Objectives(5, 0, ()))) == ("403" in warnings_of(spec)) == failsafe
+    assert bool(unchecked_keys(spec)) == ("403" in warnings_of(spec)) == failsafe
 
 
 @pytest.mark.parametrize(
@@ -345,7 +364,7 @@ def test_what_an_operator_overwrites_is_changed_in_its_manifest(
 def test_scenario_names_are_unique_and_the_same_for_every_topology(etcd: tuple[str, ...]) -> None:
     def names(servers: tuple[str, ...]) -> list[str]:
         spec = spec_of(
-            "ttl: 30", members=tuple("abc"), etcd=servers, sites={"primary": ("a",), "dcs": ("b",), "etcd": ("c",)}
+            "ttl: 30", members=tuple("abc"), dcs_nodes=servers, sites={"primary": ("a",), "dcs": ("b",), "etcd": ("c",)}
         )
         return [name for scenario in scenarios_for(spec) for name in (scenario.name, *scenario.aliases)]
 
@@ -360,24 +379,22 @@ def test_equal_partitions_are_one_row() -> None:
 @pytest.mark.parametrize(
     ("change", "words", "concerned", "spared"),
     [
-        ({"synchronous_mode": True}, "not fencing", MEMBER, MEMBER + "watchdog: {mode: required}"),
         ({"ttl": 20}, "pause --wait", MEMBER + "consul: {host: x}", MEMBER),
         ({"loop_wait": 2}, "more than 1 s", CRUNCHY, ZALANDO),
-        ({"ttl": 20}, "does not rejoin", MEMBER, MEMBER + "postgresql: {use_pg_rewind: true}"),
+        ({"ttl": 20}, "use_pg_rewind is off", MEMBER, MEMBER + "postgresql: {use_pg_rewind: true}"),
         ({"ttl": 20}, "edit-config bank -s", MEMBER, "ttl: 30"),
-        ({"ttl": 20}, "not fencing", "synchronous_mode: quorum", "ttl: 30"),
+        ({"ttl": 20}, "loses its slot", "member_slots_ttl: 0", "ttl: 30"),
         ({"ttl": 20}, "restart the Pods", CRUNCHY, ZALANDO),
         ({"ttl": 20, "synchronous_mode": True}, "standby sooner", "synchronous_mode: quorum", "ttl: 30"),
         ({"primary_start_timeout": 5}, "can take 25 s", "loop_wait: 10", "loop_wait: 5"),
-        ({"ttl": 20, "loop_wait": 2}, "at least 20 s after", MEMBER + "consul: {host: x}", MEMBER),
+        ({"ttl": 20, "loop_wait": 2}, "sleep 20", MEMBER + "consul: {host: x}", MEMBER),
     ],
     ids=[
-        "fencing",
         "consul",
         "probes",
         "rewind",
         "scope",
-        "already-synchronous",
+        "slots",
         "restart",
         "sooner",
         "backend",
@@ -386,8 +403,8 @@ def test_equal_partitions_are_one_row() -> None:
 )
 def test_the_advice_fits_the_deployment(change: dict[str, Any], words: str, concerned: str, spared: str) -> None:
     def advice(spec: ClusterSpec) -> str:
-        conditions = preconditions(spec, Objectives(30, 0, ()), change)
-        return " ".join([*conditions, edit_config_command(spec, change), *price(spec, Recommendation(change))])
+        costs = (cost.text for cost in price(spec, Recommendation(change)))
+        return " ".join([*preconditions(spec, change), patronictl_commands(spec, change), *costs])
 
     assert words in advice(spec_of(concerned)) and words not in advice(spec_of(spared))
 
@@ -395,11 +412,13 @@ def test_the_advice_fits_the_deployment(change: dict[str, Any], words: str, conc
 @pytest.mark.parametrize(
     ("name", "words"),
     [
-        ("ttl", "more demotions"),
-        ("loop_wait", "more demotions"),
+        ("ttl", "shorter stall"),
+        ("loop_wait", "shorter stall"),
         ("primary_start_timeout", "planned restart"),
         ("ttl", "before you stop Patroni"),
     ],
 )
 def test_a_shorter_time_has_a_price_even_if_no_scenario_gets_worse(name: str, words: str) -> None:
-    assert words in " ".join(price(spec_of("{ttl: 90, loop_wait: 50}"), Recommendation({name: 40})))
+    assert words in " ".join(
+        cost.text for cost in price(spec_of("{ttl: 90, loop_wait: 50}"), Recommendation({name: 40}))
+    )

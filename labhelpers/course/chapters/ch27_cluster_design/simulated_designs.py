@@ -12,7 +12,7 @@ from labhelpers.simulation.model import DcsKind, DcsSettings, InitialState, Simu
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.report.scenarios import scenario_named
-from labhelpers.simulation.run import predict
+from labhelpers.simulation.run import simulate
 from labhelpers.simulation.settings import Timing
 from labhelpers.simulation.spec.cluster import ClusterSpec
 from labhelpers.simulation.tolerance import survival_limit
@@ -57,7 +57,8 @@ class Design:
         """
         spec = self._spec()
         named = scenario_named(spec, scenario)
-        return ScenarioResult.of(named, predict(spec.cluster, named.faults, InitialState(LEADER), RUNS))
+        traces = [simulate(spec.cluster, named.faults, InitialState(LEADER), seed) for seed in range(RUNS)]
+        return ScenarioResult.of(named, traces)
 
     def writer(self, scenario: str) -> str:
         """Return the members that accept writes at the end of any run, separated by spaces, or else ``–``.
@@ -104,9 +105,8 @@ def outcome_table(designs: Mapping[str, Design], *scenarios: str) -> Comparison:
             rows += [
                 {
                     tr("Simulated design"): label,
-                    tr("Fault"): scenario,
-                    tr("Who writes then"): formatting.who_writes(effect, LEADER)
-                    + formatting.share_text(effect, result),
+                    tr("Scenario"): scenario,
+                    tr("Accepts writes"): formatting.who_writes(effect, LEADER) + formatting.share_text(effect, result),
                     tr("Outage"): formatting.outage_text(effect),
                     tr("Lost commits"): formatting.loss_text(effect) or "–",
                 }

@@ -1,4 +1,4 @@
-"""Formats what precedes the results of a simulation: the settings, the assumptions and the warnings."""
+"""Describes the simulated cluster: its settings, the assumptions and the warnings."""
 
 from __future__ import annotations
 
@@ -6,14 +6,44 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import plural, tr
+from labhelpers.simulation.advice.changes import parameters_of
 from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.model import SIMULATED_PARAMETERS
+from labhelpers.simulation.settings import TIMES
 from labhelpers.simulation.spec.clamping import EffectiveSettings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 from labhelpers.simulation.spec.options import Assumption
 
 _ALWAYS_SHOWN = ("ttl", "loop_wait", "retry_timeout", "synchronous_mode", "failsafe_mode", "pause")
+
+
+def headline(spec: ClusterSpec, effective: EffectiveSettings) -> str:
+    """Return the cluster's name, size, modes and times in one line.
+
+    Args:
+        spec: The cluster.
+        effective: The settings that Patroni uses.
+    """
+    cluster, settings = spec.cluster, effective.settings
+    modes = {"off": tr("asynchronous"), "on": tr("synchronous mode"), "quorum": tr("quorum mode")}
+    has_own_names = parameters_of(spec, spec.leader).get("synchronous_standby_names") and not effective.synchronous
+    parts = [
+        plural("{count} member", "{count} members", len(cluster.members)),
+        plural("{count} {dcs} server", "{count} {dcs} servers", len(cluster.etcd), dcs=cluster.dcs.name),
+        "synchronous_standby_names" if has_own_names else modes[settings["synchronous_mode"]],
+        *(name for name in ("synchronous_mode_strict", "failsafe_mode") if settings[name] == "on"),
+    ]
+    scope = f"{spec.deployment.scope}{tr(':')} " if spec.deployment.scope else ""
+    return f"{scope}{', '.join(parts)}{tr('; ')}{_listed({name: settings[name] for name in TIMES})}"
+
+
+def limits_sentence() -> str:
+    """Return the failures that a reader could wrongly take as covered by a scenario."""
+    return tr(
+        "Not simulated: stalled storage, which caused no failover on a real cluster (postgres-hung only suspends "
+        "processes); the loss of the backup host of a restore_command; load; lag, except in *-lagging."
+    )
 
 
 def settings_lines(spec: ClusterSpec, effective: EffectiveSettings) -> Iterator[str]:
@@ -67,24 +97,22 @@ def assumptions_by_origin(spec: ClusterSpec) -> Iterator[tuple[str, list[Assumpt
 
 
 def warnings(spec: ClusterSpec, effective: EffectiveSettings) -> Iterator[str]:
-    """Yield the caveats, the values that Patroni changes, the keys that it ignores, and those that are not simulated.
+    """Yield the caveats, the blocking ones first, then the values that Patroni changes and the keys that it ignores.
 
     Args:
         spec: The cluster.
         effective: The settings that Patroni uses.
     """
-    yield from (caveat.text for caveat in spec.caveats)
+    yield from (caveat.text for caveat in sorted(spec.caveats, key=lambda caveat: not caveat.is_blocking))
     for correction in effective.corrections:
         name, given, used = correction.name, correction.given, correction.used
-        yield tr("{name} is {given} here, and Patroni uses {used}.", name=name, given=given, used=used)
+        yield tr("{name} is configured as {given}, but Patroni uses {used}.", name=name, given=given, used=used)
     paths_by_reason: defaultdict[str, dict[str, None]] = defaultdict(dict)
     for report in spec.keys:
         if report.status == "ignored":
             paths_by_reason[report.reason][report.path] = None
     for reason, paths in paths_by_reason.items():
         yield tr("Ignored by Patroni: {keys} ({reason}).", keys=", ".join(paths), reason=reason)
-    if spec.not_simulated:
-        yield tr("Not simulated: {listed}.", listed=", ".join(spec.not_simulated))
 
 
 def key_counts(spec: ClusterSpec) -> str:

@@ -1,0 +1,305 @@
+"""``workshop simulate`` confirms nothing that it has not seen, and gives the answer first."""
+
+from __future__ import annotations
+
+import io
+import json
+import sys
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from labhelpers.cli.main import main
+from labhelpers.cli.simulate.text_output import Sheet
+from labhelpers.common.errors import UsageError
+from labhelpers.simulation import Outcome, SimulatedCluster
+from labhelpers.simulation.advice.changes import SENDER_TIMEOUT, WATCHDOG, Change, patronictl_commands
+from labhelpers.simulation.advice.objectives import Objectives
+from labhelpers.simulation.advice.search import Recommendation
+from labhelpers.simulation.advice.side_effects import Severity, side_effects
+from labhelpers.simulation.advice.unknowns import unchecked_keys
+from labhelpers.simulation.advice.verdict import recommendation_paragraphs, remaining_risks
+from labhelpers.simulation.outcomes import effects
+from labhelpers.simulation.report.pool import Simulator
+from labhelpers.simulation.report.results import ScenarioResult
+from labhelpers.simulation.report.scenarios import Scenario, scenario_named
+from labhelpers.simulation.sources.rest_api import RestApi
+from labhelpers.simulation.spec.cluster import ClusterSpec, describe
+from labhelpers.simulation.spec.options import ClusterOptions
+
+pytestmark = pytest.mark.usefixtures("english")
+
+URL = "http://db1:8008"
+MEMBER = "scope: shop\nname: db1\netcd3: {hosts: 'x,y,z'}\n"
+DEFAULTS = MEMBER + "bootstrap: {dcs: {ttl: 30}}\n"
+STRICT = MEMBER + "bootstrap: {dcs: {synchronous_mode: true, synchronous_mode_strict: true}}\n"
+LOCAL_COMMIT = MEMBER + "postgresql: {parameters: {synchronous_commit: local}}"
+PASTED_BOOTSTRAP = "{bootstrap: {dcs: {failsafe_mode: true}}, synchronous_mode: true, ttl: 30}"
+TOPOLOGY = "--dcs etcd --dcs-nodes 3 --dcs-placement dedicated --no-watchdog --leader db1"
+Simulate = Callable[..., tuple[object, str]]
+
+
+@pytest.fixture(autouse=True)
+def in_empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def api(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
+    """The responses of a healthy cluster's REST API, by endpoint."""
+    from patroni.version import __version__
+
+    members = [
+        {"name": "db1", "role": "leader", "state": "running", "api_url": "http://db1:8008/patroni", "host": "db1"},
+        {"name": "db2", "role": "sync_standby", "state": "streaming", "api_url": "http://db2:8008/patroni", "lag": 0},
+    ]
+    responses = {
+        "/config": {"synchronous_mode": True},
+        "/cluster": {"members": members},
+        "/patroni": {"patroni": {"version": __version__, "scope": "shop"}},
+    }
+    monkeypatch.setattr(RestApi, "get", lambda _, path: responses[path])
+    return responses
+
+
+@pytest.fixture
+def simulate(capfd: pytest.CaptureFixture[str]) -> Simulate:
+    """Run the command once for each scenario, and return its exit status and its output as one line."""
+
+    def run(options: str, *texts: str) -> tuple[object, str]:
+        with pytest.raises(SystemExit) as end:
+            main(["simulate", *sources(*texts), "--runs", "1", *options.split()])
+        return end.value.code, " ".join(capfd.readouterr().out.split())
+
+    return run
+
+
+def sources(*texts: str) -> list[str]:
+    return [text if text == URL else write(f"{number}.yml", text) for number, text in enumerate(texts)]
+
+
+def write(name: str, text: str) -> str:
+    Path(name).write_text(text, encoding="utf-8")
+    return name
+
+
+def spec_of(*texts: str, **options: Any) -> ClusterSpec:
+    return describe(sources(*texts), ClusterOptions(**options))
+
+
+def blockers(*texts: str) -> dict[str, str]:
+    return {caveat.topic: caveat.text for caveat in spec_of(*texts).caveats if caveat.is_blocking}
+
+
+def result_of(name: str, outage_seconds: float | None) -> ScenarioResult:
+    kind: Any = "nobody" if outage_seconds is None else "resumed"
+    outcomes = (Outcome(kind, (), outage_seconds, outage_seconds, 0, 0),)
+    return ScenarioResult(Scenario(name, "", ()), outcomes, effects(outcomes), None)
+
+
+@pytest.mark.parametrize(
+    ("text", "topics"),
+    [
+        ("restapi: {listen: '0.0.0.0:8008', connect_address: '0.0.0.0:8008'}", ["restapi-address"]),
+        ("restapi: {listen: '0.0.0.0:8008'}", ["restapi-address"]),
+        ("restapi: {listen: '[::]:8008'}", ["restapi-address"]),
+        ("restapi: {connect_address: '127.0.1.1:8008'}", ["restapi-address"]),
+        ("postgresql: {listen: 'db1,127.0.0.1:5432'}", ["postgresql-address"]),
+        ("restapi: {listen: '0.0.0.0:8008', connect_address: 'db1:8008'}", []),
+        ("restapi: {listen: '[2001:db8::a]:8008'}", []),
+    ],
+)
+def test_unusable_address_blocks_the_gate(text: str, topics: list[str]) -> None:
+    assert list(blockers(DEFAULTS + text)) == topics
+
+
+def test_show_config_needs_a_member_file() -> None:
+    assert list(blockers("ttl: 30")) == ["no-member-file"]
+    assert not blockers("ttl: 30", MEMBER)
+
+
+@pytest.mark.usefixtures("api")
+def test_url_needs_the_file_of_each_member() -> None:
+    assert "given for db1, db2." in blockers(URL)["no-member-file"]
+    assert "given for db2." in blockers(URL, MEMBER)["no-member-file"]
+    assert not blockers(URL, MEMBER, MEMBER.replace("db1", "db2"))
+
+
+@pytest.mark.usefixtures("api")
+def test_url_gives_the_settings_and_files_give_the_overrides() -> None:
+    cluster = spec_of(URL, LOCAL_COMMIT + "\nbootstrap: {dcs: {ttl: 99}}").cluster
+    assert (cluster.settings, cluster.etcd) == ({"synchronous_mode": True}, ("x", "y", "z"))
+    assert cluster.members["db1"] == {"postgresql": {"parameters": {"synchronous_commit": "local"}}}
+
+
+@pytest.mark.usefixtures("api")
+@pytest.mark.parametrize("text", [MEMBER.replace("db1", "db9"), MEMBER.replace("shop", "bank")])
+def test_url_refuses_the_file_of_another_cluster(text: str) -> None:
+    with pytest.raises(UsageError, match="Its members are: db1, db2"):
+        spec_of(URL, text)
+
+
+@pytest.mark.parametrize(
+    ("fields", "topic"),
+    [
+        ({"state": "start failed"}, "unhealthy"),
+        ({"state": "running"}, "unhealthy"),
+        ({"lag": 10**9}, "unhealthy"),
+        ({"api_url": "http://0.0.0.0:8008/patroni"}, "restapi-address"),
+    ],
+)
+def test_member_that_cannot_take_over_is_named(api: dict[str, Any], fields: dict[str, Any], topic: str) -> None:
+    api["/cluster"]["members"][1] |= fields
+    assert "db2" in blockers(URL)[topic]
+
+
+@pytest.mark.parametrize("version", ["3.0.2", None])
+def test_other_patroni_version_blocks_the_gate(api: dict[str, Any], version: str | None) -> None:
+    api["/patroni"]["patroni"]["version"] = version
+    assert "other-patroni" in blockers(URL)
+
+
+@pytest.mark.parametrize("texts", [[PASTED_BOOTSTRAP], [DEFAULTS, "postgresql: {use_pg_rewind: true}"]])
+def test_ambiguous_document_is_refused(texts: list[str]) -> None:
+    with pytest.raises(UsageError, match="--read-as member or --read-as dynamic"):
+        spec_of(*texts)
+
+
+def test_read_as_chooses_the_keys_that_count() -> None:
+    spec = spec_of(PASTED_BOOTSTRAP, read_as="dynamic")
+    assert spec.cluster.settings == {"synchronous_mode": True, "ttl": 30}
+    assert [key.path for key in spec.keys if key.status == "ignored"] == ["bootstrap"]
+    assert spec_of(PASTED_BOOTSTRAP, read_as="member").cluster.settings == {"failsafe_mode": True}
+
+
+@pytest.mark.parametrize(
+    ("name", "is_settled"), [("pre_promote", True), ("postgresql.pre_promote", True), ("*", False)]
+)
+def test_harmless_takes_names_and_no_wildcard(name: str, is_settled: bool) -> None:
+    assert (not unchecked_keys(spec_of(MEMBER + "postgresql: {pre_promote: x}", harmless=(name,)))) == is_settled
+
+
+def test_dash_reads_the_standard_input(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(b"ttl: 44")))
+    assert describe(["-"], ClusterOptions()).cluster.settings == {"ttl": 44}
+
+
+def test_address_without_a_scheme_gets_a_hint() -> None:
+    with pytest.raises(UsageError, match="write http://db1:8008"):
+        describe(["db1:8008"], ClusterOptions())
+
+
+def test_consul_block_pauses_edits_waits_and_resumes() -> None:
+    spec = spec_of("{scope: shop, name: db1, consul: {host: '127.0.0.1:8500'}}")
+    assert [line.strip() for line in patronictl_commands(spec, {"ttl": 37, SENDER_TIMEOUT: "5s"}).splitlines()] == [
+        "patronictl pause --wait shop && {",
+        "patronictl edit-config shop -s ttl=37 -p wal_sender_timeout=5s",
+        "sleep 20",
+        "patronictl resume --wait shop",
+        "}",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("is_strict", "waiting_runs", "is_missed"), [(True, 1, False), (True, 0, True), (False, 1, True)]
+)
+def test_only_strict_mode_may_block_writes(is_strict: bool, waiting_runs: int, is_missed: bool) -> None:
+    result = replace(result_of("one", None), waiting_runs=waiting_runs)
+    assert any(Objectives(30, 0, ("one",), is_strict=is_strict).misses(result)) == is_missed
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "severity"),
+    [
+        (5, 7, Severity.MINOR),
+        (0, 7, Severity.LONGER_OUTAGE),
+        (5, 40, Severity.LONGER_OUTAGE),
+        (5, None, Severity.NO_WRITES),
+    ],
+)
+def test_side_effect_within_the_spread_is_minor(old: float, new: float | None, severity: Severity) -> None:
+    unused: Any = None  # one setting needs no experiment
+    [effect] = side_effects(unused, spec_of(DEFAULTS), {"ttl": 20}, [(result_of("one", old), result_of("one", new))])
+    assert (effect.severity, effect.settings) == (severity, ("ttl",))
+
+
+@pytest.mark.parametrize(("watchdog", "is_fenced"), [("", False), ("watchdog: {mode: required}", True)])
+def test_remaining_risks_name_missing_fencing(watchdog: str, is_fenced: bool) -> None:
+    risks = remaining_risks(spec_of(STRICT + watchdog), Objectives(30, 0, ()), [])
+    assert any("not fencing" in risk.text for risk in risks) != is_fenced
+
+
+def test_recommendation_groups_its_price_by_setting_with_data_loss_first(capsys: pytest.CaptureFixture[str]) -> None:
+    spec, results = spec_of(DEFAULTS), (result_of("dcs-lost", None),)
+    change: Change = {**WATCHDOG, "ttl": 27, "loop_wait": 4}
+    paragraphs = list(recommendation_paragraphs(spec, Objectives(30, 0, ()), Recommendation(change, results, results)))
+    assert [(one.label, one.is_detail) for one in paragraphs if one.kind == "row"] == [
+        ("ttl, loop_wait", False),
+        ("watchdog.mode", False),
+        ("ttl, loop_wait", True),
+    ]
+    Sheet(spec).paragraphs(paragraphs)
+    output = capsys.readouterr().out
+    assert output.index("Check first") < output.index("edit-config") < output.index("price") < output.index("dcs-lost")
+
+
+@pytest.mark.slow
+def test_side_effect_is_blamed_on_the_setting_that_causes_it() -> None:
+    before = ClusterSpec(SimulatedCluster({"a": {}, "b": {}}), "a")
+    change: Change = {"ttl": 40, "synchronous_mode": True}
+    after = replace(before, cluster=replace(before.cluster, settings=change))
+    with Simulator(range(1)) as simulator:
+        (old,), (new,) = (simulator.results(one, [scenario_named(one, "replica-frozen")]) for one in (before, after))
+        [effect] = side_effects(simulator, before, change, [(old, new)])
+    assert effect.settings == ("synchronous_mode",)
+
+
+@pytest.mark.slow
+def test_wildcard_address_is_not_confirmed_and_tuning_is_not_mentioned(simulate: Simulate) -> None:
+    text = MEMBER + "bootstrap: {dcs: {postgresql: {parameters: {max_connections: 200, shared_buffers: 2GB}}}}\n"
+    options = f"--rto 30 --scenario switchover --members 3 {TOPOLOGY}"
+    status, output = simulate(options, text + "restapi: {listen: '0.0.0.0:8008'}")
+    assert status == 3 and "Objectives not confirmed" in output and output.count("calls itself") == 1
+    assert "max_connections" not in output and simulate(options, text)[0] == 0
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("api")
+@pytest.mark.parametrize("source", [URL, "synchronous_mode: true"])
+def test_local_commit_behind_the_dynamic_configuration_never_passes(simulate: Simulate, source: str) -> None:
+    options = f"--rto 90 --rpo 0 --scenario primary-isolated --members db1,db2 {TOPOLOGY}"
+    for texts, verdict in (([source], "not confirmed"), ([source, LOCAL_COMMIT], "missed")):
+        status, output = simulate(options, *texts)
+        assert status == 3 and f"Objectives {verdict}" in output
+
+
+@pytest.mark.slow
+def test_strict_mode_without_a_standby_passes_and_says_so(simulate: Simulate) -> None:
+    status, output = simulate(f"--rto 600 --rpo 0 --scenario primary-cut-from-replicas --members 3 {TOPOLOGY}", STRICT)
+    assert status == 0 and "until a standby is back: primary-cut-from-replicas" in output
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("scenario", ["postgres-hung", "primary-frozen"])
+def test_strict_mode_does_not_excuse_a_missing_failover(simulate: Simulate, scenario: str) -> None:
+    paused = STRICT.replace("{synchronous_mode:", "{pause: true, synchronous_mode:")
+    assert "Objectives missed" in simulate(f"--rto 600 --scenario {scenario}", paused)[1]
+
+
+@pytest.mark.slow
+def test_table_comes_first_and_names_stalled_storage(simulate: Simulate) -> None:
+    output = simulate("--scenario postgres-hung", DEFAULTS)[1]
+    assert output.index("postgres-hung") < output.index("Assumed") < output.index("stalled storage")
+    assert "--etcd-two-names" not in output
+    assert "--etcd-two-names" in simulate("--scenario postgres-hung --verbose", DEFAULTS)[1]
+
+
+@pytest.mark.long
+def test_split_brain_is_cured_by_a_watchdog_and_rto_alone_changes_no_replication(simulate: Simulate) -> None:
+    options = "--members 2 --rto 320 --scenario patroni-crash --recommend --json"
+    change = json.loads(simulate(options, DEFAULTS)[1])["recommendation"]
+    assert (change["local"], change["dynamic"]) == (WATCHDOG, {})
+    assert not json.loads(simulate(f"{options} --no-watchdog", DEFAULTS)[1])["recommendation"]["exists"]
