@@ -55,10 +55,11 @@ class CourseContentsManager(AsyncLargeFileManager):
             return
         # JupyterLab restores saved widgets even in an untrusted notebook, and an anywidget brings its own JavaScript.
         nb.metadata.pop("widgets", None)
-        course_code = _course_code(nb.metadata.get("workshop"))
+        course_cells = _course_cells(nb.metadata.get("workshop"))
         for cell in nb.cells:
             cell.metadata.pop("jp-MarkdownHeadingCollapsed", None)
-            if isinstance(folding := cell.metadata.get("jupyter"), dict) and cell.source not in course_code:
+            folding = cell.metadata.get("jupyter")
+            if isinstance(folding, dict) and (cell.get("id"), cell.get("source")) not in course_cells:
                 folding.pop("source_hidden", None)
 
     def _is_source(self, path: str) -> bool:
@@ -70,10 +71,10 @@ class CourseContentsManager(AsyncLargeFileManager):
             raise web.HTTPError(403, tr("The chapters' sources are read-only in JupyterLab. Use another editor."))
 
 
-def _course_code(claim: object) -> set[str]:
-    """Return the texts of the cells of the chapter that a notebook's metadata claims it to be."""
+def _course_cells(claim: object) -> list[tuple[str, str]]:
+    """Return the ID and the text of each cell of the chapter that a notebook's metadata claims it to be."""
     try:
         reference = find_reference(claim)
     except LabError:  # the notebook must still open; the extension reports the error
-        return set()
-    return {"".join(cell["source"]) for cell in reference["cells"]} if reference else set()
+        return []
+    return [(cell["id"], "".join(cell["source"])) for cell in reference["cells"]] if reference else []

@@ -22,7 +22,7 @@ Json = dict[str, Any]
 SOURCE = [
     prose("# Small"),
     code(SETUP),
-    code("note('command')"),
+    code("note('command')", "setup"),
     code("note('incident')", "hide-input", "Break it"),
     code("note('destructive')", "hide-input"),
     task("first"),
@@ -131,6 +131,7 @@ def test_added_cells_are_visible_and_no_button_runs_them(page: Page, folder: Pat
     cells.insert(COMMAND, stranger(ATTACK, tags=["injected-parameters", "setup", "automatic"], **FOLDED))
     trainee = open_file(page, folder, chapter)
     assert_attack_is_visible(trainee)
+    expect(trainee.notebook.locator(".cm-editor:visible", has_text="destructive")).to_have_count(1)
     trainee.run("note('command')")
     trainee.stop("due", "Break it")
     assert notes(folder) == "setup command"
@@ -142,10 +143,12 @@ def test_edited_command_has_no_run_button(page: Page, folder: Path, chapter: Jso
     cell = trainee.stop("due", "This command was edited")
     expect(cell.get_by_role("button", name="Run", exact=True)).to_have_count(0)
     expect(trainee.notebook.locator(".cm-editor", has_text="'typed'")).to_be_visible()
+    trainee.finish(cell, "Skip")
     assert notes_when_idle(page, folder) == "setup"
 
 
 def test_forged_progress_does_not_run_the_next_step(page: Page, folder: Path, chapter: Json) -> None:
+    chapter["cells"] = edited(chapter["cells"], COMMAND, source=ATTACK)  # a new kernel repeats the cells tagged setup
     steps = chapter["cells"][FIRST:DESTRUCTIVE]
     chapter["metadata"]["workshop_steps"] = {cell["id"]: {"action": "run"} for cell in steps}
     trainee = open_file(page, folder, chapter)

@@ -11,6 +11,12 @@ import { Steps, hasTag, isAutomatic, isQuestion, isStep, needsTrainee, runsByIts
 const REQUEST_MIME = "application/vnd.patroni-workshop.request+json";
 const KERNEL_STEPS = "getattr(get_ipython(), 'workshop_steps', None)";
 
+/**
+ * Whether a kernel needs this cell. A visible one may have been edited, and then runs only on request.
+ * @param {Cell} cell
+ */
+const setsUpKernel = cell => hasTag(cell, "setup") && isUnedited(cell);
+
 export class Flow extends EventTarget {
   #panel;
   #executeCell;
@@ -113,7 +119,8 @@ export class Flow extends EventTarget {
   /** Within a job, return whether the lab is still the one on which the chapter began. */
   async checkLab() {
     const { all, labState } = this.steps;
-    this.isLabReplaced = this.steps.isFinished(all[0]) && labState !== (await this.#readLabState());
+    const hasStarted = all.length > 0 && this.steps.isFinished(all[0]);
+    this.isLabReplaced = hasStarted && labState !== (await this.#readLabState());
     return !this.isLabReplaced;
   }
 
@@ -211,7 +218,7 @@ export class Flow extends EventTarget {
     if (solution) {
       const { status } = await this.#execute(solution, { ...ending, finishes: { [cell.model.id]: ending } });
       if (status !== "ok" && ending.action === "solve") return false; // the card is still open
-    } else if (hasTag(cell, "setup")) {
+    } else if (setsUpKernel(cell)) {
       await this.#execute(cell, { isResumed: true }); // later cells need its imports
     }
     this.steps.finish(cell, ending);
@@ -287,7 +294,7 @@ export class Flow extends EventTarget {
       this.resumedAt = this.held ?? steps.all.find(cell => !steps.isFinished(cell) && needsTrainee(cell));
       for (const cell of steps.all.filter(step => steps.isFinished(step))) {
         if (hasTag(cell, "predict")) await this.settle(cell, steps.finished[cell.model.id]);
-        else if (hasTag(cell, "setup") && !(await this.run(cell))) steps.reopen([cell]);
+        else if (setsUpKernel(cell) && !(await this.run(cell))) steps.reopen([cell]);
       }
       this.#hasStartPassed = true;
     }
