@@ -11,7 +11,7 @@ from labhelpers.course.authoring.source import Cell, read_chapter
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import Check, CheckFailedError
 from labhelpers.course.earlier_checks import earlier_checks, first_failure
-from labhelpers.jupyter.flow import current_cell_id
+from labhelpers.jupyter.flow import current_cell_id, current_step
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.check_results import failed_html, folded_hints_html, result_text
 from labhelpers.jupyter.magics.errors import CellInterruptedError, TaskNotDoneError
@@ -27,6 +27,8 @@ _COMMAND_MAGICS = ("%%on ", "%%host", "%%sql ", "%%file ")
 def explain_failed_steps(ipython: Any, session: NotebookSession) -> None:
     """From now on, explain each step that fails for a person. A batch only reports the error.
 
+    A hidden step that runs a command also shows it above its output, folded, whether or not it fails.
+
     Args:
         ipython: The kernel's interactive shell.
         session: The notebook's state.
@@ -37,7 +39,26 @@ def explain_failed_steps(ipython: Any, session: NotebookSession) -> None:
         if error and not isinstance(error, _SELF_EXPLANATORY) and (cell_id := current_cell_id(ipython)):
             explain_failure(session, cell_id, error)
 
+    def announce(cell: Any) -> None:
+        if cell.raw_cell.startswith(_COMMAND_MAGICS) and current_step(ipython):
+            show_hidden_command(session, current_cell_id(ipython))
+
+    ipython.events.register("pre_run_cell", announce)
     ipython.events.register("post_run_cell", explain)
+
+
+def show_hidden_command(session: NotebookSession, cell_id: str | None) -> None:
+    """Show a step's command, folded, if its cell is hidden.
+
+    Args:
+        session: The notebook's state.
+        cell_id: The step's ID in the notebook.
+    """
+    cells = _cells_through(session, cell_id)
+    if cells and cells[-1].is_automatic:
+        heading, command = tr("The command of this step"), cells[-1].text
+        html = f"<details><summary>{escape(heading)}</summary>{pre(escape(command))}</details>"
+        NotebookCanvas().draw(html, f"{heading}\n{command}")
 
 
 def checks_above(session: NotebookSession, cell_id: str | None) -> list[Check]:

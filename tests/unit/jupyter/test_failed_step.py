@@ -10,7 +10,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.course.authoring.catalogue import chapter_files, choose
 from labhelpers.course.authoring.source import read_chapter
 from labhelpers.jupyter.magics.base import NotebookSession
-from labhelpers.jupyter.magics.failed_step import checks_above, explain_failure
+from labhelpers.jupyter.magics.failed_step import checks_above, explain_failure, show_hidden_command
 from labhelpers.jupyter.magics.shell.output import Block
 from tests.support import scripted_lab
 
@@ -56,6 +56,14 @@ def test_hidden_step_shows_its_command_and_patronictls_error(monkeypatch: pytest
     assert "until psql -h" in texts[0]
     assert "pg-2: patronictl cannot reach etcd with this file: ERROR - Failed to get list" in texts[-1]
     assert session.failed_check == "04.dcs"
+
+
+@pytest.mark.parametrize(("command", "is_shown"), [("until psql -h", True), ("pg_createconfig_patroni", False)])
+def test_only_a_hidden_step_repeats_its_command(monkeypatch: pytest.MonkeyPatch, command: str, is_shown: bool) -> None:
+    texts: list[str] = []
+    monkeypatch.setattr("IPython.display.display", lambda bundle, **_: texts.append(bundle["text/plain"]))
+    show_hidden_command(NotebookSession(chapter="04"), cell_id("04", command))
+    assert (command in "".join(texts)) is is_shown
 
 
 def test_failed_commands_traceback_is_folded_to_its_message() -> None:
