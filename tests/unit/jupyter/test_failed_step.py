@@ -71,4 +71,4 @@ def test_failed_commands_traceback_is_folded_to_its_message() -> None:
     for line in ["Traceback (most recent call last):", *['  File "ctl.py", line 1', "    f()"] * 3, "ValueError: e1"]:
         block.add(line, stderr=True)
     block.finish(1, None, 0.0)
-    assert block.as_text(4).split("\n")[:2] == ["pg-1 … 7 lines before these", "     ValueError: e1"]
+    assert block.as_text(4).split("\n")[:2] == ["pg-1 … 7 earlier lines", "     ValueError: e1"]
