@@ -49,4 +49,4 @@ def notebooks(check: bool, keep_blocks: bool) -> None:
         )
         raise LabError(message)
     if check:
-        click.echo(tr("The generated files agree with their sources."))
+        click.echo(tr("The generated files match their sources."))

@@ -115,7 +115,7 @@ def start(
         )
 
     try:
-        wait_until(writing, goal=tr("commits of every client"), timeout=FIRST_COMMITS_TIMEOUT_SECONDS)
+        wait_until(writing, goal=tr("a commit from every client"), timeout=FIRST_COMMITS_TIMEOUT_SECONDS)
     except BaseException:
         session.stop()
         raise

@@ -47,7 +47,7 @@ class Cost:
 
     def __str__(self) -> str:
         if self.waited_seconds is None:
-            return tr("The cost of your actions was not measured.")
+            return tr("The outage and the lost commits caused by your actions were not measured.")
         writes = tr("The application could always write")
         if self.waited_seconds:
             writes = tr("The application could not write for {waited}", waited=duration(self.waited_seconds))

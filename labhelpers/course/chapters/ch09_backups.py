@@ -352,11 +352,14 @@ def leader_script(lab: Lab) -> Findings:
             yield Finding("script-not-executable", node, observed, "755", hint, remedy, command)
         elif fact["says"] != leader:
             observed = tr("the script prints {says} instead of the leader's name", says=fact["says"] or tr("nothing"))
-            hint = tr("Which scope does it ask for, and through which API?")
+            hint = tr("Which scope does the script ask for, and through which API?")
             remedy = tr("The scope is {scope}; the v3 API wants base64, and v2 is off.", scope=lab.topology.scope)
             yield Finding("script-wrong", node, observed, leader or "—", hint, remedy, repair)
         elif fact["offline"] == leader:
-            observed = tr("the script prints {leader} even without a network, so it asks nobody", leader=leader)
+            observed = tr(
+                "the script prints {leader} even without a network, so it queries neither etcd nor Patroni",
+                leader=leader,
+            )
             hint = tr("What would it print after a failover?")
             remedy = tr("Ask etcd or Patroni for the leader each time.")
             yield Finding("script-constant", node, observed, tr("the present leader"), hint, remedy, repair)

@@ -145,7 +145,7 @@ def _observe_verification(lab: Lab) -> str:
     if problem := _describe_broken_replication(lab):
         return problem
     if on("postgres", _VERIFIES_LEADER)(lab) == [leader]:
-        return tr("{node} would not verify the leader after a switchover", node=leader)
+        return tr("{node} would not verify the leader's certificate after a switchover", node=leader)
     return listing(LazyText("the replicas connect with: {values}"), " ".join(lab.topology.replicas(leader)), _SSLMODE)(
         lab
     )

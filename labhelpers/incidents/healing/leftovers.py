@@ -127,7 +127,7 @@ KINDS: Mapping[str, LeftoverKind] = {
     "unreachable": LeftoverKind(LazyText("does not answer")),
     "suspended": LeftoverKind(LazyText("process suspended"), _running("kill -CONT {pid}")),
     "service-down": LeftoverKind(LazyText("service stopped"), _running("systemctl restart --no-block {detail}")),
-    "service-starting": LeftoverKind(LazyText("service that does not come up")),
+    "service-starting": LeftoverKind(LazyText("service that fails to start")),
     "watchdog": LeftoverKind(
         LazyText("watchdog device of the lab"),
         lambda driver, leftover: watchdog_device.remove_from(driver, leftover.place),

@@ -72,7 +72,7 @@ def _show_cell_error(
             show_missing_result(error.name)
             return []
         message = advice or tr(
-            "NameError: this notebook has no {name} yet. A cell above makes it: run that one first, then this one.",
+            "NameError: this notebook has no {name} yet. A cell above defines it: run that one first, then this one.",
             name=name,
         )
     elif current_step(ipython) and not isinstance(error, LabError):

@@ -173,7 +173,12 @@ def sides_of(topology: Topology, cluster: Cluster, *sides: str) -> tuple[Group, 
         LabError: The cluster has no leader, or no replica.
     """
     if cluster.leader is None or not cluster.replicas:
-        raise LabError(tr("The cluster has no leader with a replica now: {cluster}. Wait, or heal.", cluster=cluster))
+        raise LabError(
+            tr(
+                "The cluster needs a leader and a replica for this, and is now: {cluster}. Wait, or heal the lab.",
+                cluster=cluster,
+            )
+        )
     replicas = sorted(cluster.replicas, key=lambda member: not member.is_synchronous)
     roles = {
         "leader": [cluster.leader.node],

@@ -84,7 +84,7 @@ def _untested(node: str, reason: str) -> Problem:
 def _refusals(member: Member, status: Mapping[str, Any], position: int | None, settings: Settings) -> Iterator[str]:
     """Yield the reasons why a replica would stay out of the leader race; ``position`` is the leader's."""
     if not member.may_lead:
-        yield tr("a tag forbids it (nofailover, or failover_priority 0)")
+        yield tr("a tag forbids its promotion (nofailover, or failover_priority 0)")
     if status.get("watchdog_failed"):
         yield tr("watchdog.mode is required, and its watchdog is not usable")
     received = max(status.get("xlog", {}).get(name, 0) for name in ("received_location", "replayed_location"))

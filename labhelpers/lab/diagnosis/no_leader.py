@@ -142,7 +142,7 @@ def _problem_for(
     text = {
         "node": tr("the node does not run: {who}", who=node_list),
         "patroni": tr("Patroni does not run: {who}", who=node_list),
-        "nofailover": tr("a tag forbids it (nofailover, or failover_priority 0): {who}", who=node_list),
+        "nofailover": tr("a tag forbids the promotion (nofailover, or failover_priority 0): {who}", who=node_list),
         "sync": tr(
             "synchronous mode allows only those in /sync ({may}), and these are not: {who}",
             may=candidate_list,

@@ -53,7 +53,7 @@ def test_undefined_name_fails_the_cell_with_a_clear_error() -> None:
         result = shell.run_cell("outage.seconds")
     assert isinstance(result.error_in_exec, NameError)
     assert out.getvalue().strip().splitlines() == [
-        "NameError: this notebook has no outage yet. A cell above makes it: run that one first, then this one."
+        "NameError: this notebook has no outage yet. A cell above defines it: run that one first, then this one."
     ]
 
 

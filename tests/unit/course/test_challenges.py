@@ -171,7 +171,10 @@ def test_the_cost_is_reported_in_a_sentence(monkeypatch: pytest.MonkeyPatch) -> 
     assert str(Cost()) == "The application could always write, and lost no acknowledged commit."
     assert str(Cost(8.2) + Cost(0.0, 1)) == "The application could not write for 8.2 s, and lost 1 acknowledged commit."
     assert "could not be counted" in str(Cost(8.2, None) + Cost(0.0, 1))
-    assert str(Cost(8.2, 1) + Cost(None, None)) == "The cost of your actions was not measured."
+    assert (
+        str(Cost(8.2, 1) + Cost(None, None))
+        == "The outage and the lost commits caused by your actions were not measured."
+    )
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
     assert str(Cost(0, 12)) == "L'application a toujours pu écrire, et a perdu 12 commits acquittés."
 

@@ -64,7 +64,7 @@ def test_isolated_replica_is_the_synchronous_standby_if_there_is_one() -> None:
 def test_wrong_sides_are_refused_with_their_reason() -> None:
     with pytest.raises(UnknownNodeError):
         sides_of(TOPOLOGY, CLUSTER, "leader", "pg-9")
-    with pytest.raises(LabError, match="no leader"):
+    with pytest.raises(LabError, match="needs a leader"):
         sides_of(TOPOLOGY, Cluster("17-main", (FIRST, LAST)), "leader", "etcd")
     with pytest.raises(UsageError, match="only be cut off from the leader"):
         _incident(LAB_STATE, ("clients", "etcd"), one_way=False)

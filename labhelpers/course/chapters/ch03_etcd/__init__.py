@@ -99,7 +99,9 @@ def _config_findings(lab: Lab, nodes: Sequence[str]) -> Findings:
             hint = tr("Which line of {file} is the message about? Check its name and its value.", file=FILE)
             remedy = tr("Correct that line. A comment needs a line of its own, and a duration is written as 1h.")
             command = f"%%file {FILE} {node}\n{TEMPLATE}"
-            yield Finding("config-rejected", node, observed, tr("etcd starts with it"), hint, remedy, command)
+            yield Finding(
+                "config-rejected", node, observed, tr("etcd starts with this configuration"), hint, remedy, command
+            )
 
 
 def _is_alone(fact: Facts) -> bool:
@@ -230,7 +232,7 @@ def wiped(lab: Lab) -> Findings:
         elif not fact.ok("writable"):
             key = "etcd-directory"
             observed = tr("{directory} is missing, or the user etcd cannot write to it", directory=DATA_DIRECTORY)
-            hint = tr("Only the contents had to go. Who owns the directory, and its parent?")
+            hint = tr("Only the directory's contents had to be deleted. Who owns the directory, and its parent?")
             remedy = tr("Create the directory again, owned by etcd.")
             command = f"install -d -o etcd -g etcd -m 700 /var/lib/etcd {DATA_DIRECTORY}"
         else:

@@ -290,7 +290,7 @@ def profile(lab: Lab) -> Findings:
         if fact["variable"] != path:
             observed = f"PATRONICTL_CONFIG_FILE={fact['variable'] or '—'}"
             hint = tr("Log in there as postgres: which file does patronictl read?")
-            remedy = tr("Export the variable in the .profile of postgres.")
+            remedy = tr("Export PATRONICTL_CONFIG_FILE in the .profile of postgres.")
             magic = f"%%file /var/lib/postgresql/.profile {node} --owner postgres:postgres --append"
             command = f"{magic}\nexport PATRONICTL_CONFIG_FILE={path}"
             yield Finding("profile", node, observed, path, hint, remedy, command)

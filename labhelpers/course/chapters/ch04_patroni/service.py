@@ -81,12 +81,12 @@ def _dcs_file_faults(lab: Lab, text: str) -> Iterator[PatroniFault]:
 
 def _dcs_hints(key: str) -> tuple[str, str]:
     if key == "dcs-v2":
-        hint = tr("Which of etcd's two interfaces does this name mean?")
+        hint = tr("Which version of etcd's API does this section's name select?")
         return hint, tr("etcd: is the v2 API, off since etcd 3.4. Write etcd3:.")
     if key == "dcs-host":
         return tr("Which setting takes several addresses?"), tr("Write hosts instead of host.")
     if key == "dcs-hosts":
-        hint = tr("Are all three there, with the port for clients?")
+        hint = tr("Are all three etcd members listed, with their client port?")
         return hint, tr("Write each as name:2379, without http://, with commas between them. Port 2380 is for peers.")
     if key == "dcs-unusable":
         hint = tr("What else is in the file? This etcd has no TLS and no password, and Patroni uses only one DCS.")
