@@ -88,7 +88,7 @@ def repeat_the_failover(trainee: Trainee) -> None:
     assert_complete(trainee)
 
 
-def test_switchover_as_planned(begin: Begin, lab: Lab) -> None:
+def test_switchover_chapter_can_be_completed_in_the_browser(begin: Begin, lab: Lab) -> None:
     trainee = begin("05_switchover")
     task = trainee.task(1)
     photograph(task, "05-task")
@@ -198,7 +198,7 @@ def test_switchover_chapter_survives_mistakes_a_closed_tab_and_a_restart(begin: 
     assert_complete(trainee)
 
 
-def test_failover_with_a_reload_and_a_restart_while_the_leader_is_frozen(begin: Begin, lab: Lab) -> None:
+def test_failover_chapter_survives_a_reload_and_a_restart_while_the_leader_is_frozen(begin: Begin, lab: Lab) -> None:
     trainee = begin("07_failover")
     for _ in range(3):  # a question and two predictions
         trainee.finish(trainee.stop("open"), "Skip")

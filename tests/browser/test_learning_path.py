@@ -58,7 +58,7 @@ def next_links(page: Page) -> Locator:
     return page.locator(f"{FRONT} .workshop-next:visible a")
 
 
-def test_work_in_the_lab_is_kept_if_the_trainee_says_so(page: Page, lab: Lab) -> None:
+def test_lab_is_kept_if_the_trainee_declines_the_reset(page: Page, lab: Lab) -> None:
     page.get_by_role("link", name="Two hours", exact=True).click()
     expect(page.locator(".jp-Dialog")).to_contain_text("The lab may contain your work")
     page.screenshot(path=SCREENSHOTS / "path-question.png")

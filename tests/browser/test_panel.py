@@ -137,7 +137,7 @@ def test_panel_fits_narrow_windows(page: Page, width: int) -> None:
         page.set_viewport_size({"width": 1600, "height": 1000})
 
 
-def test_incident_of_the_menu_gets_a_button_while_it_runs(lab: Lab, page: Page) -> None:
+def test_running_incident_from_the_menu_gets_a_panel_button(lab: Lab, page: Page) -> None:
     page.locator("button.workshop-all").click()
     page.locator(".workshop-menu button.workshop-incident-replica-lag").click()
     expect(page.locator(".workshop-menu")).to_be_hidden()

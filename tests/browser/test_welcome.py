@@ -42,13 +42,13 @@ def heading(page: Page, text: str) -> Locator:
     return page.locator(f"{FRONT} :is(h1, h2)", has_text=text)
 
 
-def test_browser_that_asks_for_english_gets_english(page: Page) -> None:
+def test_english_browser_gets_the_english_course(page: Page) -> None:
     expect(heading(page, "00 · Welcome")).to_be_in_viewport()
     expect(page.locator(".jp-DirListing-item")).to_contain_text(["00_welcome", "01_principles", "02_infrastructure"])
     expect(page.locator(".jp-Dialog")).to_have_count(0)
 
 
-def test_terminal_knows_the_lab(lab: Lab, page: Page) -> None:
+def test_jupyterlab_terminal_targets_the_lab(lab: Lab, page: Page) -> None:
     terminal = page.locator(".jp-Terminal").first
     expect(terminal.locator(".xterm-screen")).to_be_visible()
     await_kernel(page)  # until then the notebook may take the keyboard
@@ -112,7 +112,7 @@ def comes_into_view(place: Locator) -> bool:
     return holds(lambda: expect(place).to_be_in_viewport(timeout=SETTLING_SECONDS * 1000 * timeout_factor()))
 
 
-def test_browser_that_asks_for_french_gets_french(browser: Browser, jupyterlab: JupyterLab) -> None:
+def test_french_browser_gets_the_french_course(browser: Browser, jupyterlab: JupyterLab) -> None:
     jupyterlab.close_kernels()  # and the English terminal
     with page_of(browser, locale="fr-FR") as page:
         page.goto(jupyterlab.url("workshop"))

@@ -78,7 +78,7 @@ def test_an_answer_shows_the_next_paragraph_and_runs_to_the_task(trainee: Traine
     assert notes(folder) == "setup before"
 
 
-def test_shift_enter_neither_solves_a_task_nor_passes_it(trainee: Trainee, folder: Path) -> None:
+def test_shift_enter_neither_solves_nor_skips_a_task(trainee: Trainee, folder: Path) -> None:
     for _ in range(5):
         trainee.page.keyboard.press("Shift+Enter")
     card = trainee.task(1)
@@ -115,7 +115,7 @@ def test_reload_during_a_button_action_does_not_repeat_the_action(trainee: Train
     assert notes(folder) == "setup before first incident"
 
 
-def test_a_hidden_cell_that_fails_can_be_tried_again(trainee: Trainee, folder: Path) -> None:
+def test_failed_hidden_cell_can_be_retried(trainee: Trainee, folder: Path) -> None:
     for name in ("broken", "recovered"):
         (folder / name).touch()
     cell = trainee.stop("failed", "AssertionError")
@@ -177,7 +177,7 @@ def test_skipping_ahead_asks_for_confirmation_and_triggers_no_button(trainee: Tr
     assert notes(folder).endswith("solved second last")
 
 
-def test_a_button_that_was_just_skipped_can_still_be_pressed(trainee: Trainee, folder: Path) -> None:
+def test_skipped_button_can_still_be_pressed(trainee: Trainee, folder: Path) -> None:
     trainee.finish(cell := trainee.stop("due"), "Skip")
     cell.get_by_role("button", name="Do more").click()
     expect(cell).to_contain_text("✓ Do more")

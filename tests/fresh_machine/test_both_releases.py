@@ -27,7 +27,7 @@ def in_playbook(machine: FreshMachine, command: str) -> str:
     return typed(machine, f"cd labhelpers/lab/playbook && {command}")
 
 
-def test_one_command_gives_seven_nodes(machine: FreshMachine) -> None:
+def test_up_builds_seven_nodes_on_each_debian_release(machine: FreshMachine) -> None:
     typed(machine, "./workshop up")
     document = json.loads(typed(machine, "./workshop status --json"))
     assert [node["state"] for node in document["nodes"]] == ["running"] * 7

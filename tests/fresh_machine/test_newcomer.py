@@ -64,7 +64,7 @@ def test_help_works_on_a_fresh_machine_and_installs_nothing(machine: FreshMachin
     assert machine.run("command -v lxc-start || ls -d .venv", cwd=COURSE).returncode != 0
 
 
-def test_one_command_gives_seven_nodes_even_during_automatic_updates(machine: FreshMachine) -> None:
+def test_up_builds_seven_nodes_during_automatic_updates(machine: FreshMachine) -> None:
     typed(machine, "mkdir -p ~/.config/pip && printf '[global]\\nuser = true\\n' >~/.config/pip/pip.conf")
     machine.begin_automatic_updates()
     typed(machine, "./workshop up")

@@ -129,7 +129,7 @@ def test_lab_comes_back_with_its_data_after_a_reboot(lab: Lab) -> None:
     assert [result.stdout.strip() for result in results] == list(lab.topology.names)
 
 
-def test_a_plain_lxc_start_works_after_a_stop(lab: Lab) -> None:
+def test_stopped_node_can_be_started_with_lxc_start(lab: Lab) -> None:
     path = str(lab.topology.lxc_path)
     subprocess.run(["lxc-stop", "-P", path, "-n", "e1"], check=True)
     assert lab.containers.state("e1") == "stopped"

@@ -223,7 +223,7 @@ def test_up_completes_a_goto_that_was_interrupted_before_the_lab_was_healthy(lab
     assert marks(lab) == {"b"}
 
 
-def test_a_node_that_cannot_start_says_why(lab: Lab, two: tuple[str, str]) -> None:
+def test_node_that_cannot_start_reports_the_cause(lab: Lab, two: tuple[str, str]) -> None:
     """Its disk can't be laid together. Neither a return nor `up` waits for it, and the way back is told."""
     lab.containers.stop("e1")
     links = lab.paths.nodes / "e1" / "below"
@@ -342,7 +342,7 @@ def test_deleting_a_snapshot_keeps_shared_layers(lab: Lab, two: tuple[str, str])
 
 
 @pytest.mark.long
-def test_snapshot_outlives_the_lab(lab: Lab, two: tuple[str, str]) -> None:
+def test_named_snapshot_survives_down(lab: Lab, two: tuple[str, str]) -> None:
     """The lab is built anew, with other keys; the snapshot brings its own hosts' keys and the lab's key opens it."""
     lab.close()
     destroy(LAB)

@@ -70,7 +70,7 @@ def test_configuration_change_is_listed_in_one_line_except_during_a_shift(
     assert "rep-pass" not in lab.paths.baseline.read_text(encoding="utf-8")
 
 
-def test_changes_come_from_chapter_checks_until_a_baseline_exists(lab: Lab) -> None:
+def test_changes_are_listed_from_chapter_checks_until_a_baseline_exists(lab: Lab) -> None:
     lab.paths.baseline.unlink()
     with changed(lab, "pg-3", "echo 'name: x' >>$file", "sed -i '$d' $file"):
         assert "  pg-3: name: x (expected: name: pg-3)" in describe_changes(lab)

@@ -214,7 +214,7 @@ def test_interrupt_cancels_the_statement_and_the_rest_of_the_cell(notebook: Note
     lab.postgres.query(leader, "drop table interrupted")
 
 
-def test_an_interrupt_ends_a_command_of_this_machine(notebook: Notebook) -> None:
+def test_interrupt_ends_a_host_command(notebook: Notebook) -> None:
     message = notebook.start("%%host\nsleep 274 & sleep 275")
     pgrep = ["pgrep", "-fx", "sleep 275"]
     wait_until(lambda: not subprocess.run(pgrep, capture_output=True, check=False).returncode, goal="it", timeout=20)
@@ -224,7 +224,7 @@ def test_an_interrupt_ends_a_command_of_this_machine(notebook: Notebook) -> None
     assert notebook.run("%%host --expect-failure\npgrep -fx 'sleep 27[45]'").error is None
 
 
-def test_a_watch_leaves_one_frame_and_the_time(notebook: Notebook) -> None:
+def test_watch_keeps_only_its_last_frame_and_the_elapsed_time(notebook: Notebook) -> None:
     output = notebook.run("%watch pg-1 --until healthy --timeout 30 -- hostname; date +%s%N")
     assert output.error is None
     assert len(output.outputs) == 1
@@ -415,7 +415,9 @@ def test_failed_check_gives_three_levels_of_hints(notebook: Notebook, lab: Lab) 
         ),
     ],
 )
-def test_a_wrong_state_is_caught_by_its_check(lab: Lab, node: str, spoil: str, mend: str, check: str, key: str) -> None:
+def test_check_magic_detects_a_wrong_lab_state(
+    lab: Lab, node: str, spoil: str, mend: str, check: str, key: str
+) -> None:
     lab.nodes[node].run(spoil)
     try:
         findings = [(finding.key, finding.node) for finding in run_check(lab, check).findings]

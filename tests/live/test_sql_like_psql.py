@@ -242,7 +242,7 @@ def test_the_dataframe_has_exact_values(cell: Cell) -> None:
     assert all(map(pd.isna, second[1:]))
 
 
-def test_the_error_is_reported_and_the_notice_shown(cell: Cell, capsys: pytest.CaptureFixture[str]) -> None:
+def test_sql_error_and_notice_are_both_shown(cell: Cell, capsys: pytest.CaptureFixture[str]) -> None:
     sql = "do $$ begin raise notice 'first'; raise 'second' using detail = 'Why.', hint = 'Fix.'; end $$"
     with pytest.raises(LabError, match=r"pg-\d: second — DETAIL: Why\. — HINT: Fix\.$"):
         cell.shown(sql)

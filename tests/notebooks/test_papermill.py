@@ -204,7 +204,7 @@ def test_book_pages_are_accessible_and_fit_a_phone(course: Course, book: Path) -
                 assert settled(width, PHONE["width"]) == PHONE["width"]
 
 
-def test_a_wrong_command_makes_the_run_fail(course: Course, tmp_path: Path) -> None:
+def test_wrong_command_fails_the_papermill_run(course: Course, tmp_path: Path) -> None:
     wrong = write_notebook(
         tmp_path / "wrong.ipynb", course.language, "%%on pg-1\npatronictl lisst", "print('too late')"
     )

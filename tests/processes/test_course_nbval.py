@@ -54,7 +54,7 @@ def test_final_cell_output_is_checked_against_expectations(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("magic", ["%%host\nno-such-command-anywhere", "%no_such_magic"])
-def test_a_wrong_command_fails(tmp_path: Path, magic: str) -> None:
+def test_wrong_command_fails_the_nbval_run(tmp_path: Path, magic: str) -> None:
     result = nbval(tmp_path, "%load_ext labhelpers", magic, "1")
     assert "1 failed, 1 passed, 1 skipped" in result.stdout, result.stdout
 

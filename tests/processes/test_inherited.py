@@ -337,7 +337,7 @@ def recording(*outcomes: AttemptOutcome) -> Recording:
     return Recording([ClientInfo(0.0, "app", None, 10, None), *attempts])
 
 
-def test_a_recording_without_a_commit_says_so() -> None:
+def test_recording_without_commits_reports_that_none_was_made() -> None:
     output = without_commit(recording("refused", "refused"))
     assert output is not None and "read-only" in output
     assert without_commit(recording()) is not None

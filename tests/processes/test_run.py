@@ -159,7 +159,7 @@ def test_a_person_takes_a_name_that_the_run_has_freed():
         pass
     (LabPaths("test-freed").root / "nodes").mkdir(parents=True)
 
-def test_a_chosen_lab_is_used(monkeypatch):
+def test_tests_use_the_lab_that_the_user_chose(monkeypatch):
     monkeypatch.setenv(labs.CHOSEN_LAB, "test-mine")
     assert labs.session_lab("test-live") == "test-mine"
 """

@@ -228,7 +228,7 @@ def test_deeply_nested_directories_break_no_command(lab: Path, bottomless: None)
     assert not disk(lab, NODE).exists()
 
 
-def test_layers_that_can_not_be_merged_stay_as_they_are(lab: Path, bottomless: None) -> None:
+def test_unmergeable_layers_are_left_unchanged(lab: Path, bottomless: None) -> None:
     status, _, message = go(lab, layers=["aaaaaaaa", "bbbbbbbb"], merge=True)
     assert status == 0, message
     assert generations.below(lab) == (("aaaaaaaa", "bbbbbbbb"), "image")

@@ -95,7 +95,7 @@ def test_two_threads_may_simulate_at_the_same_time() -> None:
     assert list(together) == alone
 
 
-def test_a_trace_is_plain_data() -> None:
+def test_trace_contains_only_plain_data() -> None:
     """It goes through JSON to another process or page, and comes back the same."""
     prediction = predict(CLUSTER, FROZEN, InitialState("pg-1"), runs=2)
     assert msgspec.json.decode(msgspec.json.encode(prediction), type=SimulationSummary) == prediction

@@ -60,7 +60,7 @@ def test_etcd_can_be_colocated_with_the_members() -> None:
     assert told(Fault("power-cut", (ONE, OTHER)), cluster=colocated_cluster).shares == {"read-only": 1}
 
 
-def test_patroni_reads_the_settings_itself() -> None:
+def test_simulation_uses_patronis_own_settings_parser() -> None:
     quoted_cluster = SimulatedCluster(
         MEMBERS, ETCD_MEMBERS, QUICK | {"ttl": "20", "loop_wait": "6", "check_timeline": "on"}
     )
@@ -191,7 +191,7 @@ def test_unsupported_setup_raises_not_simulated_error() -> None:
         told(Fault("small-disk", (LEADER,), at=-30), Fault("write-wal", (LEADER,)))
 
 
-def test_wrong_input_is_refused() -> None:
+def test_invalid_simulation_input_is_refused() -> None:
     with pytest.raises(UsageError, match="each with a name of its own"):
         SimulatedCluster({"pg": {}, "PG": {}})
     with pytest.raises(UnknownNodeError):

@@ -244,7 +244,7 @@ def test_crashed_leader_recovers(start: Start, timeout: int, roles: tuple[str, s
     assert (steps.roles, steps.world.servers[roles[0]].timeline) == (roles, timeline)
 
 
-def test_recovery_that_fails_gives_up_the_leader_key(start: Start) -> None:
+def test_failed_crash_recovery_releases_the_leader_key(start: Start) -> None:
     steps = start({}, {})
     steps.inject("fail-start", "a")
     steps.inject("crash-postgres", "a")

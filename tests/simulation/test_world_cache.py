@@ -26,7 +26,7 @@ def test_cached_world_gives_the_same_trace_as_a_fresh_one() -> None:
         assert simulate(CLUSTER, [fault], STATE, 3, worlds=worlds) == simulate(CLUSTER, [fault], STATE, 3)
 
 
-def test_only_the_latest_worlds_are_kept() -> None:
+def test_world_cache_keeps_only_the_latest_worlds() -> None:
     worlds = WorldCache(1)
     is_child = [worlds.use(CLUSTER, STATE, seed, lambda _: os.getpid()) != os.getpid() for seed in (0, 0, 1, 0)]
     assert is_child == [False, True, False, False]

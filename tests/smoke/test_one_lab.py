@@ -67,7 +67,7 @@ def test_checks_of_chapters_03_and_04_judge_a_trainees_attempt(lab: Lab, case: C
     assert outcome.caught and outcome.restored, outcome.line()
 
 
-def test_frozen_primary_is_replaced_and_recorded(lab: Lab) -> None:
+def test_frozen_primary_fails_over_and_is_recorded(lab: Lab) -> None:
     old_leader = lab.patroni.wait_for_leader(timeout=30)
     with recording.Session(lab, "frozen").start() as session:
 

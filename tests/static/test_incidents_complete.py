@@ -12,7 +12,7 @@ from tests.live import test_incidents
 from tests.support.scripted_driver import ScriptedDriver
 
 
-def test_every_incident_is_tried_on_real_nodes() -> None:
+def test_every_incident_has_a_test_on_real_nodes() -> None:
     marks = [mark for test in vars(test_incidents).values() for mark in getattr(test, "pytestmark", [])]
     tested_kinds = {kind for mark in marks if mark.args[:1] == ("kind",) for kind in mark.args[1]}
     assert tested_kinds == set(CATALOGUE)

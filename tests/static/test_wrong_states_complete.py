@@ -27,6 +27,6 @@ def test_every_chapter_with_wrong_states_has_a_fast_one() -> None:
     assert {case.check.split(".")[0] for case in CASES if case.fast} == {check.split(".")[0] for check in TESTED_CHECKS}
 
 
-def test_every_challenge_has_a_case() -> None:
+def test_every_challenge_has_a_wrong_state_case() -> None:
     assert set(challenge_cases.CASES) == set(CHALLENGES)
     assert all(len(CHALLENGES[name].faults) > 1 or case.in_vain for name, case in challenge_cases.CASES.items())

@@ -49,7 +49,7 @@ def test_nodes_run_the_simulated_patroni_version(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("trial", [Trial(number, *pair) for number, pair in enumerate(PAIRS, 1)], ids=str)
-def test_outcome_is_the_predicted_one(lab: Lab, trial: Trial) -> None:
+def test_lab_outcome_matches_the_prediction(lab: Lab, trial: Trial) -> None:
     """The interval is judged by the long draw: here another lab may keep the processors busy."""
     result = run_trial(lab, trial)
     assert result.right, result

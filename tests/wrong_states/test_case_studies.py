@@ -86,7 +86,7 @@ def test_a_case_study_names_the_missing_chapter_before_any_work(lab: Lab) -> Non
 
 @pytest.mark.long
 @pytest.mark.parametrize(("chapter", "settings", "trial"), TOO_SLOW)
-def test_too_long_an_outage_is_refused(lab: Lab, chapter: str, settings: dict[str, Any], trial: int) -> None:
+def test_case_study_fails_on_too_long_an_outage(lab: Lab, chapter: str, settings: dict[str, Any], trial: int) -> None:
     lab.patroni.patch_config({"ttl": 30, **settings})
     verdict = runner.judge(lab, CASE_STUDIES[chapter], CASE_STUDIES[chapter].always[trial])
     assert verdict.is_late and not verdict.passed, str(verdict)
@@ -95,7 +95,7 @@ def test_too_long_an_outage_is_refused(lab: Lab, chapter: str, settings: dict[st
 
 @pytest.mark.long
 @pytest.mark.parametrize(("chapter", "settings"), RIGHT)
-def test_a_right_solution_is_accepted(lab: Lab, chapter: str, settings: dict[str, Any]) -> None:
+def test_case_study_accepts_a_correct_solution(lab: Lab, chapter: str, settings: dict[str, Any]) -> None:
     if settings:
         lab.patroni.patch_config(settings)
     else:

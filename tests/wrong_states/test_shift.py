@@ -82,7 +82,7 @@ def result(lab: Lab, *last_words: str) -> tuple[dict[str, Any], str]:
 
 
 @pytest.mark.long
-def test_a_good_repair_earns_all_points(lab: Lab) -> None:
+def test_correct_repair_earns_all_shift_points(lab: Lab) -> None:
     shell = terminal("workshop", lab.name, "ssh", "pg-2")
     shell.sendline("sudo -iu postgres patronictl list")
     shell.expect_exact("Leader")

@@ -34,7 +34,7 @@ def with_the_default_settings(lab: Lab) -> Iterator[None]:
 
 
 @pytest.mark.parametrize("name", [name for name, scenario in CASES.items() if scenario.stops_writes])
-def test_the_client_cannot_commit_until_the_repair(lab: Lab, name: str) -> None:
+def test_each_shift_outage_blocks_commits_until_repaired(lab: Lab, name: str) -> None:
     scenario = CASES[name]
     challenge = scenario.challenge
     values = challenge.draw(1, lab.topology, lab.patroni.known_leader()) if challenge else {}

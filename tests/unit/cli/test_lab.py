@@ -58,7 +58,7 @@ def test_closest_name_is_suggested(capsys: pytest.CaptureFixture[str], words: tu
     assert f"Did you mean {meant!r}?" in typed(capsys, *words)
 
 
-def test_no_name_is_suggested_without_a_close_match() -> None:
+def test_no_name_is_suggested_if_none_is_similar() -> None:
     assert did_you_mean("xyz", ["heal", "goto"]) == ""
 
 
@@ -79,14 +79,14 @@ def test_invalid_minutes_are_refused_before_any_output(capsys: pytest.CaptureFix
         ({"target": "pg-1"}, UsageError),
     ],
 )
-def test_values_out_of_range_are_reported_before_the_first_cell(
+def test_out_of_range_parameters_are_reported_before_the_first_cell(
     given: dict[str, object], error: type[Exception]
 ) -> None:
     with pytest.raises(error):
         require_in_range(given)
 
 
-def test_values_in_range_pass() -> None:
+def test_parameters_within_range_are_accepted() -> None:
     require_in_range({"ttl": 60, "pace": 1000, "target": "e2"})
     require_in_range({"target": ""})
 

@@ -187,7 +187,7 @@ ELSEWHERE = {LabConfig, RunRequest, RunRecord, Holder, Batch, ClassLinks, Bookma
 
 
 @pytest.mark.parametrize("kept", FILES, ids=lambda kept: kept.name)
-def test_a_damaged_file_is_set_aside_and_the_rest_continues(
+def test_damaged_state_file_is_renamed_and_the_command_continues(
     state: Path, kept: Kept, capfd: pytest.CaptureFixture[str]
 ) -> None:
     paths = LabPaths(LAB)

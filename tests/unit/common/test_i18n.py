@@ -11,7 +11,7 @@ from labhelpers.common.i18n import bytes_text, duration
     ("seconds", "text"),
     [(0.84, "0.8 s"), (42.4, "42 s"), (59.7, "1 min 00 s"), (185, "3 min 05 s"), (3720, "1 h 02 min")],
 )
-def test_durations_are_short(seconds: float, text: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_durations_are_formatted_compactly(seconds: float, text: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")
     assert duration(seconds) == text
 

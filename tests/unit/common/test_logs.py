@@ -52,7 +52,7 @@ def test_credentials_are_masked(log: Path, message: str) -> None:
     assert "***" in log.read_text() and "hunter2" not in log.read_text().lower()
 
 
-def test_the_log_is_bounded(log: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_log_file_size_is_bounded(log: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(logs, "MAX_FILE_BYTES", 1000)
     for number in range(200):
         logger.info("line %d", number)

@@ -141,6 +141,6 @@ def test_long_value_is_truncated_for_display_only() -> None:
     assert len(frame["value"][0]) == LONG
 
 
-def test_short_text_is_left_alone() -> None:
+def test_short_text_is_not_truncated() -> None:
     assert shortened("abc", 3) == "abc"
     assert shortened("abcd", 3) == "abc… (characters left out: 1)"

@@ -78,7 +78,7 @@ def test_state_file_round_trips(path: Path) -> None:
     assert [file.name for file in path.parent.iterdir()] == ["thing.json"]
 
 
-def test_fields_of_a_later_version_are_skipped(path: Path) -> None:
+def test_unknown_fields_in_a_state_file_are_ignored(path: Path) -> None:
     path.write_bytes(WHOLE[:-1] + b',"added_later":{"x":[1]}}')
     assert read(path, Thing).name == "x"
 
@@ -228,7 +228,7 @@ def test_concurrent_writers_do_not_corrupt_the_file(path: Path) -> None:
     assert [file.name for file in path.parent.iterdir()] == ["thing.json"]
 
 
-def test_objects_are_read_without_msgspec(path: Path) -> None:
+def test_state_files_are_readable_without_msgspec(path: Path) -> None:
     path.write_text('{"kind": "named"}')
     blocking_code = (
         "import sys; sys.modules['msgspec'] = None\nfrom pathlib import Path\n"

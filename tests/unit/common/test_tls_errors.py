@@ -28,7 +28,7 @@ VERIFY_FAILED = "[SSL: CERTIFICATE_VERIFY_FAILED] certificate verify failed: "
         ("SSL error: certificate verify failed", "does not say why"),
     ],
 )
-def test_remedy_fits_the_reason(message: str, remedy: str) -> None:
+def test_tls_error_gets_the_matching_remedy(message: str, remedy: str) -> None:
     assert remedy in tls_remedy(message)
     assert remedy in str(PatroniRefusedError("pg-1", message))
 

@@ -64,6 +64,6 @@ def test_answer_in_the_wrong_form_gets_an_explanation(answer: str, right: str, p
     ("answer", "right", "value"),
     [("10.0.3.201", "pg-2", "pg-1"), ("TL 30", "3", "30"), ("4.0.71", "4.0.7", "4.0.71"), ("Forky", "trixie", "forky")],
 )
-def test_a_wrong_answer_is_reduced_to_its_value(answer: str, right: str, value: str) -> None:
+def test_wrong_answer_is_normalized_to_its_value(answer: str, right: str, value: str) -> None:
     match = match_answer(answer, [right], ADDRESSES)
     assert (match.is_right, match.value, match.problem) == (False, value, "")

@@ -67,7 +67,7 @@ def test_skipped_intermediate_chapters_are_listed(course: Path) -> None:
     assert left_out("05", all_chapter_code(course)) == ()
 
 
-def test_glossary_needs_no_state(course: Path) -> None:
+def test_glossary_needs_no_start_state(course: Path) -> None:
     needing_nothing = [code.number for code in all_chapter_code(course) if code.needs_nothing]
     assert needing_nothing == ["99"]
 

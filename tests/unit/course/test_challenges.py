@@ -166,7 +166,7 @@ def test_unmeasured_cost_is_unknown() -> None:
     assert Meter(cast(Session, uncounted)).cost() == Cost(0.0, None)
 
 
-def test_the_cost_is_reported_in_a_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_challenge_cost_is_summarized_in_one_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")
     assert str(Cost()) == "The application could always write, and lost no acknowledged commit."
     assert str(Cost(8.2) + Cost(0.0, 1)) == "The application could not write for 8.2 s, and lost 1 acknowledged commit."
@@ -261,7 +261,7 @@ def test_challenges_are_listed_without_a_lab(lab: Lab, capsys: pytest.CaptureFix
         engine.find("noon-rebot")
 
 
-def test_the_list_fits_the_terminal_below_a_notebook(english: None, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_challenge_list_fits_the_terminal_below_a_notebook(english: None, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "140")
     lines = listing().splitlines()
     assert len(lines) <= 10 and max(map(len, lines)) <= 140

@@ -136,7 +136,7 @@ def dcs(text: str) -> list[str]:
         "etcd3: {hosts: 'e1:2381, e2:2381, e3:2381', protocol: https}\n",
     ],
 )
-def test_the_dcs_may_be_written_in_several_ways(text: str) -> None:
+def test_equivalent_dcs_configurations_are_accepted(text: str) -> None:
     assert dcs(text) == []
 
 
@@ -198,7 +198,7 @@ def test_a_wrong_patroni_configuration_is_reported(old: str, new: str, key: str)
     assert [wrong.key for wrong in config_faults(document, "pg-1", "17-main", ADDRESSES, ETCD)] == [key]
 
 
-def test_the_generated_configuration_is_right() -> None:
+def test_generated_patroni_configuration_passes_its_check() -> None:
     document, _ = read_yaml(GENERATED)
     assert document
     assert list(config_faults(document, "pg-1", "17-main", ADDRESSES, ETCD)) == []

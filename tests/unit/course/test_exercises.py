@@ -69,7 +69,7 @@ def test_a_chapter_declares_the_tasks_of_its_cards_in_their_order() -> None:
 
 
 @pytest.mark.parametrize(("given", "right"), [("1048576 bytes", True), ("1 MB", True), ("1 Mo", True), ("1 kB", False)])
-def test_an_answer_may_have_its_unit(given: str, right: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_numeric_answer_may_include_its_unit(given: str, right: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(LookupTask, "answers", lambda *_: ["1048576"])
     assert run_check(scripted_lab.lab(), "task.candidate-lag", answers={"task.candidate-lag": given}).passed == right
     assert not run_check(scripted_lab.lab(), "task.candidate-lag").passed  # the answer is not kept

@@ -182,7 +182,7 @@ def test_chapters_are_chosen_by_number_in_the_courses_order(course: Path) -> Non
 
 
 @pytest.mark.parametrize("name", ["99", "etcd", "", "-1", "³", "0003"])
-def test_an_unknown_chapter_gets_the_list(course: Path, name: str) -> None:
+def test_unknown_chapter_error_lists_the_chapters(course: Path, name: str) -> None:
     with pytest.raises(UnknownChapterError, match="00, 03, 90") as caught:
         choose([name], chapter_files(course))
     assert caught.value.exit_code == 2

@@ -46,7 +46,7 @@ def test_server_that_haproxy_does_not_check_gets_connections_too() -> None:
     assert findings[0].observed.endswith("pg-1, pg-2")
 
 
-def test_a_pool_that_knows_one_database_is_reported() -> None:
+def test_pgbouncer_that_bypasses_haproxy_or_is_stopped_is_reported() -> None:
     assert keys(told(file=(0, POOL.format(host="127.0.0.1"))), "17.pooler") == []
     assert keys(told(file=(0, POOL.format(host="pg-2"))), "17.pooler") == ["pooler-bypasses"]
 
@@ -67,7 +67,7 @@ def test_haproxy_defaults_apply_to_missing_settings() -> None:
     assert seconds_until_up("listen a\n    server pg-1 pg-1:5432 check\n") == 4.0
 
 
-def test_quick_checks_must_be_in_use() -> None:
+def test_haproxy_check_detects_slow_health_checks_and_a_missing_reload() -> None:
     quick, slow = (CONFIG.format(inter=inter, rise=1) for inter in ("1s", "3s"))
     assert keys(told(file=(0, quick)), "17.quick") == []
     assert keys(told(file=(0, quick), loaded=(1, "")), "17.quick") == ["not-reloaded"]

@@ -51,7 +51,7 @@ def test_value_that_patroni_parses_differently_is_detected(name: str, config: di
     assert [finding.key for finding in checked(name, config).findings] == [key]
 
 
-def test_the_values_in_use_are_reported() -> None:
+def test_settings_check_reports_the_values_in_use() -> None:
     [finding] = checked("08.timeouts", {"ttl": 5}).findings
     assert "ttl: 20, loop_wait: 1, retry_timeout: 9" in finding.observed
 

@@ -153,7 +153,7 @@ def test_outage_is_attributed_to_the_fault_or_repair_that_began_it() -> None:
     assert divide(replace(WELL_DONE, noticed_at=None), by_trainee, None, Count()) == (Harm(4, None), Harm(0, None))
 
 
-def test_slow_commits_are_no_outage() -> None:
+def test_slow_commits_do_not_count_as_an_outage() -> None:
     assert divide(WELL_DONE, dict.fromkeys(map(float, range(200)), 0.9), [], Count()) == (Harm(), Harm())
 
 

@@ -240,6 +240,6 @@ def test_a_slide_in_one_language_is_refused() -> None:
     ("options", "reason"),
     [(":tags: [hide-input]\n:button: Start", "each language"), (":button: {en: Start, fr: Démarrer}", "hide-input")],
 )
-def test_a_button_needs_both_labels_and_a_hidden_cell(options: str, reason: str) -> None:
+def test_button_cell_requires_both_labels_and_must_be_hidden(options: str, reason: str) -> None:
     [(_, why)] = errors_of(HEADER + f"```{{code-cell}} ipython3\n{options}\n\nstart()\n```\n")
     assert reason in why

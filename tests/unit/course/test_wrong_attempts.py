@@ -44,7 +44,7 @@ def lab_where(*, fails: str = "^$", output: str = "", **parts: Any) -> Any:
         ("password-rotated", "^pg-3.*pgpass", "", "no valid one on pg-3"),
     ],
 )
-def test_card_describes_the_attempt(task: str, fails: str, output: str, expected: str) -> None:
+def test_task_card_describes_a_wrong_attempt(task: str, fails: str, output: str, expected: str) -> None:
     [finding] = run_check(lab_where(fails=fails, output=output), f"task.{task}").findings
     assert expected in finding.observed
 

@@ -46,7 +46,7 @@ def led_by(leader: str) -> Cluster:
 
 
 @pytest.mark.parametrize("kind", sorted(CATALOGUE))
-def test_every_incident_is_undone_and_leaves_nothing(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
+def test_every_incident_is_undone_without_leftovers(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject(kind)
     assert [active_entry.id for active_entry in engine.active()] == [entry.id]
     engine.undo(entry.id)
@@ -315,7 +315,7 @@ def test_small_disk_refuses_an_existing_pg_wal_mount(driver: ScriptedDriver, tmp
     assert kept_segment.read_text() == "theirs"
 
 
-def test_incidents_on_different_nodes_run_together_and_end_alone(engine: Engine, driver: ScriptedDriver) -> None:
+def test_incidents_on_different_nodes_coexist_and_are_undone_separately(engine: Engine, driver: ScriptedDriver) -> None:
     partition = engine.inject("primary-cut-from-etcd")
     lag = engine.inject("replica-slow-link")
     client = engine.inject("etcd-node-lost")

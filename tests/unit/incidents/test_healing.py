@@ -190,7 +190,7 @@ def test_manually_downed_link_is_brought_up(engine: Engine, driver: ScriptedDriv
     assert heal(engine).ok and driver.network.is_up("pg-2")
 
 
-def test_residue_left_on_purpose_is_found(driver: ScriptedDriver) -> None:
+def test_planted_leftovers_are_found(driver: ScriptedDriver) -> None:
     """The positive control: each kind of residue, seen."""
     driver.nodes.answers["pg-1"] += f"down patroni@{driver.topology.instance}\n"
     driver.nodes.answers["pg-2"] += "suspended 412 patroni\n"
@@ -312,7 +312,7 @@ def test_grace_period_restarts_when_a_recovered_member_fails_again(
         ("name: pg-3\nconfig: scope: 17-dr", False),
     ],
 )
-def test_node_of_another_cluster_is_known_by_its_scope(driver: ScriptedDriver, config: str, is_ours: bool) -> None:
+def test_node_of_another_cluster_is_recognized_by_its_scope(driver: ScriptedDriver, config: str, is_ours: bool) -> None:
     driver.nodes.answers["pg-3"] += f"config: {config}\n"
     assert ("pg-3" in survey(driver).members) is is_ours
 
@@ -512,7 +512,7 @@ def test_service_that_fails_again_is_not_called_repaired(
     assert heal(engine, wait=wait, progress=start).repaired == []
 
 
-def test_slow_member_is_not_rebuilt(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
+def test_slow_member_is_not_rebuilt_by_heal(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
     """On a busy machine it comes to the new timeline late; made again it would come much later."""
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "running", 2), *led_by_pg_2()))
     assert heal(engine, timeout=14).healthy is False
@@ -573,7 +573,7 @@ def test_pause_of_a_healthy_cluster_is_a_note(engine: Engine, driver: ScriptedDr
     assert report.ok and "patronictl resume 17-main" in str(report)
 
 
-def test_api_refusal_is_quoted(engine: Engine, driver: ScriptedDriver) -> None:
+def test_heal_quotes_the_rest_apis_refusal(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = None
     driver.cluster.refusal = "Patroni on pg-1 refuses the request (401 no auth header received)."
     report = heal(engine, timeout=1)
@@ -857,7 +857,7 @@ def test_cluster_in_which_no_client_can_commit_is_not_healthy(
     assert report.healthy is False and report.unresolved == ["pg-1: clients can't write"]
 
 
-def test_warning_is_a_note_of_a_healthy_cluster(engine: Engine, driver: ScriptedDriver) -> None:
+def test_warning_does_not_make_a_healed_cluster_unhealthy(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.ails = [Problem("archiving-fails", "pg-1", "WAL archiving fails", is_warning=True)]
     report = heal(engine)
     assert report.ok and report.notes == ["pg-1: WAL archiving fails"]

@@ -168,7 +168,7 @@ def test_notebook_is_active_while_its_kernel_runs(journal: Journal) -> None:
     assert list(journal.directory.glob("*.notebook")) == []
 
 
-def test_every_action_is_restored_from_its_journal_name() -> None:
+def test_every_incident_action_round_trips_through_the_journal() -> None:
     """An action missing from ``Action`` could be injected, but no later process could undo it."""
     action_types = {
         action for action in vars(actions).values() if isinstance(action, type) and hasattr(action, "inject")

@@ -11,7 +11,7 @@ from labhelpers.incidents.reinit.precheck import ObstacleError, check_method, ch
 
 
 @pytest.mark.parametrize("command", ["/bin/false", "/nowhere/pg_clonecluster_patroni"])
-def test_unknown_or_missing_method_is_an_obstacle_unless_basebackup_follows(command: str) -> None:
+def test_unknown_replica_method_prevents_a_reinit_unless_basebackup_follows(command: str) -> None:
     check_method({"create_replica_methods": ["own", "basebackup"], "own": {"command": command}})
     with pytest.raises(ObstacleError, match="method"):
         check_method({"create_replica_methods": ["own"], "own": {"command": command}})

@@ -42,7 +42,7 @@ def test_shell_or_sql_in_a_python_cell_gets_one_sentence_and_fails(
 
 
 @pytest.mark.parametrize("code", ["print(1 2)", "ip = (", "show(1 2)", "import os sys", "sum + (1 2)"])
-def test_a_mistake_in_python_keeps_pythons_message(
+def test_python_error_keeps_its_own_message(
     shell: InteractiveShell, code: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert not shell.run_cell(code).success

@@ -55,7 +55,7 @@ def test_file_needs_a_path_and_a_node() -> None:
     ("text", "answers"),
     [(r"pg-2\n\ny\n", ["pg-2", "", "y"]), ("y", ["y"]), (r"\n", [""]), ("", [""])],
 )
-def test_answers_end_with_the_return_key(text: str, answers: list[str]) -> None:
+def test_prompt_answers_end_with_a_newline(text: str, answers: list[str]) -> None:
     assert answers_of(text) == answers
 
 
@@ -76,7 +76,7 @@ def test_missing_node_leader_or_unknown_node_raises_an_error() -> None:
         nodes_of(lab(), ["pg-9"])
 
 
-def test_variables_of_the_notebook_name_nodes() -> None:
+def test_notebook_variables_can_name_nodes() -> None:
     assert interpolate(["$who", "{some}", "e1"], {"who": "pg-1", "some": ["e2", "e3"]}) == ["pg-1", "e2", "e3", "e1"]
     with pytest.raises(UsageError, match="no variable who"):
         interpolate(["$who"], {})

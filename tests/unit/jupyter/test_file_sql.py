@@ -144,7 +144,7 @@ def test_null_stays_distinct_from_empty_string_and_causes_no_rounding() -> None:
     assert frame["b"].tolist() == ["", None]
 
 
-def test_columns_of_the_same_name_stay_apart() -> None:
+def test_duplicate_column_names_are_kept_separate() -> None:
     columns = [Column("node", ["x"]), Column("a", ["1"], int), Column("a", ["two\nlines"])]
     frame = text_frame([NodeRows("pg-1", columns), NodeRows("pg-2", reason="no")])
     assert repr(frame).splitlines() == [

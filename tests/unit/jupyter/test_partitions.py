@@ -53,7 +53,9 @@ SHORT = Timing(20, 6, 6)
         (("pg-1,e1", "pg-2,e2", "rest"), (("e1", "pg-1"), ("e2", "pg-2"), ("e3", "pg-3", "backup"))),
     ],
 )
-def test_sides_name_nodes_groups_and_roles(sides: tuple[str, ...], found: tuple[tuple[str, ...], ...]) -> None:
+def test_partition_sides_accept_nodes_groups_and_roles(
+    sides: tuple[str, ...], found: tuple[tuple[str, ...], ...]
+) -> None:
     assert sides_of(TOPOLOGY, CLUSTER, *sides) == found
 
 

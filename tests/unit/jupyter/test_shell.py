@@ -61,13 +61,13 @@ def test_an_unresponsive_node_is_reported_with_the_reason() -> None:
     assert "no answer within 5 s" in canvas.plain
 
 
-def test_the_last_line_needs_no_line_feed() -> None:
+def test_output_without_a_final_newline_is_shown() -> None:
     canvas = RecordingCanvas()
     run_on_nodes(lab({"e1": (0, "a\nb", "")}), ["e1"], "x", canvas)
     assert canvas.plain == "e1 a\n   b"
 
 
-def test_quiet_shows_one_line_and_failures_in_full() -> None:
+def test_quiet_option_shows_one_line_but_failures_in_full() -> None:
     canvas = RecordingCanvas()
     run_on_nodes(lab({"e1": (0, "chatter\n", "")}), ["e1", "e2"], "x", canvas, quiet=True)
     assert canvas.plain.startswith("✓ e1 e2")

@@ -110,7 +110,7 @@ def test_a_card_shows_its_number_the_present_state_and_the_rest_on_request(noteb
     assert "a tool" in notebook.text and "<code>lxc-freeze</code>" in notebook.text
 
 
-def test_a_card_describes_debians_dcs_file_in_a_sentence() -> None:
+def test_task_card_summarizes_debians_dcs_file() -> None:
     [fault] = dcs_faults({"zookeeper": {}}, {}, ())
     findings = tuple(Finding(fault.key, node, fault.observed, fault.expected, "") for node in ("pg-1", "pg-2"))
     assert TaskView(CheckResult(dcs, findings)).status == (
@@ -118,7 +118,7 @@ def test_a_card_describes_debians_dcs_file_in_a_sentence() -> None:
     )
 
 
-def test_a_card_that_no_longer_polls_does_not_say_now(notebook: Notebook) -> None:
+def test_card_that_stopped_polling_does_not_claim_a_current_state(notebook: Notebook) -> None:
     notebook.magics._cards[1].card.close()
     assert "Now:" not in notebook.text and "Last seen: pg-1 is running." in notebook.text
 

@@ -42,5 +42,5 @@ def test_tags_exclude_a_member_from_failover_as_in_patroni(tags: dict[str, Any],
     assert replace(REPLICA, tags=tags).may_lead is may_lead
 
 
-def test_nothing_is_healthy_without_a_leader() -> None:
+def test_cluster_without_a_leader_is_unhealthy() -> None:
     assert not health(Cluster("17-main", (REPLICA,)), []).ok

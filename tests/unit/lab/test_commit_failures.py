@@ -106,7 +106,7 @@ def test_only_test_commits_of_the_same_server_run_are_left_out_of_the_next_xid(s
     assert next_xid_without_test_commits(TOPOLOGY, "1.5", 707) == 705
 
 
-def test_the_reason_for_a_pending_restart_is_read() -> None:
+def test_pending_restart_reason_is_parsed() -> None:
     reason = {"max_connections": {"old_value": "100", "new_value": "200"}, "damaged": 5}
     cluster = read_cluster({"members": [{"name": "pg-1", "pending_restart_reason": reason}]}, "17-main")
     assert cluster.members[0].restart_reasons == ("max_connections: 100 → 200",)

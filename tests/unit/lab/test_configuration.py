@@ -91,7 +91,7 @@ def test_settings_rewritten_by_patroni_in_a_failover_are_not_listed(synchronous:
     assert len(changes) == count
 
 
-def test_node_that_cannot_be_read_has_not_lost_its_files() -> None:
+def test_unreadable_node_is_not_reported_as_having_removed_files() -> None:
     lab = lab_with("a = 1")
     baseline = baseline_of(lab)
     lab.nodes.replies["pg-1"] = (127, "", "python3: command not found")

@@ -85,12 +85,12 @@ def test_a_position_beyond_the_fork_is_reported_with_both_timelines(replayed: in
 
 
 @pytest.mark.parametrize(("at", "diverged"), [("0/5000000", False), ("0/5000028", True)])
-def test_a_stopped_members_control_file_reports_its_position(at: str, diverged: bool) -> None:
+def test_position_of_a_stopped_member_is_read_from_its_control_file(at: str, diverged: bool) -> None:
     control = f"control Latest checkpoint location:           {at}\ncontrol Latest checkpoint's TimeLineID:       2"
     assert why(report(control=control), member=replace(REPLICA, state="stopped")).diverged is diverged
 
 
-def test_a_setting_that_keeps_it_from_starting_is_reported_and_is_no_divergence() -> None:
+def test_startup_failure_from_a_setting_is_not_divergence() -> None:
     words = "2026-12-01 11:59:57.628 UTC [1956] FATAL:  could not map anonymous shared memory: Cannot allocate memory"
     problem = why(
         report(words, "2026-12-01 11:59:58,650 ERROR: postmaster is not running"),

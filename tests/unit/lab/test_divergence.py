@@ -83,7 +83,7 @@ def test_member_beyond_the_end_of_its_timeline_has_diverged(
     assert problem.text.endswith(positions.format(leader="pg-2 leads on timeline 3"))
 
 
-def test_unknown_timelines_prove_nothing() -> None:
+def test_unknown_timelines_do_not_prove_divergence() -> None:
     member, leader = replace(REPLICA, timeline=None), replace(LEADER, timeline=None)
     problem = why_not_following(member, "pg-1", leader, report_with(), {}, HISTORY, TOPOLOGY)
     assert not problem.diverged and problem.text.endswith("timeline ?; pg-2 leads on timeline ?")
@@ -233,7 +233,7 @@ def test_system_identifier_outweighs_a_log_line(system_id: str, kind: str) -> No
 
 
 @pytest.mark.parametrize("line", ["", "ERROR: Exception when working with leader"])
-def test_running_patroni_that_is_not_listed_points_to_its_journal(line: str) -> None:
+def test_unlisted_running_patroni_gets_a_hint_to_its_journal(line: str) -> None:
     problem = diagnose_unlisted(report_with(line))
     assert_problem(
         problem, "not-listed", "", False, "its Patroni runs, *not list it", "journalctl -u patroni@17-main *"

@@ -71,7 +71,7 @@ def test_role_determines_the_leader_and_the_synchronous_standbys(
     ("state", "runs"),
     [("running", True), ("streaming", True), ("in archive recovery", True), ("starting", False), ("stopped", False)],
 )
-def test_postgresql_may_run_without_streaming(state: str, runs: bool) -> None:
+def test_running_postgresql_is_not_necessarily_streaming(state: str, runs: bool) -> None:
     assert replace(REPLICA, state=state).runs is runs
 
 

@@ -153,7 +153,7 @@ def test_client_refused_during_a_shutdown_is_not_why_the_former_leader_is_down(a
     assert problem is None or not problem.line
 
 
-def test_earlier_error_is_not_why_patroni_exited() -> None:
+def test_earlier_error_is_not_reported_as_the_cause_of_patronis_exit() -> None:
     earlier = why("psycopg2.OperationalError: server closed the connection", age=20)
     killed = why("Main process exited, code=killed, status=9/KILL", "KeyError: 'scope'")
     assert earlier and not earlier.line

@@ -131,7 +131,9 @@ def test_refusal_is_reported_in_preference_to_a_timeout() -> None:
         pytest.param("alpha", "pg-1", "pg-1", True, id="nothing is its own"),
     ],
 )
-def test_member_is_found_where_it_runs(name: str, api_host: str, postgres_host: str, answers: bool) -> None:
+def test_member_is_mapped_to_the_node_that_it_runs_on(
+    name: str, api_host: str, postgres_host: str, answers: bool
+) -> None:
     topology = load_topology("test-unit")
     addresses = {"api_url": f"http://{api_host}:8008/patroni", "host": topology.node(postgres_host).address}
 

@@ -75,7 +75,7 @@ def test_member_with_an_invalid_field_keeps_its_other_fields(name: str, value: A
 
 
 @pytest.mark.parametrize("name", MEMBER)
-def test_a_member_may_lack_any_field(name: str) -> None:
+def test_member_in_a_patroni_response_may_lack_any_field(name: str) -> None:
     fields = {key: value for key, value in MEMBER.items() if key != name}
     assert len(read_cluster({"members": [fields]}, "s").members) == (0 if name == "name" else 1)
 
@@ -97,6 +97,6 @@ def test_non_numeric_wal_position_is_unknown(value: Any) -> None:
 
 
 @pytest.mark.parametrize("line", [*HOSTILE, [1], [1, 2], ["x", 2, "r"], [1, None, "r"], [None] * 5])
-def test_a_line_of_history_that_cannot_be_read_is_left_out(line: Any) -> None:
+def test_unreadable_history_line_is_skipped(line: Any) -> None:
     entries = read_history([line, [4, 400, "reason"]])
     assert [entry.timeline for entry in entries] == [4] and entries[0].new_leader is None

@@ -142,7 +142,7 @@ def test_concurrent_processes_can_append_to_the_progress_log(
 @pytest.mark.parametrize(
     "damage", [b"\x00\x01{{{\n", b'{"kind":"check"}\n', b"null\n", b'{"kind":"dance","name":"x"}\n', b'{"kind":"che']
 )
-def test_a_damaged_line_is_skipped(paths: LabPaths, damage: bytes, capfd: pytest.CaptureFixture[str]) -> None:
+def test_damaged_progress_line_is_skipped(paths: LabPaths, damage: bytes, capfd: pytest.CaptureFixture[str]) -> None:
     progress.write(paths, LINES[0])
     with paths.progress_log.open("ab") as file:
         file.write(damage)

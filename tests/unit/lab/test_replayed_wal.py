@@ -79,7 +79,7 @@ def test_replay_ending_inside_a_leader_record_proves_divergence() -> None:
     ],
     ids=["lags", "has all", "WAL removed", "no answer", "a broken record was replaced"],
 )
-def test_replica_that_only_lags_has_no_foreign_wal(records: tuple[str, ...]) -> None:
+def test_lagging_replica_has_no_diverging_wal(records: tuple[str, ...]) -> None:
     assert not has_foreign_wal(Leader(*records))
 
 

@@ -36,7 +36,7 @@ def test_server_with_any_reply_is_not_unresponsive(server: socket.socket, answer
     thread.join()
 
 
-def test_closed_port_is_not_reported_as_unresponsive(server: socket.socket) -> None:
+def test_closed_port_does_not_count_as_an_unresponsive_postgresql(server: socket.socket) -> None:
     address = server.getsockname()
     server.close()
     assert not is_ignored(address, 10)

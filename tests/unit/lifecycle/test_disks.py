@@ -51,7 +51,7 @@ def test_directory_of_a_removed_lab_goes_with_its_last_snapshot(tmp_path: Path) 
     assert not lab.exists()
 
 
-def test_background_writes_of_a_node_are_not_a_change(tmp_path: Path) -> None:
+def test_background_writes_do_not_count_as_a_lab_change(tmp_path: Path) -> None:
     upper = disk(tmp_path, NODE)
     for directory in ("etc", "var/log", "var/lib/postgresql/17/main/base", "var/lib/etcd/default"):
         (upper / directory).mkdir(parents=True)
@@ -72,7 +72,7 @@ def test_background_writes_of_a_node_are_not_a_change(tmp_path: Path) -> None:
     "name",
     ["etc/passwd", "root/notes", "var/lib/postgresql/17/main/postgresql.auto.conf", "tmp/mine", "home/x"],
 )
-def test_user_writes_are_a_change(tmp_path: Path, name: str) -> None:
+def test_user_writes_count_as_a_lab_change(tmp_path: Path, name: str) -> None:
     path = disk(tmp_path, NODE) / name
     path.parent.mkdir(parents=True)
     before = inspect_disk(tmp_path)["digest"]

@@ -41,7 +41,7 @@ SNAPSHOT = Snapshot(
 )
 
 
-def test_record_is_read_as_it_was_written(tmp_path: Path) -> None:
+def test_snapshot_record_round_trips(tmp_path: Path) -> None:
     path = tmp_path / "x.json"
     write(path, SNAPSHOT)
     assert try_read(path, Snapshot) == SNAPSHOT
@@ -71,7 +71,7 @@ def test_valid_snapshot_name_is_accepted(name: str) -> None:
 @pytest.mark.parametrize(
     "name", ["", "07", "7up", "Mine", "a b", "../x", "x" * 41, "auto-1", "after-03", "fresh", "é", "a/b"]
 )
-def test_bad_name_is_refused(name: str) -> None:
+def test_invalid_snapshot_name_is_refused(name: str) -> None:
     with pytest.raises(UsageError, match=r"not a valid snapshot name|are reserved"):
         checked_name(name, [])
 
@@ -116,7 +116,7 @@ def test_current_snapshot_is_not_pruned() -> None:
     assert [snapshot.name for snapshot in outdated(automatic, stands_at="0")] == ["auto-1"]
 
 
-def test_few_automatic_snapshots_all_stay() -> None:
+def test_automatic_snapshots_below_the_limit_are_kept() -> None:
     assert outdated([replace(SNAPSHOT, kind="automatic")] * 5) == []
 
 

@@ -46,12 +46,12 @@ def test_commit_that_is_always_refused_is_neither_lost_nor_unknown() -> None:
     assert (account.acknowledged, account.lost, account.unknown, account.refused_attempts) == (0, (), 0, 1)
 
 
-def test_row_without_an_attempt_does_not_count() -> None:
+def test_audit_ignores_a_row_without_a_commit_attempt() -> None:
     account = account_for("app", [], {"pg-2": {"app": {9}}}, "pg-2")
     assert (account.acknowledged, account.unknown) == (0, 0)
 
 
-def test_other_clients_do_not_count() -> None:
+def test_audit_ignores_the_rows_of_other_clients() -> None:
     other = Attempt(0.0, 0.1, "other", 1, 1, "acknowledged", "pg-1")
     assert account_for("app", [other], {"pg-2": {"other": {1}}}, "pg-2").acknowledged == 0
 

@@ -127,13 +127,13 @@ def test_role_is_shown_by_fill_and_label(recording: Recording, outage: Outage) -
     assert {pattern for _, pattern in by_word["frozen"]} == {"/"}
 
 
-def test_timeline_is_written_on_the_lane(recording: Recording, outage: Outage) -> None:
+def test_chart_lane_shows_the_timeline(recording: Recording, outage: Outage) -> None:
     texts = lanes(incident_figure(recording, outage))["text"]
     assert "replica · TL 3" in texts
     assert "leader · TL 4" in texts
 
 
-def test_two_leaders_are_visible_and_reported() -> None:
+def test_chart_shows_and_reports_two_leaders() -> None:
     recording = Recording(scenes.two_leaders())
     figure = incident_figure(recording)
     texts = lanes(figure)["text"]

@@ -215,7 +215,7 @@ def test_close_labels_are_spread_around_their_middle_and_stay_on_the_axis() -> N
     assert spread([0, 2, 100, 104, 150, 199, 200], 20, 0, 200) == [0, 20, 92, 112, 150, 180, 200]
 
 
-def test_members_keep_their_colour() -> None:
+def test_members_keep_their_chart_colour() -> None:
     assert [member_colour(m, scenes.MEMBERS) for m in scenes.MEMBERS] == ["#0072B2", "#CC79A7", "#009E73"]
     assert member_colour("backup", scenes.MEMBERS) not in MEMBER_COLOURS
     assert rgba("#0072B2", 0.5) == "rgba(0,114,178,0.5)"

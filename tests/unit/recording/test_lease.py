@@ -42,7 +42,7 @@ def curve(remaining: dict[float, int | None]) -> LeaseCurve:
         pytest.param({"TTL": "9223372036", "grantedTTL": "30"}, None, id="former-raft-leader"),
     ],
 )
-def test_remaining_time_is_read(fields: dict[str, str], remaining: int | None) -> None:
+def test_remaining_lease_time_is_read_from_etcd(fields: dict[str, str], remaining: int | None) -> None:
     assert read(KEY, {"header": {}, **fields}).remaining_seconds == remaining
 
 

@@ -103,7 +103,7 @@ def test_unacknowledged_commits_are_not_reported_as_lost() -> None:
 
 
 @pytest.mark.parametrize(("name", "label"), [("at-pg-1-0a1b2c", "pinned to pg-1"), ("haproxy-0a1b2c", "haproxy")])
-def test_account_names_its_client(name: str, label: str) -> None:
+def test_commit_account_names_its_client(name: str, label: str) -> None:
     assert replace(NO_LOSS, client=name).sentence().startswith(f"Client {label}: no commit lost")
 
 

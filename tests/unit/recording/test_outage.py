@@ -311,7 +311,7 @@ def test_ordinary_client_is_measured_before_a_pinned_one() -> None:
     assert outage.client_seconds == pytest.approx(3.0, abs=0.06)
 
 
-def test_interval_between_commits_is_not_an_outage() -> None:
+def test_normal_interval_between_commits_is_not_an_outage() -> None:
     records: list[Record] = [
         scenes.header(),
         ClientInfo(Z, "slow", None, 1.0),

@@ -47,7 +47,7 @@ def test_unknown_value_is_omitted_instead_of_written_as_zero() -> None:
     assert "timeline" not in document
 
 
-def test_known_zero_is_written() -> None:
+def test_zero_value_is_written_to_the_record() -> None:
     assert to_dict(MemberSample(1.0, "pg-2", "running", True, lag_bytes=0))["lag_bytes"] == 0
 
 

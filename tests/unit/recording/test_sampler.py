@@ -80,7 +80,7 @@ def test_streaming_replica_reports_its_lag() -> None:
         ((1.0, 4, 5000), "another timeline: the positions are not comparable"),
     ],
 )
-def test_lag_is_unknown_not_zero(leader: tuple[float, int, int] | None, why: str) -> None:
+def test_missing_lag_is_unknown_instead_of_zero(leader: tuple[float, int, int] | None, why: str) -> None:
     assert lag_behind(leader, sample(REPLICA)) is None, why
 
 

@@ -82,7 +82,7 @@ def test_delayed_client_does_not_catch_up_in_a_burst(clock: Clock) -> None:
     assert pace.wait_seconds() == pytest.approx(0.01)
 
 
-def test_table_is_made_only_where_it_is_missing() -> None:
+def test_commits_table_is_created_only_if_missing() -> None:
     assert CREATE_TABLE.startswith("create table if not exists commits")
 
 
@@ -158,7 +158,7 @@ def test_answer_that_came_while_the_client_was_suspended_is_read(answered: bool)
             writer._wait(link, deadline=time.monotonic() - 60)
 
 
-def test_attempts_are_on_this_machines_monotonic_clock(client: tuple[subprocess.Popen[bytes], Path]) -> None:
+def test_commit_attempts_use_the_hosts_monotonic_clock(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     begin = time.monotonic()
     _, log = client
     first = wait_until(lambda: attempts(log), goal="a first attempt", timeout=20)[0]

@@ -73,7 +73,7 @@ def test_a_failed_simulation_never_passes() -> None:
     assert result.worst_outage_seconds == math.inf
 
 
-def test_single_failures_and_sites_count_by_default() -> None:
+def test_gate_includes_single_failures_and_site_losses_by_default() -> None:
     names = set(objectives_for(SPEC, 30, None, ()).scenarios)
     assert {"primary-frozen", "primary-isolated", "site-eu-1-lost"} <= names
     assert not {"dcs-lost", "replica-then-primary", "postgres-start-hangs", "longest-partition"} & names
@@ -138,7 +138,7 @@ def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simul
 
 
 @pytest.mark.long
-def test_a_recommendation_names_its_price_in_scenarios_that_do_not_count(simulate: Simulate, tmp_path: Path) -> None:
+def test_recommendation_lists_its_cost_in_scenarios_outside_the_gate(simulate: Simulate, tmp_path: Path) -> None:
     page = tmp_path / "page.html"
     options = f"--rpo 0 --scenario primary-frozen --runs 1 --recommend --html {page}"
     _, output = simulate("ttl: 30", options)

@@ -87,7 +87,7 @@ def test_prediction_that_writes_continue_has_no_interval_and_no_reason() -> None
     assert prediction_from([steady(4)]) == expected
 
 
-def test_cluster_without_a_leader_has_no_old_leader() -> None:
+def test_prediction_for_a_leaderless_cluster_has_no_old_leader() -> None:
     assert prediction_from([steady(4, leader=None)]).old_leader == ""
 
 

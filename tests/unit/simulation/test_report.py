@@ -139,7 +139,7 @@ def test_a_damaged_file_is_refused_without_quoting_it(tmp_path: Path, line: str)
 
 
 @pytest.mark.slow
-def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_secrets_of_the_input_file_are_never_output(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file, page = written(tmp_path, MEMBER), tmp_path / "page.html"
     exit_status, output = answer(capfd, file, *ONE_RUN, "--html", str(page))
     assert (exit_status, SECRET in output) == (0, False) and "promoted self to leader" in output
@@ -156,7 +156,7 @@ def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[
     assert answer(capfd, file, *ONE_RUN, "--json") == (0, output), "the same call gives another answer"
 
 
-def test_a_file_that_is_no_page_is_not_overwritten(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_html_option_does_not_overwrite_an_unrelated_file(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file = written(tmp_path, MEMBER)
     exit_status, output = answer(capfd, file, "--html", file)
     assert exit_status == 2 and "not overwritten" in output and Path(file).read_text(encoding="utf-8") == MEMBER

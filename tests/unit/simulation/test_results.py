@@ -133,7 +133,7 @@ def test_expected_results_are_no_surprise() -> None:
     assert list(surprises(results[:2], synchronous=True)) == []
 
 
-def test_every_outage_without_end_is_a_finding() -> None:
+def test_every_unending_outage_is_a_finding() -> None:
     results = [result_of("one-loss", READ_ONLY), result_of("dcs-lost", READ_ONLY)]
     findings = {finding.kind: finding.scenarios for finding in surprises(results, synchronous=False)}
     assert findings == {"no-failover": ("one-loss",), "no-dcs": ("dcs-lost",)}

@@ -173,7 +173,7 @@ def test_the_order_of_the_files_changes_nothing() -> None:
     assert all((other.cluster, other.assumptions) == (first.cluster, first.assumptions) for other in others)
 
 
-def test_every_key_is_accounted_for() -> None:
+def test_every_configuration_key_is_classified() -> None:
     spec = spec_of(
         MEMBER + "failsafe_mode: true\ntags: {no_sync: true}\npostgresql: {pre_promote: /bin/fence}\n"
         "bootstrap: {loop_wait: 5, dcs: {ttl: 40, retry_timout: 5, postgresql: {synchronous_mode: true}}}",
@@ -269,7 +269,7 @@ def test_the_consul_server_that_is_lost_is_the_one_that_patroni_uses(host: str) 
     assert fault.nodes == (host,)
 
 
-def test_patroni_in_a_pod_is_restarted() -> None:
+def test_simulation_restarts_patroni_in_a_pod() -> None:
     spec = spec_of("ttl: 30", dcs="kubernetes")
     assert spec.cluster.restart == "always" and "evicts" in assumption(spec, "dcs_model").text
 
@@ -418,7 +418,7 @@ def test_the_advice_fits_the_deployment(change: dict[str, Any], words: str, conc
         ("ttl", "before you stop Patroni"),
     ],
 )
-def test_a_shorter_time_has_a_price_even_if_no_scenario_gets_worse(name: str, words: str) -> None:
+def test_shorter_timeout_lists_its_cost_even_if_no_scenario_gets_worse(name: str, words: str) -> None:
     assert words in " ".join(
         cost.text for cost in price(spec_of("{ttl: 90, loop_wait: 50}"), Recommendation({name: 40}))
     )

@@ -107,7 +107,7 @@ def test_chapter_without_a_run_says_so_on_its_page_and_in_the_contents(book: Boo
     assert [LazyText("without outputs").translate(language) in item for item in titles] == [False, True, False]
 
 
-def test_executed_chapter_and_glossary_have_no_notice(book: Book) -> None:
+def test_executed_chapter_and_glossary_have_no_missing_output_notice(book: Book) -> None:
     assert not [page for page in ("05_switchover", "99_glossary") if soup(book, f"en/{page}.html").select(".notice")]
 
 
@@ -203,7 +203,7 @@ def test_interruption_at_the_last_moment_leaves_the_earlier_book(book: Book, tmp
 
 
 @pytest.mark.slow
-def test_same_input_gives_the_same_bytes(course: Path, runs: Path, book: Book, tmp_path: Path) -> None:
+def test_book_build_is_reproducible(course: Path, runs: Path, book: Book, tmp_path: Path) -> None:
     books = [build_book([runs], tmp_path / name, notebooks=course).directory for name in ("one", "two")]
     files = [{path.relative_to(at): path.read_bytes() for path in at.rglob("*") if path.is_file()} for at in books]
     assert files[0] == files[1]

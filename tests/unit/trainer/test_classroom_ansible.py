@@ -224,7 +224,7 @@ GOOD = preflight.MachineFacts(
 )
 
 
-def test_a_good_machine_has_no_problem() -> None:
+def test_suitable_machine_passes_the_preflight_check() -> None:
     assert list(preflight.problems(GOOD)) == []
 
 

@@ -164,7 +164,7 @@ def test_class_page_lists_stuck_trainees_longest_first() -> None:
     assert "ssh -p 2202 trainee@vm.example.org" in rows[0]
 
 
-def test_page_of_a_class_that_has_not_begun_says_that_all_is_well() -> None:
+def test_class_page_reports_no_problem_before_the_class_begins() -> None:
     page = class_page([HostStatus(example_host(0), True, "", lab_document(), progress_document())], NOW)
     assert "Nobody is stuck" in page and "Progress by chapter" not in page
 
