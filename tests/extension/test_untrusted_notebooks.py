@@ -40,7 +40,7 @@ PREPARE = '<button class="workshop-prepare" value="05">Prepare</button>'
 
 
 def stranger(source: str, **metadata: object) -> Json:
-    cell = {"cell_type": "code", "id": "stranger", "outputs": [], "execution_count": None}
+    cell: Json = {"cell_type": "code", "id": "stranger", "outputs": [], "execution_count": None}
     return {**cell, "source": source, "metadata": metadata}
 
 
