@@ -90,5 +90,5 @@ def test_each_supported_version_is_simulated(version: str, tmp_path: Path) -> No
     names = ("test_each_fault.py", "test_patroni_stubs.py", "test_dcs_scenarios.py")
     result = run_python(tmp_path, "-m", "pytest", *(HERE / name for name in names))
     assert result.returncode == 0, result.stdout
-    table = workshop_simulate(tmp_path, "--scenario", "primary-frozen", "--runs", "1")
+    table = workshop_simulate(tmp_path, "--scenario", "primary-frozen", "--runs", "1", "--verbose")
     assert table.returncode == 0 and f"Patroni is version {version}." in table.stdout
