@@ -184,11 +184,23 @@ class Service:
             if answer.status_code not in REFUSED or not endpoint_changed():
                 return answer
         except httpx.TimeoutException:
+            self._forget_token()
             raise
         except httpx.TransportError as error:
             if not endpoint_changed(_refusal(error)):
                 raise
         return send()
+
+    def _forget_token(self) -> None:
+        """Drop etcd's token, so that a later request is refused and logs in again.
+
+        A token names a Raft index. After a restore, etcd does not refuse an old token, but waits for that index
+        (``isValidSimpleToken`` in https://github.com/etcd-io/etcd/blob/release-3.5/server/auth/simple_token.go).
+        """
+        identity = self._endpoint.identity
+        if identity.authorization and not identity.authorization.startswith("Basic "):
+            self._endpoint = replace(self._endpoint, identity=replace(identity, authorization=""))
+            self._read_at.pop("request", None)
 
     def look_again(self, refused: Endpoint, refusal: Refusal = "request") -> bool:
         """Read the node's configuration again, unless the same kind of refusal has recently caused that.

@@ -46,6 +46,8 @@ class Answers(BaseHTTPRequestHandler):
         if self.path == "/v3/auth/authenticate":
             is_known = credentials == {"name": "patroni", "password": "1234"}
             self._say(200 if is_known else 400, {"token": "t.1"} if is_known else {"error": "authentication failed"})
+        elif self.headers["Authorization"] == "t.999":  # from a Raft index that this etcd has not reached
+            self.rfile.read()
         else:
             self._say(200 if self.headers["Authorization"] == "t.1" else 400, {})
 
@@ -100,6 +102,14 @@ def test_configuration_is_not_read_while_the_service_responds(serve: Serve) -> N
     service = Service(Endpoint(f"http://{serve()}"), configuration)
     assert service.ask("GET", "patroni", timeout=5).json() == {"role": "primary"}
     assert configuration.times == 0
+
+
+def test_etcd_token_from_before_a_restore_is_replaced(serve: Serve) -> None:
+    url = f"http://{serve()}"
+    service = Service(Endpoint(url, Identity("t.999")), Configuration(Endpoint(url, Identity("t.1"))))
+    with pytest.raises(httpx.TimeoutException):
+        service.ask("POST", "v3/kv/range", timeout=0.2, json={})
+    assert service.ask("POST", "v3/kv/range", timeout=5, json={}).is_success
 
 
 def test_tls_service_is_queried_according_to_its_configuration(serve: Serve) -> None:
