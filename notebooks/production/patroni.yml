@@ -8,7 +8,7 @@
 #   3. Put ca.crt, node.crt and node.key (owned by postgres, mode 600) into /etc/patroni/tls. The certificate must be
 #      valid for the member's host name (chapter 26).
 #   4. Configure pgBackRest, with the stanza "main" (chapter 09).
-#   5. Run "systemctl edit patroni@17-main", and add (chapter 12):
+#   5. Run "systemctl edit patroni@.service", which also covers the next major version's unit, and add (chapter 12):
 #        [Service]
 #        Restart=always
 #        ExecStartPre=-+/usr/sbin/modprobe softdog
@@ -19,8 +19,8 @@
 #   8. For patronictl, export PATRONICTL_CONFIG_FILE=/etc/patroni/17-main.yml in the profile of postgres.
 # Then run "pgbackrest --stanza main stanza-create" on the leader, take a backup, and create the role and database "app".
 #
-# "workshop test production" starts a cluster from this file, and fails it over. The lab cannot try a real watchdog (it
-# uses a stand-in, without the two ExecStartPre lines), your load, or the latency between your sites.
+# "workshop test production" starts a cluster from this file and fails it over, and "workshop test runbooks" executes the
+# runbooks on it. The lab cannot try a real watchdog (it uses a stand-in), your load, or the latency between your sites.
 #
 # In simulation, no single failure loses a commit or stops writes for more than 60 s. --harmless names what a file cannot
 # show: that the members accept each other's certificates, addresses and password, and that the backup host is up.
@@ -108,8 +108,11 @@ bootstrap:
         ssl_cert_file: /etc/patroni/tls/node.crt
         ssl_key_file: /etc/patroni/tls/node.key
       # Replicas and pg_rewind fetch from the archive the WAL that is no longer in pg_wal.
+      # A promotion waits for about five calls of this command, while "patronictl list" already shows a running leader.
+      # Without the time limit, a lost backup host delays it by ten minutes or more; with it, by about 30 s. The price:
+      # a file that takes longer to fetch counts as missing. Time archive-get on your repository, and adapt the limit.
       recovery_conf:
-        restore_command: pgbackrest --stanza=main archive-get %f "%p"
+        restore_command: timeout 5 pgbackrest --stanza=main archive-get %f "%p"
       # Applications should connect with sslmode=verify-full. Chapter 23's probe needs a line too.
       pg_hba:
         - local   all         postgres                peer
