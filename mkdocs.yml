@@ -39,6 +39,7 @@ nav:
       - Promote the standby site: runbooks/promote-standby-site.md
       - Restore etcd: runbooks/restore-etcd.md
       - Point-in-time recovery: runbooks/point-in-time-recovery.md
+      - Full WAL disk: runbooks/full-wal-disk.md
       - Replace a replica: runbooks/replace-replica.md
       - Replace an etcd member: runbooks/replace-etcd-member.md
       - Switchover: runbooks/switchover.md

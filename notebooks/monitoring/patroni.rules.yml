@@ -123,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The slot {{ $labels.slot }} of {{ $labels.scope }} retains {{ $value | humanize }}B of WAL."
-          runbook_url: REPOSITORY_URL/docs/alerts.md#slotretainswal
+          runbook_url: REPOSITORY_URL/docs/runbooks/full-wal-disk.md
 
       # Unlike a count of failures, this also detects an archive_command that hangs. It is silent if archive_mode is off.
       - alert: ArchivingStalled
@@ -132,7 +132,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "WAL of {{ $labels.scope }} has waited {{ $value | humanizeDuration }} to be archived."
-          runbook_url: REPOSITORY_URL/docs/alerts.md#archivingstalled
+          runbook_url: REPOSITORY_URL/docs/runbooks/full-wal-disk.md
 
       - alert: PendingRestart
         expr: patroni_pending_restart == 1

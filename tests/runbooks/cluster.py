@@ -23,6 +23,7 @@ class Cluster(Baseline):
     def __init__(self, lab: Lab, client: WritingClient, consumer: Consumer) -> None:
         super().__init__(lab, client)
         self.consumer = consumer
+        self.has_raised_connections = False
         self.mode = self.state["dcs.synchronous_mode"]
         self.address = f"{lab.topology.network}.{HOST_NUMBERS['vip-manager']}"
         self.address_conninfo = make_conninfo(
@@ -83,21 +84,28 @@ class Cluster(Baseline):
             if self.address in self.lab.nodes[node].run("hostname -I").stdout.split()
         ]
 
+    def wait_for_address(self) -> None:
+        """Wait until the leader, and no other member, has the virtual IP."""
+        leader = self.lab.patroni.wait_for_leader()
+        wait_until(lambda: self.address_holders() == [leader], goal=f"the address to move to {leader}", timeout=15)
+        psycopg.connect(self.address_conninfo).close()
+
     def assert_address_follows_a_switchover(self) -> None:
         leader, standby, _ = self.roles()
         assert self.address_holders() == [leader]
         output = self.patronictl(leader, f"switchover --candidate {standby} --force")
         assert "failed, details: 4" not in output, output
         self.lab.patroni.wait_for_leader(standby)
-        wait_until(lambda: self.address_holders() == [standby], goal=f"the address to move to {standby}", timeout=15)
         self.client.wait_for_commits()
-        psycopg.connect(self.address_conninfo).close()
+        self.wait_for_address()
         self.lab.patroni.wait_for_healthy()
 
 
 @contextmanager
-def cluster_in_use(lab: Lab) -> Iterator[Cluster]:
-    """Run the client and the consumer on the lab's cluster."""
+def cluster_in_use(lab: Lab, mode: bool | str = True) -> Iterator[Cluster]:
+    """Set ``synchronous_mode``, and run the client and the consumer on the lab's cluster."""
+    lab.patroni.patch_config({"synchronous_mode": mode})
+    wait_until(lambda: lab.patroni.config()["synchronous_mode"] == mode, goal="the new mode", timeout=30)
     conninfo = lab.postgres.conninfo(attributes="read-write")
     psql(lab, lab.patroni.wait_for_leader(), f"delete from {TABLE}")
     with WritingClient(conninfo) as client, Consumer(conninfo) as consumer:

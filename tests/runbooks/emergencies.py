@@ -10,20 +10,18 @@ import pytest
 from tests.runbooks.cluster import Cluster
 from tests.runbooks.cluster_state import psql, wait_for_sql
 from tests.runbooks.execute import Runbook, StoppedError
-from tests.runbooks.maintenance import RAISED_CONNECTIONS
+from tests.runbooks.maintenance import RAISED_CONNECTIONS, configuration_change
+from tests.runbooks.reboots import boot
+from tests.runbooks.rescue import RESCUED, restore_lost_rows
 from tests.runbooks.unfriendly_cluster import crash
 from tests.runbooks.writing_client import TABLE
 from tests.support.instance import DATA, SCOPE, UNIT
+from tests.support.production_cluster import enable_etcd_authentication
 
 ETCDCTL = ". /root/etcdctl.env; etcdctl"
 LOSE_ETCD_DATA = (
     "systemctl kill --kill-whom=main -s KILL etcd && systemctl stop etcd && rm -r /var/lib/etcd/default/member"
 )
-SHOP = """
-create table orders (id serial primary key, customer text, initial text generated always as (left(customer, 1)) stored);
-create table items (order_id integer references orders, name text);
-insert into items values (null, 'sample');
-"""
 
 
 def ranking(outputs: dict[str, str], role: str) -> list[dict[str, str]]:
@@ -34,19 +32,21 @@ def ranking(outputs: dict[str, str], role: str) -> list[dict[str, str]]:
     return sorted(choices, key=lambda choice: (int(choice["timeline"]), int(choice["position"])), reverse=True)
 
 
-def replace_replica(cluster: Cluster) -> None:
+def replace_replica(cluster: Cluster) -> str:
     lab, (leader, standby, _) = cluster.lab, cluster.roles()
-    Runbook(lab, "replace-replica", replica=leader).assert_stops("Steps", because="another member is the leader")
+    keep_data = "Option 1: keep the old data"
+    Runbook(lab, "replace-replica", replica=leader).assert_stops(keep_data, because="another member is the leader")
     old_file = f"{DATA}/only_in_the_old_copy"
     lab.nodes[standby].run(f"touch {old_file}", user="postgres")
     crash(lab, standby)
     runbook = Runbook(lab, "replace-replica", replica=standby)
-    runbook.run("Preconditions", "Steps", "Verification")
+    runbook.run("Preconditions", keep_data, "Verification")
     cluster.print_downtime("replacing a replica")
     assert not lab.nodes[standby].try_run(f"test -e {old_file}").ok
-    runbook.assert_stops("Steps", because="before-copy")
+    runbook.assert_stops(keep_data, because="before-copy")
     runbook.run("Rollback")
     lab.nodes[standby].run(f"rm {old_file}")
+    return standby
 
 
 def replace_etcd_member(cluster: Cluster) -> None:
@@ -64,6 +64,10 @@ def replace_etcd_member(cluster: Cluster) -> None:
     runbook.run("Preconditions", "Steps", "Verification")
     cluster.print_downtime("replacing an etcd member")
     assert [line.split(", ")[2] for line in members() - before] == ["e2"]
+    cluster.assert_address_follows_a_switchover()
+    lab.containers.stop("e2")
+    boot(lab, "e2")
+    runbook.run("Verification")
 
 
 def restore_etcd(cluster: Cluster) -> None:
@@ -88,16 +92,23 @@ def restore_etcd(cluster: Cluster) -> None:
     runbook.variables |= best | {"leader": stale}
     runbook.assert_stops("Choose the leader", because=f"are those of {stale}")
     runbook.variables |= best
-    runbook.run("Choose the leader", "Option 1: recreate etcd empty", "Restart etcd's other clients")
-    runbook.run("Start Patroni", "Verification")
+    runbook.run("Choose the leader", "Option 1: recreate etcd empty")
+    runbook.assert_stops("Restart etcd's other clients", because="authentication is enabled")
+    enable_etcd_authentication(lab)
+    runbook.run("Restart etcd's other clients", "Start Patroni", "Verification")
     cluster.print_downtime("recreating etcd")
     runbook.assert_stops("Stop Patroni and etcd", because="already done")
     if leader not in members:  # as a reboot would
         lab.nodes[leader].run(f"systemctl restart {UNIT} vip-manager@{SCOPE}")
+    cluster.assert_address_follows_a_switchover()
+    lab.containers.stop(*lab.topology.etcd)
+    boot(lab, *lab.topology.etcd)
 
 
 def point_in_time_recovery(cluster: Cluster) -> None:
     """Abandon a recovery of the running cluster that pauses too early. Then recover it after a crash."""
+    if not cluster.has_raised_connections:  # the recovery has to replay that
+        configuration_change(cluster)
     lab, (leader, *replicas) = cluster.lab, cluster.roles()
     psql(lab, leader, "create table customers as select generate_series(1, 1000) as id")
     before_the_target, target = time.time(), psql(lab, leader, "select clock_timestamp()")
@@ -139,15 +150,16 @@ def point_in_time_recovery(cluster: Cluster) -> None:
         wait_for_sql(lab, node, "count(*) = 1000 from customers")
 
 
-def manual_failover(cluster: Cluster) -> None:
-    """The only survivor is neither synchronous nor within ``maximum_lag_on_failover``."""
+def manual_failover(cluster: Cluster) -> str:
+    """The only survivor is neither synchronous nor within ``maximum_lag_on_failover``, and the archive lags too."""
     lab, (leader, standby, stale) = cluster.lab, cluster.roles()
     runbook = Runbook(lab, "manual-failover", survivors=stale, failed=f"{leader} {standby}")
     runbook.assert_stops("Fence the failed members", because="is the leader")
     before_the_stop = time.time()
+    archiver = psql(lab, leader, "select pid from pg_stat_activity where backend_type = 'archiver'")
+    lab.nodes[leader].run(f"kill -STOP {archiver}")
     cluster.make_stale(stale, leader)
-    segment = psql(lab, leader, "select pg_walfile_name(pg_switch_wal() - 1)")
-    wait_for_sql(lab, leader, f"last_archived_wal >= '{segment}' from pg_stat_archiver")
+    psql(lab, leader, "select pg_switch_wal() from pg_create_restore_point('lag');" * 2)
     position = psql(lab, leader, "select pg_current_wal_lsn() - '0/0'")
     published = f"get /postgresql-common/{SCOPE}/status --print-value-only | jq -e '.optime >= {position}'"
     lab.nodes["e1"].run(f"until {ETCDCTL} {published}; do sleep 0.5; done")
@@ -158,29 +170,52 @@ def manual_failover(cluster: Cluster) -> None:
     runbook.run("Promote", "Verification")
     cluster.print_downtime("a manual failover")
     cluster.accept_loss_since(before_the_stop)
-    lab.nodes[leader].run(f"test -d {DATA}.before-failover/base")
+    lab.nodes.run([leader, standby], f"rm -r {DATA}.orphan")
+    return leader
 
 
-def split_brain(cluster: Cluster) -> None:
-    """Patroni hangs on the leader, and the client stays connected there."""
+def _repair_orphan(cluster: Cluster, leader: str, orphan: str) -> None:
+    lab = cluster.lab
+    runbook = Runbook(lab, "split-brain", leader=leader, orphan=orphan, tables=TABLE)
+    runbook.run("Preconditions", "Steps", "Verification")
+    restore_lost_rows(lab, cluster.client, leader, orphan)
+    lab.nodes[orphan].run(f"rm -r {DATA}.orphan")
+    lab.nodes.run([leader, orphan], f"rm -r {RESCUED}")
+
+
+def split_brain(cluster: Cluster) -> str:
+    """Patroni hangs on the leader, whose watchdog fails, and the client stays connected there."""
     lab, (orphan, *replicas) = cluster.lab, cluster.roles()
-    psql(lab, orphan, SHOP)
     lab.nodes[orphan].run(f"systemctl kill --kill-whom=main -s STOP {UNIT}")
     leader = lab.patroni.wait_for_leader(*replicas)
     wait_for_sql(lab, orphan, "count(*) = 0 from pg_stat_replication")
-    order = "set synchronous_commit = local; insert into orders (customer) values"
-    psql(lab, orphan, f"{order} ('ada'), ('cy'), ('di'), ('ed'); insert into items values (1, 'tv'), (null, 'sample')")
-    psql(lab, leader, f"{order} ('bob')")
-    Runbook(lab, "split-brain", orphan=leader).assert_stops("Fence the orphan", because="another member")
-    runbook = Runbook(lab, "split-brain", leader=leader, orphan=orphan, tables=f"public.{TABLE} orders items")
-    runbook.run("Preconditions", "Fence the orphan", "Compare the rows", "Rebuild the orphan")
+    psql(lab, orphan, f"set synchronous_commit = local; insert into {TABLE} values (-1, 'only on the orphan')")
+    swapped = Runbook(lab, "split-brain", leader=orphan, orphan=leader)
+    swapped.assert_stops("Fence the orphan", because="another member")
+    _repair_orphan(cluster, leader, orphan)
     cluster.print_downtime("a split brain")
+    assert psql(lab, leader, f"delete from {TABLE} where id = -1 returning note") == "only on the orphan"
+    return orphan
 
-    with pytest.raises(StoppedError, match="duplicate key"):  # Ada's item must not end up in Bob's order
-        runbook.run("Merge the rows")
-    key = psql(lab, leader, "update orders_rescued set id = nextval('orders_id_seq') where id = 1 returning id")
-    psql(lab, leader, f"update items_rescued set order_id = {key} where order_id = 1")
-    runbook.run("Merge the rows", "Merge the rows", "Verification")
-    items = psql(lab, leader, "select name, customer from items left join orders on id = order_id order by name")
-    assert items.split() == ["sample|", "sample|", "tv|ada"]
-    assert psql(lab, leader, "select string_agg(initial, '' order by initial) from orders") == "abcde"
+
+def power_cut(cluster: Cluster) -> str:
+    """The leader stops a failover before the others, so two members have no ``standby.signal``."""
+    lab, (first, *replicas) = cluster.lab, cluster.roles()
+    # Instead of waiting for the keys to expire:
+    expire = f"{ETCDCTL} del /postgresql-common/{SCOPE}/leader; etcdctl del --prefix /postgresql-common/{SCOPE}/members"
+    crash(lab, first)
+    last = lab.patroni.wait_for_leader(*replicas)
+    cluster.client.wait_for_commits(20)
+    lab.nodes["e1"].run(f"until {ETCDCTL} get /postgresql-common/{SCOPE}/history | grep '{last}\"]]'; do sleep 1; done")
+    (other,) = set(replicas) - {last}
+    crash(lab, other, last)
+    lab.nodes["e1"].run(expire)
+    lab.nodes.run([first, last], f"test ! -e {DATA}/standby.signal")
+
+    for stale, rest in (first, f"{other} {last}"), (other, f"{first} {last}"):
+        runbook = Runbook(lab, "stop-start-cluster", leader=stale, replicas=rest)
+        runbook.assert_stops("Start the cluster", because=f"{stale} was the last primary")
+    runbook = Runbook(lab, "stop-start-cluster", leader=last, replicas=f"{other} {first}")
+    runbook.assert_stops("Start the cluster", because=f"{first} is not a former primary")
+    _repair_orphan(cluster, last, first)
+    return first

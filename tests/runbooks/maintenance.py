@@ -6,49 +6,23 @@ import os
 import time
 
 from labhelpers.common.waiting import wait_until
-from labhelpers.incidents.actions import wait_until_reachable
-from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.playbook import APT_OPTIONS
 from tests.runbooks.cluster import Cluster
 from tests.runbooks.cluster_state import psql
 from tests.runbooks.execute import Runbook
-from tests.runbooks.unfriendly_cluster import API_PASSWORD, ETCD_CA, PARAMETERS
+from tests.runbooks.reboots import boot
+from tests.runbooks.unfriendly_cluster import PARAMETERS
 from tests.runbooks.writing_client import WritingClient
-from tests.support.instance import BIN, CONFIG, DATA, UNIT, VERSION
+from tests.support.instance import BIN, CONFIG, DATA, VERSION
+from tests.support.production_cluster import TLS
 
 RAISED_CONNECTIONS = 200
 
 
-def _status(lab: Lab, sender: str, url: str, options: str = "") -> int:
-    """Return the HTTP status of a POST request that curl sends from a node, or 0 without an answer."""
-    return int(
-        lab.nodes[sender].try_run(f"curl -sk -m 5 -o /dev/null -w '%{{http_code}}' -X POST {options} {url}").stdout
-    )
-
-
-def secure_rest_api(cluster: Cluster) -> None:
-    lab, (leader, standby, other) = cluster.lab, cluster.roles()
-    started = psql(lab, leader, "select pg_postmaster_start_time()")
-    cluster.make_stale(other, leader)
-    runbook = Runbook(lab, "secure-rest-api", leader=leader, replicas=f"{standby} {other}")
-    runbook.run("Preconditions", "Steps")
-    lab.nodes[other].run(f"systemctl start {UNIT}")
-    cluster.roles()
-    runbook.run("Verification")
-    cluster.print_downtime("securing the REST API")
-    login = f"-u admin:{API_PASSWORD}"
-    for node in lab.topology.postgres:
-        assert _status(lab, "backup", f"http://{node}:8008/reload") == 0
-        assert _status(lab, "backup", f"https://{node}:8008/reload", login) == 403
-        assert _status(lab, leader, f"https://{node}:8008/reload") == 401
-        # Failsafe mode has its own access rule. With 502, a member accepts the sender, but says that the mode is off.
-        assert _status(lab, leader, f"https://{node}:8008/failsafe", login) == 502
-    assert psql(lab, leader, "select pg_postmaster_start_time()") == started
-
-
 def _virtual_ip(cluster: Cluster, leader: str) -> Runbook:
     urls = ",".join(f"https://{node}:2379" for node in cluster.lab.topology.etcd)
-    return Runbook(cluster.lab, "virtual-ip", leader=leader, address=cluster.address, etcd_urls=urls, etcd_ca=ETCD_CA)
+    etcd = {"etcd_urls": urls, "etcd_ca": f"{TLS}/ca.crt"}
+    return Runbook(cluster.lab, "virtual-ip", leader=leader, address=cluster.address, **etcd)
 
 
 def add_virtual_ip(cluster: Cluster) -> None:
@@ -61,15 +35,13 @@ def add_virtual_ip(cluster: Cluster) -> None:
         print(f"Downtime of a switchover at the virtual IP: {client.longest_wait_seconds(0):.1f} s")
 
 
-def remove_virtual_ip_and_security(cluster: Cluster) -> None:
-    lab, (leader, standby, other) = cluster.lab, cluster.roles()
+def remove_virtual_ip(cluster: Cluster) -> None:
+    lab, (leader, _, other) = cluster.lab, cluster.roles()
     runbook = _virtual_ip(cluster, leader)
     runbook.run("Rollback")
     assert cluster.address_holders() == []
     lab.nodes[other].run(f"ip address add {cluster.address}/24 dev eth0")  # exactly one node replies to ARP
     runbook.assert_stops("Check the address", only_on=other, because="not the leader, does not have")
-    Runbook(lab, "secure-rest-api", leader=leader, replicas=f"{standby} {other}").run("Rollback")
-    assert {_status(lab, "backup", f"http://{node}:8008/reload") for node in lab.topology.postgres} == {202}
 
 
 def switchover(cluster: Cluster) -> None:
@@ -91,6 +63,7 @@ def configuration_change(cluster: Cluster) -> None:
         assert {psql(lab, node, "show max_connections") for node in order} == {str(value)}
         assert cluster.roles()[0] == leader
         cluster.print_downtime("a configuration change")
+    cluster.has_raised_connections = True
 
 
 def minor_update(cluster: Cluster) -> None:
@@ -119,7 +92,7 @@ def minor_update(cluster: Cluster) -> None:
     assert psql(lab, leader, "select version()") == old_version
 
 
-def remove_and_add_member(cluster: Cluster) -> None:
+def remove_and_add_member(cluster: Cluster) -> str:
     lab, (leader, standby, other) = cluster.lab, cluster.roles()
     Runbook(lab, "add-remove-member", node=leader).assert_stops("Remove a member", because="another member")
     runbook = Runbook(lab, "add-remove-member", leader=leader, node=standby)
@@ -131,6 +104,7 @@ def remove_and_add_member(cluster: Cluster) -> None:
     runbook.run("Add a member", "After adding")
     _virtual_ip(cluster, leader).run("Install vip-manager", only_on=standby)
     cluster.print_downtime("removing and adding a member")
+    return standby
 
 
 def stop_and_start(cluster: Cluster) -> None:
@@ -140,8 +114,7 @@ def stop_and_start(cluster: Cluster) -> None:
     runbook.run("Preconditions", "Stop the cluster")
     nodes = (other, standby, *lab.topology.etcd, leader)
     lab.containers.stop(*nodes)
-    lab.containers.start(*nodes)
-    wait_until_reachable(lab.nodes, *nodes)
+    boot(lab, *nodes)
     runbook.run("Start the cluster", "Verification")
     assert cluster.roles()[0] == leader
     cluster.print_downtime("stopping and starting")

@@ -1,4 +1,4 @@
-"""What the sequence leaves out of etcd's runbooks: a password, a pause, and an outdated snapshot."""
+"""What the sequence leaves out of etcd's runbooks: a pause, and an outdated snapshot."""
 
 from __future__ import annotations
 
@@ -6,13 +6,11 @@ import pytest
 
 from labhelpers.lab.lab import Lab
 from tests.runbooks.cluster import cluster_in_use
-from tests.runbooks.emergencies import ETCDCTL, LOSE_ETCD_DATA, ranking, replace_etcd_member
+from tests.runbooks.emergencies import ETCDCTL, LOSE_ETCD_DATA, ranking
 from tests.runbooks.execute import Runbook
-from tests.support.instance import CONFIG, DATA, UNIT
+from tests.support.instance import DATA
 
 pytestmark = pytest.mark.live
-
-ENABLE_PASSWORD = f"{ETCDCTL} user add root:root-pass && etcdctl user grant-role root root && etcdctl auth enable"
 
 
 def test_snapshot_is_restored_after_losing_the_quorum(lab: Lab) -> None:
@@ -21,10 +19,6 @@ def test_snapshot_is_restored_after_losing_the_quorum(lab: Lab) -> None:
         cluster.make_stale(stale, leader)
         cluster.patronictl(leader, "edit-config --force -s pause=true")
         lab.nodes.run([leader, standby], f"until jq -e .pause {DATA}/patroni.dynamic.json; do sleep 0.5; done")
-        lab.nodes["e1"].run(ENABLE_PASSWORD)
-        lab.nodes.run(["etcd"], "echo export ETCDCTL_USER=root:root-pass >> /root/etcdctl.env")
-        add_password = rf"sed -i '/^etcd3:/a\  username: root\n  password: root-pass' {CONFIG}"
-        lab.nodes.run(["postgres"], f"{add_password} && systemctl try-restart {UNIT}")
 
         lab.nodes["e1"].run(f"{ETCDCTL} snapshot save /root/etcd-snapshot.db")
         snapshot = lab.nodes["e1"].run("gzip < /root/etcd-snapshot.db | base64").stdout
@@ -39,5 +33,4 @@ def test_snapshot_is_restored_after_losing_the_quorum(lab: Lab) -> None:
         runbook.run("Choose the leader", "Option 2: restore etcd from a snapshot", "Restart etcd's other clients")
         assert "Authentication Status: true" in runbook.run("Start Patroni", "Verification")["e2"]
         cluster.print_downtime("restoring etcd from a snapshot")
-        replace_etcd_member(cluster)
         cluster.assert_intact(changed=["dcs.maximum_lag_on_failover"])

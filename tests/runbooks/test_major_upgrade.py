@@ -1,6 +1,6 @@
 """The major upgrade and its rollback lose no commit, not even for the logical slot's consumer, and keep the settings.
 
-The unfriendly cluster is built once more, on the old version, as the second instance of chapter 19.
+The unfriendly cluster is built once more, from the same files, on the old version, as chapter 19's second instance.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import closing
 
 import pytest
+import yaml
 
 from labhelpers.lab.edition import OLD_POSTGRES_VERSION
 from labhelpers.lab.lab import Lab
@@ -25,8 +26,9 @@ from tests.runbooks.cluster_state import (
     row_numbers,
 )
 from tests.runbooks.execute import Runbook
+from tests.runbooks.reboots import reboot_and_fail_over
 from tests.runbooks.writing_client import WritingClient
-from tests.support.instance import BIN, UNIT, VERSION
+from tests.support.instance import BIN, CONFIG, UNIT, VERSION
 
 pytestmark = pytest.mark.live
 
@@ -44,38 +46,21 @@ CONTAIN_THE_VERSION = {
 NEW_DEFAULTS = (
     {"effective_io_concurrency", "log_connections", "maintenance_io_concurrency"} if int(VERSION) >= 18 else set()
 )
-DYNAMIC_CONFIGURATION = {
-    **unfriendly_cluster.PATRONI_SETTINGS,
-    "check_timeline": True,
-    "postgresql": {
-        "use_pg_rewind": True,
-        "parameters": {
-            **unfriendly_cluster.PARAMETERS,
-            "archive_mode": "on",
-            "archive_command": "pgbackrest --stanza=shop archive-push %p",
-            **unfriendly_cluster.FASTER,
-            # initdb takes these from the environment, which differs between a shell and Patroni's service.
-            **dict.fromkeys(["lc_messages", "lc_monetary", "lc_numeric", "lc_time"], "C"),
-        },
-        "pg_hba": [
-            "local all all peer",
-            "host all app,rewind samenet scram-sha-256",
-            "host replication replicator all scram-sha-256",
-        ],
-    },
-}
-"""Not in ``bootstrap.dcs``, so that the new version gets it only if the runbook carries it over."""
+LOCALES = dict.fromkeys(["lc_messages", "lc_monetary", "lc_numeric", "lc_time"], "C")
+"""initdb takes these from the environment, which differs between a shell and Patroni's service."""
 
 INSTALL = f"""
 set -e
 DEBIAN_FRONTEND=noninteractive apt-get install -y -q {DIRECTORY}/postgresql-{OLD_POSTGRES_VERSION}/*.deb
-pg_createconfig_patroni --force --port={PORT} {OLD_POSTGRES_VERSION} shop
-sed -i '/^# *rewind:/,/password:/ s/^#//' /etc/patroni/{OLD_POSTGRES_VERSION}-shop.yml
+sed -E 's,{VERSION}([-/])main,{OLD_POSTGRES_VERSION}\\1shop,; s,/{VERSION}/bin,/{OLD_POSTGRES_VERSION}/bin,
+  s/:5432/:{PORT}/; s/:8008/:8009/' {CONFIG} |
+  install -o postgres -m 600 /dev/stdin /etc/patroni/{OLD_POSTGRES_VERSION}-shop.yml
 """
+MOVE_DROP_IN = "cd /etc/systemd/system && mv patroni@{}.service.d patroni@{}.service.d && systemctl daemon-reload"
 STANZA = f"\n[shop]\npg1-path=/var/lib/postgresql/{OLD_POSTGRES_VERSION}/shop\npg1-port={PORT}\n"
 SCHEMA = r"""
-create user replicator replication password 'rep-pass';
-create user rewind password 'rewind-pass';
+create user replicator replication password :'replication';
+create user rewind password :'rewind';
 grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
   pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to rewind;
 create user app password :'password';
@@ -90,7 +75,8 @@ CREATE_LEADER = f"""
 set -e
 pg_createcluster {OLD_POSTGRES_VERSION} shop -p {PORT} --locale C.UTF-8 --start-conf manual
 pg_ctlcluster {OLD_POSTGRES_VERSION} shop start < /dev/null
-psql -Xq -p {PORT} -v ON_ERROR_STOP=1 -v password="$APP_PASSWORD" <<< "$SCHEMA"
+psql -Xq -p {PORT} -v ON_ERROR_STOP=1 -v password="$APP_PASSWORD" \
+  -v replication="$REPLICATION_PASSWORD" -v rewind="$REWIND_PASSWORD" <<< "$SCHEMA"
 pg_ctlcluster {OLD_POSTGRES_VERSION} shop stop
 echo "$CONFIGURATION" > ~/{OLD_POSTGRES_VERSION}/shop/patroni.dynamic.json
 pgbackrest --stanza shop --no-online stanza-create
@@ -107,14 +93,21 @@ OUTDATED_EXTENSIONS = "select name from pg_available_extensions where installed_
 @pytest.fixture
 def old(lab: Lab) -> Iterator[Baseline]:
     """The unfriendly cluster on the old version, with a client that writes and a consumer that reads the slot."""
-    lab.nodes.run(["postgres"], f"systemctl stop --no-block {UNIT}")  # only to save processor time
+    # This differs from bootstrap.dcs, so the new version gets it only if the runbook carries it over.
+    configuration = lab.patroni.config()
+    configuration["postgresql"]["parameters"] |= LOCALES
+    del configuration["slots"]
+    roles = yaml.safe_load(lab.nodes["pg-2"].read(CONFIG))["postgresql"]["authentication"]
+    lab.nodes.run(["postgres"], f"systemctl disable --now --no-block {UNIT}")  # only to save processor time
     provide(lab, f"postgresql-{OLD_POSTGRES_VERSION}")
     lab.nodes.run(["postgres"], INSTALL, timeout=300)
     lab.nodes.run(["postgres", "backup"], "cat >> /etc/pgbackrest.conf", input=STANZA)
     variables = {
         "APP_PASSWORD": lab.secret("app"),
         "SCHEMA": SCHEMA,
-        "CONFIGURATION": json.dumps(DYNAMIC_CONFIGURATION),
+        "CONFIGURATION": json.dumps(configuration).replace("stanza=main", "stanza=shop"),
+        "REPLICATION_PASSWORD": roles["replication"]["password"],
+        "REWIND_PASSWORD": roles["rewind"]["password"],
     }
     lab.nodes["pg-2"].run(CREATE_LEADER, user="postgres", login=True, env=variables)
     with closing(lab.for_instance(f"{OLD_POSTGRES_VERSION}-shop", PORT)) as shop:
@@ -161,6 +154,9 @@ def _backed_up_versions(lab: Lab) -> list[str]:
 def test_major_upgrade(lab: Lab, old: Baseline) -> None:
     index_file = psql(old.lab, "pg-2", INDEX_FILE)
     assert psql(old.lab, "pg-2", "show server_version_num").startswith(str(OLD_POSTGRES_VERSION))
+    lab.nodes.run(["postgres"], MOVE_DROP_IN.format("", f"{OLD_POSTGRES_VERSION}-shop"))
+    Runbook(lab, "major-upgrade").assert_stops("Preconditions", because="has the settings of")
+    lab.nodes.run(["postgres"], MOVE_DROP_IN.format(f"{OLD_POSTGRES_VERSION}-shop", ""))
     runbook = _upgrade_until_checked(lab)
 
     with closing(lab.for_instance(f"{VERSION}-shop", PORT)) as new:
@@ -182,6 +178,8 @@ def test_major_upgrade(lab: Lab, old: Baseline) -> None:
         old.lab = new
         old.print_downtime("the major upgrade")
         old.assert_same_configuration("pg-2", changed=CONTAIN_THE_VERSION | NEW_DEFAULTS | in_one_version_only)
+        reboot_and_fail_over(new, old.client, "pg-1")
+        _assert_no_commit_lost(new, "pg-1", old.client)
     assert _backed_up_versions(lab) == [str(OLD_POSTGRES_VERSION), VERSION]
 
 

@@ -15,10 +15,11 @@ import pytest
 import yaml
 
 from labhelpers.common.waiting import wait_until
-from labhelpers.incidents.actions import wait_until_reachable
 from labhelpers.lab.lab import Lab
 from tests.runbooks.cluster_state import LOGICAL_SLOT, SLOTS, Baseline, changes, primary_state, psql, row_numbers
 from tests.runbooks.execute import Runbook
+from tests.runbooks.reboots import boot
+from tests.runbooks.rescue import restore_lost_rows
 from tests.runbooks.unfriendly_cluster import crash
 from tests.runbooks.writing_client import TABLE, WritingClient
 from tests.support.instance import DATA, SCOPE, UNIT, VERSION
@@ -62,8 +63,8 @@ def _build_lyon(lab: Lab) -> None:
         return (status.get("role"), status.get("replication_state")) == ("standby_leader", "streaming")
 
     wait_until(lyon_streams, goal="pg-3 to stream from Paris", timeout=90)
-    lab.nodes["pg-3"].run("until curl -sf pg-3:8008/standby-leader && curl -sf pg-3:8008/config; do sleep 0.2; done")
-    lab.nodes["pg-1"].run("until curl -sf pg-1:8008/sync; do sleep 0.2; done")
+    lab.nodes["pg-3"].run("until curl -sfk --fail-early https://pg-3:8008/{standby-leader,config}; do sleep 0.2; done")
+    lab.nodes["pg-1"].run("until curl -sfk https://pg-1:8008/sync; do sleep 0.2; done")
 
 
 def _lyon_config(lab: Lab) -> Any:
@@ -144,11 +145,11 @@ def _lose_paris(lab: Lab, baseline: Baseline, leader: str) -> None:
     assert set(changes(paris, primary_state(lab, "pg-3"))) == {"cluster_name", "slot lyon"}
 
     lab.containers.kill(leader)
-    lab.containers.start(leader)
-    wait_until_reachable(lab.nodes, leader)
+    boot(lab, leader)
     assert not lab.nodes[leader].try_run(f"systemctl is-system-running --wait; systemctl is-active {UNIT}").ok
-    Runbook(lab, "split-brain", leader="pg-3", orphan=leader, tables=TABLE).run("Compare the rows", "Merge the rows")
-    assert not client.lost()
+    rescue = Runbook(lab, "split-brain", leader="pg-3", orphan=leader, tables=TABLE)
+    rescue.run("Preconditions", "Advance the sequences", "Compare the rows")
+    restore_lost_rows(lab, client, "pg-3", leader)
 
 
 def test_site_switchover_failback_and_loss(lab: Lab) -> None:
@@ -157,7 +158,6 @@ def test_site_switchover_failback_and_loss(lab: Lab) -> None:
     initial_slots = {"pg-1": {LOGICAL_SLOT, "lyon"}, "pg-2": {LOGICAL_SLOT, "lyon"}, "pg-3": set()}
     _wait_for_slots(lab, initial_slots)
     lyon_config = _lyon_config(lab)
-    Runbook(lab, "secure-rest-api").run("Steps")
 
     with WritingClient(lab.postgres.conninfo(attributes="read-write")) as client:
         baseline = Baseline(lab, client)

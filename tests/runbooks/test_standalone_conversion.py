@@ -13,25 +13,32 @@ from contextlib import closing
 from typing import Any
 
 import pytest
+import yaml
 
 from labhelpers.lab.lab import Lab
 from tests.runbooks.cluster_state import LOGICAL_SLOT, changes, peek_logical_slot, primary_state, psql, row_numbers
 from tests.runbooks.execute import Runbook
+from tests.runbooks.reboots import reboot_and_fail_over
 from tests.runbooks.unfriendly_cluster import FASTER, PARAMETERS
 from tests.runbooks.writing_client import TABLE, WritingClient
-from tests.support.instance import VERSION
+from tests.support.instance import CONFIG, UNIT, VERSION
 
 pytestmark = pytest.mark.live
 
 ARCHIVE = "/var/lib/postgresql/shop_archive"
 SHOP_PARAMETERS = PARAMETERS | FASTER | {"archive_mode": "on", "archive_command": f"cp %p {ARCHIVE}/%f"}
 APP_RULE = "host app app samenet scram-sha-256"
+PREPARE_NODE = f"""
+set -e
+cat > /etc/patroni/dcs.yml
+for role in api replicator rewind; do install -m 600 /dev/stdin /root/$role-password <<< only4theTestsOf$role; done
+install -d -o postgres -g postgres {ARCHIVE}
+"""
 CREATE_SHOP = f"""
 set -e
 pg_createcluster {VERSION} shop -p 5433 -o listen_addresses='*'
 echo "$SETTINGS" > /etc/postgresql/{VERSION}/shop/conf.d/shop.conf
 printf '%s\\n' '{APP_RULE}' 'host all all all reject' >> /etc/postgresql/{VERSION}/shop/pg_hba.conf
-install -d -o postgres -g postgres {ARCHIVE}
 systemctl start postgresql@{VERSION}-shop
 sudo -iu postgres psql -qp 5433 -v ON_ERROR_STOP=1 <<SQL
 create role app login password '$APP_PASSWORD';
@@ -61,7 +68,9 @@ CHANGED_AT_ONCE = {
 def shop(lab: Lab) -> Iterator[Lab]:
     # The unfriendly cluster's loop_wait, which only makes the tests faster.
     lab.nodes.run(["pg-1", "pg-2"], "sed -i 's/loop_wait: 10/loop_wait: 2/' /etc/patroni/config.yml.in")
-    lab.nodes.run(["pg-1", "pg-2"], "for role in replicator rewind; do cp /root/{api,$role}-password; done")
+    etcd = yaml.safe_dump({"etcd3": yaml.safe_load(lab.nodes["pg-1"].read(CONFIG))["etcd3"]})
+    lab.nodes.run(["pg-1", "pg-2"], PREPARE_NODE, input=etcd.replace("/", r"\/"))
+    lab.nodes.run(["postgres"], f"systemctl disable --now --no-block {UNIT}")  # only to save processor time
     settings = "".join(f"{name} = '{value}'\n" for name, value in SHOP_PARAMETERS.items())
     lab.nodes["pg-2"].run(CREATE_SHOP, env={"SETTINGS": settings, "APP_PASSWORD": lab.secret("app")})
     with closing(lab.for_instance(f"{VERSION}-shop", 5433)) as shop:
@@ -70,7 +79,7 @@ def shop(lab: Lab) -> Iterator[Lab]:
 
 @pytest.fixture
 def client(shop: Lab) -> Iterator[WritingClient]:
-    with WritingClient(shop.postgres.conninfo(["pg-2"])) as client:
+    with WritingClient(shop.postgres.conninfo(["pg-2", "pg-1"], attributes="read-write")) as client:
         yield client
 
 
@@ -137,6 +146,7 @@ def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
         f"test -d /var/lib/postgresql/{VERSION}/shop.old/base"
     )
     print_downtime("the restart", since)
+    assert not any(value for key, value in shop.patroni.config()["postgresql"].items() if key.startswith("remove_data"))
 
     since = time.time()
     runbook.run("Rollback")
@@ -146,3 +156,9 @@ def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
     keys = f". /root/etcdctl.env; etcdctl get --prefix --keys-only /postgresql-common/{VERSION}-shop/"
     assert not shop.nodes["e1"].run(keys).stdout.strip()
     print_downtime("the rollback", since)
+
+
+def test_converted_cluster_survives_a_reboot_and_a_failover(lab: Lab, shop: Lab, client: WritingClient) -> None:
+    Runbook(lab, "convert-standalone").run("Preconditions", "Steps", "Verification")
+    reboot_and_fail_over(shop, client, "pg-1", members=["pg-1", "pg-2"])
+    assert not client.lost()

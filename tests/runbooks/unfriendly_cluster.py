@@ -1,21 +1,23 @@
-"""Builds a cluster on which a careless procedure fails.
+"""Turns the cluster of the production file into one on which a careless procedure fails.
 
-``pg-2`` is the leader, in synchronous mode. The settings are not the defaults, and are newer than the last backup.
-WAL is archived, there is a logical slot, and etcd requires TLS.
+``pg-2`` is the leader. The settings are not the defaults, and are newer than the last backup. There is a logical slot.
 """
 
 from __future__ import annotations
 
+import sys
+from contextlib import closing
 from functools import partial
 
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.execution import start_states
-from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.packages import DIRECTORY, provide
 from tests.runbooks.cluster_state import LOGICAL_SLOT, psql
+from tests.runbooks.execute import install_functions
 from tests.runbooks.writing_client import TABLE, WritingClient
-from tests.support.cluster_lab import ensure_rewind
-from tests.support.instance import CONFIG, DATA, UNIT
+from tests.support import production_cluster
+from tests.support.instance import DATA, SCOPE, UNIT
+from tests.support.production_cluster import as_postgres
 
 PARAMETERS = {
     "max_connections": 150,
@@ -27,58 +29,22 @@ PARAMETERS = {
 }
 FASTER = {"checkpoint_completion_target": 0, "authentication_timeout": "5s"}
 """A replica's copy starts at once, and an abandoned connection to the virtual IP does not delay a shutdown."""
-PATRONI_SETTINGS = {"ttl": 20, "loop_wait": 2, "retry_timeout": 8, "synchronous_mode": True}
+PATRONI_SETTINGS = {"ttl": 20, "loop_wait": 2, "retry_timeout": 8}
 SLOTS = {LOGICAL_SLOT: {"type": "logical", "database": "app", "plugin": "test_decoding"}}
-ETCD_CA = "/etc/patroni/tls/ca.crt"
-API_PASSWORD = "only4theTestsOfRunbooks"
-
-CREATE_CA = """
-openssl req -x509 -newkey ec -pkeyopt group:P-256 -noenc -subj /CN=CA -addext keyUsage=critical,keyCertSign -keyout -
-"""
-ISSUE_CERTIFICATE = """
-set -e
-mkdir -p /etc/patroni/tls
-cd /etc/patroni/tls
-cat >/root/ca.pem
-openssl x509 -in /root/ca.pem -out ca.crt
-openssl req -x509 -CA ca.crt -CAkey /root/ca.pem -newkey ec -pkeyopt group:P-256 -noenc -subj /O=$HOSTNAME \\
-  -addext "subjectAltName=DNS:$HOSTNAME,IP:$(hostname -i)" -addext basicConstraints=CA:false \\
-  -keyout node.key -out node.crt
-"""
-SERVE_ETCD_WITH_TLS = f"""
-set -e
-chown etcd /etc/patroni/tls/node.key
-sed -i '/CLIENT_URLS/ s/http:/https:/g' /etc/default/etcd
-printf '\\nETCD_%s_FILE=/etc/patroni/tls/node.%s\\n' CERT crt KEY key >> /etc/default/etcd
-echo "export ETCDCTL_ENDPOINTS=https://$HOSTNAME:2379 ETCDCTL_CACERT={ETCD_CA}" > /root/etcdctl.env
-systemctl restart etcd
-"""
-REACH_ETCD_WITH_TLS = rf"""
-set -e
-chown postgres /etc/patroni/tls/node.key
-sed -i '/^etcd3:/a\  protocol: https\n  cacert: {ETCD_CA}' {CONFIG} /etc/patroni/dcs.yml
-sed -i '/cacert:/ s,/,\\/,g' /etc/patroni/dcs.yml
-install -m 600 /dev/stdin /root/api-password <<< {API_PASSWORD}
-"""
 
 
-def build(lab: Lab) -> None:
-    """Build the cluster from the start of chapter 10, which has a backup."""
-    start_states.prepare(lab, "10", keep=False)
-    lab.patroni.switchover("pg-2")
-    lab.patroni.wait_for_healthy()
+def restore(lab: Lab) -> None:
+    """Go to the cluster's snapshot, which is built if necessary, and install the runbooks' functions."""
+    production_cluster.restore(lab, "unfriendly", _build)
+    install_functions(lab)
+
+
+def _build(lab: Lab) -> None:
+    production_cluster.restore(lab)
     lab.patroni.patch_config({**PATRONI_SETTINGS, "postgresql": {"parameters": PARAMETERS | FASTER}})
-    ensure_rewind(lab)
-    authority = lab.nodes["e1"].run(CREATE_CA).stdout
-    lab.nodes.run(["etcd", "postgres"], ISSUE_CERTIFICATE, input=authority)
-    lab.nodes.run(["pg-1", "pg-3"], f"systemctl stop {UNIT}")
-    lab.nodes["pg-2"].run(f"systemctl stop {UNIT}")
-    lab.nodes.run(["etcd"], SERVE_ETCD_WITH_TLS)
-    lab.nodes.run(["postgres"], REACH_ETCD_WITH_TLS)
-    lab.nodes["pg-2"].run(f"systemctl start {UNIT}")
-    lab.patroni.wait_for_leader("pg-2")
-    lab.nodes.run(["pg-1", "pg-3"], f"systemctl start {UNIT}")
-    lab.patroni.wait_for_healthy()
+    lab.nodes.run(["postgres"], f"until grep -q work_mem {DATA}/patroni.dynamic.json; do sleep 0.5; done")
+    as_postgres(lab, "pg-2", f"patronictl restart {SCOPE} --force")
+    lead_from(lab, "pg-2")
     add_table_and_slot(lab)
     psql(lab, "pg-2", "alter role app replication")
     # The nodes may have no mirror. The runbook's apt-get configures the unpacked packages.
@@ -86,14 +52,27 @@ def build(lab: Lab) -> None:
     lab.nodes.run(["postgres"], f"dpkg --unpack {DIRECTORY}/virtual-ip/{{iputils,vip}}*.deb", login=True)
 
 
+def lead_from(lab: Lab, node: str) -> None:
+    """Switch over to a member, which has to be the synchronous standby for that."""
+    lab.patroni.wait_for_healthy()
+    if lab.patroni.wait_for_leader() != node:
+        lab.patroni.patch_config({"synchronous_node_count": 2})
+        wait_until(
+            lambda: (lab.patroni.node_status(node) or {}).get("sync_standby"),
+            goal=f"{node} to be synchronous",
+            timeout=60,
+        )
+        lab.patroni.switchover(node)
+        lab.patroni.patch_config({"synchronous_node_count": None})
+        lab.patroni.wait_for_healthy()
+
+
 def crash(lab: Lab, *nodes: str) -> None:
-    """Kill Patroni and PostgreSQL, so that neither writes anything more."""
+    """Kill Patroni and PostgreSQL, so that neither writes anything more, and keep systemd from restarting Patroni."""
     processes = f"$(systemctl show -P MainPID {UNIT}) $postmaster $(pgrep -P $postmaster)"
     # A child may exit by itself before the signal arrives.
-    script = (
-        f"postmaster=$(head -n 1 {DATA}/postmaster.pid) && kill -KILL {processes}; tail --pid $postmaster -f /dev/null"
-    )
-    lab.nodes.run(nodes, script)
+    script = f"postmaster=$(head -n 1 {DATA}/postmaster.pid) && kill -KILL {processes}; systemctl stop {UNIT}"
+    lab.nodes.run(nodes, f"{script}; tail --pid $postmaster -f /dev/null")
 
 
 def add_table_and_slot(lab: Lab) -> None:
@@ -122,3 +101,8 @@ def make_pg_1_stale(lab: Lab, client: WritingClient) -> None:
     client.wait_for_commits()
     psql(lab, "pg-2", "select pg_switch_wal()")
     client.wait_for_commits()
+
+
+if __name__ == "__main__":  # for executing runbooks by hand
+    with closing(open_lab(sys.argv[1])) as chosen_lab:
+        restore(chosen_lab)

@@ -12,7 +12,12 @@ from tests.support.runbook_text import Block, blocks_of, runbook_texts
 ROOT = Path(__file__).parents[2]
 PAGES = ROOT / "docs" / "runbooks"
 ENGLISH, FRENCH = runbook_texts("en"), runbook_texts("fr")
-SECTIONS = ["Setup", "Preconditions", "Steps", "Verification", "Rollback", "Downtime"]
+STOPS = "If a block stops"
+SECTIONS = ["Setup", "Preconditions", "Steps", "Verification", STOPS, "Rollback", "Downtime"]
+EMERGENCIES = {
+    "full-wal-disk", "manual-failover", "point-in-time-recovery", "promote-standby-site", "replace-etcd-member",
+    "replace-replica", "restore-etcd", "split-brain", "stop-start-cluster",
+}  # fmt: skip
 PREPARES_THE_SHELL = re.compile(r"cat > /root/runbook\.sh .*|((\. /root/runbook\.sh |\w+=)[^\n]*\n)+", re.S)
 MISTAKES = {
     # `set -e` ignores a negated command, and each one before the last of an && list.
@@ -38,8 +43,18 @@ def _mistakes(script: str) -> set[str]:
 
 @each_runbook
 def test_runbook_has_all_sections(name: str) -> None:
-    assert re.findall(r"^### (.+)", ENGLISH[name], re.M) == SECTIONS
-    assert len(re.findall(r"^### ", FRENCH[name], re.M)) == len(SECTIONS)
+    sections = [section for section in SECTIONS if section != STOPS or name in EMERGENCIES]
+    assert re.findall(r"^### (.+)", ENGLISH[name], re.M) == sections
+    assert len(re.findall(r"^### ", FRENCH[name], re.M)) == len(sections)
+
+
+@pytest.mark.parametrize("name", sorted(EMERGENCIES))
+def test_table_of_stops_quotes_what_the_blocks_print(name: str) -> None:
+    scripts = "".join(block.script for block in blocks_of(ENGLISH[name]))
+    first_cells = re.findall(r"^\| (`.*?) \|", ENGLISH[name].partition(f"### {STOPS}")[2], re.M)
+    assert first_cells
+    for quotation in re.findall(r"`(.+?)`", " ".join(first_cells)):
+        assert re.search(re.escape(quotation).replace("…", ".+"), scripts), quotation
 
 
 @each_runbook

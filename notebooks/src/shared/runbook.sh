@@ -48,11 +48,19 @@ has_logical_slots() {
     is_true "'{$names}' <@ array(select slot_name from pg_replication_slots
       where confirmed_flush_lsn is not null and wal_status <> 'lost')"
 }
+can_replicate_from() {  # MEMBER: with this node's password and TLS settings, as after a failover
+  local host login options
+  host=$(ask_dcs list -f json | jq -er ".[] | select(.Member == \"$1\").Host") &&
+    login=$(to_json < "$config" | jq .postgresql.authentication.replication) &&
+    options=$(jq -r '.user = .username | del(.username, .password) | to_entries[] | "\(.key)=\(.value)"' <<< "$login") &&
+    PGPASSWORD=$(jq -r .password <<< "$login") psql -w "host=${host%:*} replication=true $options" -c IDENTIFY_SYSTEM
+}
+to_position() { echo $((16#${1%/*} * 2**32 + 16#${1#*/})); }  # LSN
 print_position() {
   local row timeline lsn
   row=$(psql -At replication=database -c IDENTIFY_SYSTEM)
   IFS='|' read -r _ timeline lsn _ <<< "$row"
-  echo "$HOSTNAME: timeline $timeline, position $((16#${lsn%/*} * 2**32 + 16#${lsn#*/})) ($lsn)"
+  echo "$HOSTNAME: timeline $timeline, position $(to_position "$lsn") ($lsn)"
 }
 check_choice() {  # MEMBER TIMELINE POSITION FILE: the file holds what print_position printed here
   local own_timeline own_position
@@ -73,11 +81,71 @@ check_archiving() {
 check_no_links() {
   check "no tablespace or WAL directory is outside $data" test -z "$(find "$data" -maxdepth 2 -type l -xtype d)"
 }
+check_free() {  # KILOBYTES DIRECTORY
+  check "$2 has room for $(($1 / 1024 + 1)) MB" test "$1" -lt "$(df -k --output=avail "$2" | tail -n 1)"
+}
 check_room() {
   [ -d "$data" ] || return 0
   check_no_links
   check "the disk has room for a second copy of $data" \
     test "$(du -sk "$data" | cut -f 1)" -lt "$(df -k --output=avail "$data" | tail -n 1)"
+}
+
+# WAL and timelines.
+segments() {  # TEST...: the names of the WAL files that pass these tests of find, oldest first
+  find "$data/pg_wal/" -maxdepth 1 -regextype egrep -regex '.*/[0-9A-F]{24}' "$@" -printf '%f\n' | sort
+}
+finished_segments() {  # TEST...: those before the last checkpoint, to which PostgreSQL no longer writes
+  local redo
+  redo=$(LC_ALL=C "$bin/pg_controldata" "$data" | sed -n 's/.*REDO WAL file: *//p') &&
+    segments "$@" | awk -v redo="${redo:8}" 'substr($0, 9) "" < redo ""'
+}
+newest_timeline() { local name; name=$(segments | tail -n 1) && echo $((16#${name:0:8})); }
+timeline_history() {  # TIMELINE: "TIMELINE POSITION" for the end of each of its ancestors
+  local timeline lsn
+  [ "$1" != 1 ] || return 0
+  grep '^[0-9]' "$data/pg_wal/$(printf %08X "$1").history" |
+    while read -r timeline lsn _; do echo "$timeline $(to_position "$lsn")"; done
+}
+print_history() {  # the system identifier, the timeline's history, and the present timeline and position
+  local row system timeline lsn
+  row=$(psql -At replication=database -c IDENTIFY_SYSTEM) && IFS='|' read -r system timeline lsn _ <<< "$row" &&
+    echo "$system" && timeline_history "$timeline" && echo "$timeline $(to_position "$lsn")"
+}
+check_divergence() {  # FILE: compares this primary with what print_history printed on the orphan
+  local text ours theirs row=1 fork end
+  text=$(print_history)
+  mapfile -t ours <<< "$text"
+  mapfile -t theirs < "$1"
+  check "the export comes from this cluster" test "${theirs[0]}" = "${ours[0]}"
+  check "the exported data has a history of its own (it is on the leader's timeline: rewound, or copied?)" \
+    test "${theirs[*]:1:${#theirs[@]}-2} ${theirs[-1]% *}" != "${ours[*]:1:${#ours[@]}-2} ${ours[-1]% *}"
+  while ((row + 1 < ${#ours[@]} && row + 1 < ${#theirs[@]})) && [ "${ours[row]}" = "${theirs[row]}" ]; do ((++row)); done
+  if [ "${ours[row]% *}" = "${theirs[row]% *}" ]; then
+    fork=$((${ours[row]#* } < ${theirs[row]#* } ? ${ours[row]#* } : ${theirs[row]#* }))
+  else
+    fork=${ours[row - 1]#* }
+  fi
+  end=${theirs[-1]#* }
+  if ((end > fork)); then
+    printf 'DIVERGED: the orphan has %d bytes of WAL that the leader lacks, from %X/%X to its end on timeline %d\n' \
+      $((end - fork)) $((fork >> 32)) $((fork % 2**32)) "${theirs[-1]% *}"
+  else
+    echo "NOTHING TO RESCUE: the leader's history contains all of the orphan's WAL"
+  fi
+}
+check_last_primary() {  # MEMBER: compares this node's newest timeline with the last promotion that the DCS knows
+  local history timeline own last name
+  history=$(ask_dcs history -f json)
+  last=$(jq -r '.[-1] // {TL: 0, LSN: 0} | "\(.TL) \(.LSN)"' <<< "$history")
+  name=$(jq -r '.[-1]["New Leader"] // ""' <<< "$history")
+  timeline=$(newest_timeline)
+  own=$(echo 0 0; timeline_history "$timeline")
+  own=${own##*$'\n'}
+  check "the DCS knows of the promotion to $HOSTNAME's timeline $timeline" test "${own% *}" -le "${last% *}"
+  [ "$HOSTNAME" = "$1" ] || return 0
+  check "$1 was the last primary (patronictl history names ${name:-nobody})" test "${name:-$1} $last" = "$1 $own"
+  [ -n "$name" ] || check "$1 was the last primary (it was a replica)" test ! -e "$data/standby.signal"
 }
 
 # The cluster, through patronictl, which finds certificates and passwords in Patroni's file.
@@ -118,24 +186,49 @@ stop_member() {  # Patroni leaves PostgreSQL running if it has crashed, or if th
 fence() {  # kills Patroni, because a hung one that resumed could rewind the data
   systemctl mask "$unit"
   if systemctl is-active -q "$unit"; then systemctl kill --kill-whom=main --signal=KILL "$unit"; fi
-  is_stopped || pg_ctl stop -m immediate -W || true  # systemd may be faster
+  is_stopped || pg_ctl stop -m immediate -W 2> /dev/null || true  # systemd may be faster
   wait_for 30 "PostgreSQL is stopped (if it hangs, power the machine off)" is_stopped
   systemctl try-restart 'vip-manager@*'
 }
 start_isolated() {  # OPTION...: without Patroni, replication or a network address
-  check_patroni_is_stopped || return
+  [[ $data == *.orphan ]] || check_patroni_is_stopped || return
   is_stopped || pg_ctl stop -m fast
   rm -f "$isolated_log"
   pg_ctl start -t 86400 -l "$isolated_log" -o "--config-file=$conf_dir/postgresql.conf -c listen_addresses= \
     -c primary_conninfo= -c logging_collector=off -c log_destination=stderr -c lc_messages=C $*" ||
     { tail "$isolated_log"; stop "PostgreSQL did not start"; }
 }
-set_aside() {  # SUFFIX: Debian's script that copies the leader deletes the configuration files and logs too
+replay_own_wal() {  # OPTION...: as a replica, which writes no WAL; the archive could lead it onto another timeline
+  local timeline
+  timeline=$(newest_timeline)
+  as_postgres touch "$data/standby.signal"
+  start_isolated -c restore_command= -c "recovery_target_timeline=$timeline" -c recovery_min_apply_delay=0 "$@"
+  wait_for 600 "all WAL is replayed (progress: $isolated_log)" \
+    is_true "wait_event = 'RecoveryRetrieveRetryInterval' from pg_stat_activity where backend_type = 'startup'"
+}
+is_fenced() { [ "$(systemctl is-enabled "$unit")" = masked ]; }
+open_orphan() {  # read-only, on a port of its own; psql and pg_ctl then refer to it, so call this in a subshell
+  if [ ! -d "$data.orphan" ]; then
+    check "$HOSTNAME is fenced" is_fenced
+  elif [ -d "$data" ] && is_fenced; then
+    stop "both $data and $data.orphan could be the orphan's data"; return
+  else
+    data=$data.orphan
+  fi
+  echo "Opening $data"
+  check "no rewind or copy has begun in $data" test ! -e "$data/backup_label"
+  PGPORT=$((PGPORT + 10000))
+  replay_own_wal -c "data_directory=$data" -c "port=$PGPORT" -c "external_pid_file=$data.pid" -c archive_mode=off
+}
+save_configuration() {  # SUFFIX: Debian's script that copies the leader deletes the configuration files and logs
+  if [ -d "$conf_dir" ]; then cp -aT "$conf_dir" "/root/$instance-configuration.$1"; fi
+  cp -aT /var/log/postgresql "/root/$instance-logs.$1"
+}
+set_aside() {  # SUFFIX
   check_patroni_is_stopped
   check "PostgreSQL is stopped" is_stopped
   check "there is no $data.$1 yet (is this step already done?)" test ! -e "$data.$1"
-  if [ -d "$conf_dir" ]; then cp -aT "$conf_dir" "/root/$instance-configuration.$1"; fi
-  cp -aT /var/log/postgresql "/root/$instance-logs.$1"
+  save_configuration "$1"
   [ -d "$data" ] || return 0
   check_no_links
   mv -vT "$data" "$data.$1"
