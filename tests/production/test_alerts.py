@@ -109,12 +109,12 @@ def test_alert_fires_when_the_last_synchronous_standby_is_lost_although_a_replic
 
 def test_forgotten_pause_fires_one_alert_for_the_cluster(lab: Lab) -> None:
     enable_mode(lab, "sync")
-    lab.nodes["pg-1"].run("patronictl pause --wait", user="postgres")
+    lab.patroni.patch_config({"pause": True})
     try:
         alerts.wait_for(lab, "ClusterPaused")
         assert alerts.values(lab, 'count(ALERTS{alertstate="firing"})') == [1]
     finally:
-        lab.nodes["pg-1"].run("patronictl resume --wait", user="postgres")
+        lab.patroni.patch_config({"pause": None})
 
 
 def test_etcd_quota_alert_fires_until_the_documented_repair(lab: Lab) -> None:
