@@ -67,11 +67,9 @@ def ensure_settings() -> None:
     """Write the environment's defaults for JupyterLab; without write permission they stay as they are."""
     settings = Path(sys.prefix) / "share" / "jupyter" / "lab" / "settings" / "overrides.d" / "patroni-workshop.json"
     plugins = Path(sys.prefix) / "etc" / "jupyter" / "labconfig" / "page_config.d" / "patroni-workshop.json"
-    # Where Node.js is installed, the build check would run Yarn at each load of the page.
-    page_config = {"disabledExtensions": dict.fromkeys(DISABLED, True), "buildCheck": False}
     try:
         ensure_text(settings, json.dumps(SETTINGS, indent=1) + "\n")
-        ensure_text(plugins, json.dumps(page_config, indent=1) + "\n")
+        ensure_text(plugins, json.dumps({"disabledExtensions": dict.fromkeys(DISABLED, True)}, indent=1) + "\n")
     except PermissionError:
         return
 
