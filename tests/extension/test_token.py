@@ -8,7 +8,7 @@ import httpx
 from tornado.web import RequestHandler
 
 from labhelpers.jupyter.server_extension import _load_jupyter_server_extension
-from tests.support.jupyterlab import JupyterLab
+from tests.support.jupyterlab import PATIENCE_MILLISECONDS, JupyterLab
 
 XSRF = {"Cookie": "_xsrf=chosen", "X-XSRFToken": "chosen"}
 """Anybody can pass the XSRF check like this. Without it, a POST would be refused even by an unprotected handler."""
@@ -34,7 +34,9 @@ def is_refused(response: httpx.Response) -> bool:
 def test_each_url_refuses_a_missing_or_wrong_token(jupyterlab: JupyterLab) -> None:
     requests = registered_requests()
     assert {("GET", "/workshop"), ("POST", "/workshop/preparation")} <= set(requests)
-    with httpx.Client(base_url=jupyterlab.address, headers=XSRF, timeout=60, trust_env=False) as client:
+    with httpx.Client(
+        base_url=jupyterlab.address, headers=XSRF, timeout=PATIENCE_MILLISECONDS / 1000, trust_env=False
+    ) as client:
         for method, path in [*requests, ("GET", "/nbconvert/workshop/en/00_welcome.ipynb")]:
             for parameters in ({}, {"token": "wrong"}):
                 assert is_refused(client.request(method, path, params=parameters)), (method, path, parameters)

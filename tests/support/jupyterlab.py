@@ -94,7 +94,9 @@ class JupyterLab:
 
     def _api(self, method: str, path: str) -> httpx.Response:
         headers = {"Authorization": f"token {self.token}"}
-        return httpx.request(method, f"{self.address}/api/{path}", headers=headers, timeout=30, trust_env=False)
+        return httpx.request(
+            method, f"{self.address}/api/{path}", headers=headers, timeout=30 * timeout_factor(), trust_env=False
+        )
 
 
 def _free_port() -> int:
@@ -156,7 +158,7 @@ def _serving(directory: Path, arguments: list[str], variables: dict[str, str]) -
         yield jupyterlab
     finally:
         server.terminate()
-        server.wait(30)
+        server.wait(30 * timeout_factor())
 
 
 def choose_path(page: Page, title: str) -> None:
