@@ -89,7 +89,7 @@ class Sheet:
 
     def _labelled_rows(self, rows: Sequence[Paragraph]) -> None:
         label_width = max(len(word) for row in rows for word in row.label.split())
-        if all(len(row.text) < self.width - NAME_WIDTH for row in rows):  # short texts leave room for longer labels
+        if all(len(row.text) < self.width for row in rows):  # short texts leave room for longer labels
             label_width = max(label_width, min(max(len(row.label) for row in rows), NAME_WIDTH + 2))
         text_width = max(min(self.width, 100) - label_width - 4, 20)
         for row in rows:

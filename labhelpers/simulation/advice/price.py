@@ -56,7 +56,7 @@ def price(spec: ClusterSpec, recommendation: Recommendation) -> list[Cost]:
         part = {path: change[path] for path in group}
         sentences = (
             *_replication_costs(spec, changed, part),
-            *_mode_costs(changed, part),
+            *_mode_costs(spec, changed, part),
             *_stall_costs(changed, part, recommendation),
             *_timeout_costs(spec, changed, part),
             *_failover_costs(changed, part),
@@ -99,7 +99,7 @@ def _replication_costs(spec: ClusterSpec, changed: ClusterSpec, change: Change) 
         yield Severity.DATA_LOSS, text
 
 
-def _mode_costs(changed: ClusterSpec, change: Change) -> _Costs:
+def _mode_costs(spec: ClusterSpec, changed: ClusterSpec, change: Change) -> _Costs:
     timing = Settings.from_config(changed.cluster.settings).timing
     if "failsafe_mode" in change:
         text = tr(
@@ -112,7 +112,7 @@ def _mode_costs(changed: ClusterSpec, change: Change) -> _Costs:
             "out any tool that cannot send the password."
         )
         yield Severity.NO_WRITES, text
-    if changed.cluster.watchdogs and change.keys() & {"watchdog.mode", "ttl"}:
+    if "watchdog.mode" in change or (spec.cluster.watchdogs and "ttl" in change):
         watchdogs = (section(changed.cluster.members[name], "watchdog") for name in changed.cluster.watchdogs)
         timeout = min(watchdog_timeout(watchdog, int(timing.ttl_seconds)) for watchdog in watchdogs)
         text = tr(

@@ -81,7 +81,8 @@ def miss_rows(misses: Sequence[Miss], results_after: Sequence[ScenarioResult] = 
     }
     groups = defaultdict(list)
     for miss in sorted(misses, key=lambda miss: (list(labels).index(miss.kind), -miss.seconds)):
-        groups[miss.kind, miss.seconds].append(miss.scenario)
+        if (miss.kind, miss.seconds) != ("rpo", math.inf):  # that is a split brain, which has its own row
+            groups[miss.kind, miss.seconds].append(miss.scenario)
     for (kind, seconds), names in groups.items():
         label, text = ", ".join(names), labels[kind] + ("" if kind == "failed" else f" {time_text(seconds)}")
         if results := [result for result in results_after if result.scenario.name in names]:
