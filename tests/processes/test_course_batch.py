@@ -345,7 +345,7 @@ def test_lab_is_prepared_before_each_chapter_and_checkpointed_only_after_success
     assert not (tmp_path / "out" / "05_unprepared.ipynb").exists()
 
 
-def test_after_a_failure_a_chapter_with_a_checkpoint_runs_and_the_report_says_which(tmp_path: Path) -> None:
+def test_chapter_after_a_failed_one_runs_from_its_checkpoint_which_the_report_names(tmp_path: Path) -> None:
     add_chapter(tmp_path, "03_bad", "raise ValueError('no')")
     add_chapter(tmp_path, "04_without", "1")
     add_chapter(tmp_path, "05_kept", "1")

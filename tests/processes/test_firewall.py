@@ -38,7 +38,7 @@ assert ensure_rules(topology) and rules_are_loaded(topology)
         "table inet filter { chain forward { type filter hook forward priority 0; policy drop; }; }",
     ],
 )
-def test_rules_that_a_reload_removes_are_missed_and_loaded_again(tmp_path: Path, change: str) -> None:
+def test_lab_rules_removed_by_a_firewall_reload_are_detected_and_restored(tmp_path: Path, change: str) -> None:
     command = ["unshare", "--net", sys.executable, "-c", RELOAD, change]
     environment = {**os.environ, "WORKSHOP_STATE": str(tmp_path)}
     result = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)

@@ -74,7 +74,9 @@ def test_shell_command_in_a_python_cell_runs_nowhere(kernel: BlockingKernelClien
 
 
 @pytest.mark.parametrize("prefix", ["!", "%%host\n"])
-def test_explicit_command_runs_on_this_machine(kernel: BlockingKernelClient, tmp_path: Path, prefix: str) -> None:
+def test_explicit_shell_escape_in_a_python_cell_runs_on_the_host(
+    kernel: BlockingKernelClient, tmp_path: Path, prefix: str
+) -> None:
     assert error_of(kernel, f"{prefix}touch {tmp_path}/made") is None
     assert (tmp_path / "made").exists()
 

@@ -74,7 +74,7 @@ def test_snapshot_does_not_copy_host_keys_through_a_symlink(lab: Path, secret: P
     assert "AAAAHOST" in (lab / "keys" / "known_hosts").read_text()
 
 
-def test_a_layer_whose_node_is_a_link_is_refused(lab: Path, secret: Path) -> None:
+def test_restore_refuses_a_snapshot_whose_node_directory_is_a_symlink(lab: Path, secret: Path) -> None:
     layer = lab / "snapshots" / "layers" / "bbbbbbbb" / NODE
     layer.rename(lab / "elsewhere")
     layer.symlink_to(secret.parent.parent)
@@ -114,7 +114,7 @@ def test_named_pipe_does_not_block_a_read(tmp_path: Path) -> None:
     assert safe_files.read(tmp_path, "hosts") is None
 
 
-def test_a_file_that_is_too_large_is_not_read(tmp_path: Path) -> None:
+def test_oversized_file_on_a_nodes_disk_is_not_read(tmp_path: Path) -> None:
     with (tmp_path / "hosts").open("w") as file:
         file.truncate(1 << 40)
     assert safe_files.read(tmp_path, "hosts") is None
@@ -157,7 +157,7 @@ def test_whiteouts_and_opaque_directories_hide_lower_files(tmp_path: Path, hidde
     [None, [], {"../../x": "s"}, {"a/b": "s"}, {"": "s"}, {"app": None}, {"app": ["s"]}, {"app": "two\nlines"},
      {"app": ""}, {"app": "x" * 5000}],
 )  # fmt: skip
-def test_invalid_secrets_change_nothing(lab: Path, secrets: object) -> None:
+def test_restore_refuses_a_snapshot_with_invalid_secrets(lab: Path, secrets: object) -> None:
     before = contents(lab / "current")
     status, _, message = go(lab, secrets=secrets)
     assert status == 1
@@ -166,7 +166,7 @@ def test_invalid_secrets_change_nothing(lab: Path, secrets: object) -> None:
     assert contents(lab / "current") == before and not list(lab.parent.rglob("*.secret"))
 
 
-def test_a_layer_outside_the_lab_changes_nothing(lab: Path) -> None:
+def test_restore_refuses_a_snapshot_whose_layer_path_leaves_the_snapshot_directory(lab: Path) -> None:
     status, _, message = go(lab, layers=[f"../disks/{OLD}"])
     assert status == 1
     assert "Traceback" not in message

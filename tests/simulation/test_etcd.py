@@ -371,7 +371,7 @@ def test_comparison_selects_the_branch_of_a_transaction(bench: Bench, comparison
 @pytest.mark.parametrize(
     ("key", "value", "is_created"), [("/leader", "pg-2", True), ("/leader", "pg-1", False), ("/other", "pg-1", True)]
 )
-def test_reserved_key_can_be_created_only_by_the_chosen_winner(
+def test_simulated_etcd_lets_only_the_preselected_member_create_the_leader_key(
     bench: Bench, key: str, value: str, is_created: bool
 ) -> None:
     bench.etcd.reserved = "/leader", "pg-2"
@@ -379,7 +379,7 @@ def test_reserved_key_can_be_created_only_by_the_chosen_winner(
     assert bench.etcd.get(key) == (value if is_created else None)
 
 
-def test_reservation_restricts_only_the_creation_of_the_key(bench: Bench) -> None:
+def test_preselecting_the_leader_race_winner_does_not_block_key_updates_or_deletion(bench: Bench) -> None:
     bench.etcd.reserved = "/leader", "pg-2"
     deletion = {**create_key("/leader", "pg-1"), "success": [{"request_delete_range": {"key": encode("/leader")}}]}
     assert bench.call("kv/txn", deletion)["succeeded"]

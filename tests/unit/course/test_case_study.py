@@ -26,7 +26,7 @@ FAILOVER = Outage(0, "mark", "app", 0, 30, 31, 32, 33, "pg-1", "pg-2", 1, 2, "hi
 NO_FAILOVER = replace(FAILOVER, key_gone_at=None, key_taken_at=None, promoted_at=None, new_leader="pg-1")
 
 
-def test_a_reset_undoes_any_setting_and_keeps_those_of_the_chapters() -> None:
+def test_reset_reverts_the_trainees_settings_and_keeps_earlier_ones_such_as_archiving() -> None:
     before = {**TIMEOUTS, "synchronous_mode": True, "postgresql": {"parameters": {"archive_mode": "on", "a.b": 1}}}
     present = {**before, "ttl": 20, "postgresql": {"parameters": {"archive_mode": "on", "commit_delay": 5}}}
     assert config_changes(present, before) == {
@@ -37,7 +37,7 @@ def test_a_reset_undoes_any_setting_and_keeps_those_of_the_chapters() -> None:
     }
 
 
-def test_a_reset_without_a_record_removes_synchronous_commit() -> None:
+def test_reset_removes_synchronous_commit_even_if_the_earlier_settings_were_not_saved() -> None:
     present = {**TIMEOUTS, "postgresql": {"parameters": {"synchronous_commit": "remote_apply", "work_mem": "8MB"}}}
     assert config_changes(present, present) == {
         ("postgresql", "parameters", "synchronous_commit"): ("remote_apply", None)

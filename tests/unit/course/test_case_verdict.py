@@ -50,7 +50,9 @@ def test_verdict_reports_outage_losses_and_commit_time(verdict: Verdict, text: s
     [({}, 0), ({80: 20}, 0), ({99: 5}, 5), ({50: 20, 101: 2, 110: 7, 120: 1}, 7)],
     ids=["no pause", "over before the fault", "began before the fault", "longest of several"],
 )
-def test_only_pauses_that_end_after_the_fault_count(pauses: dict[float, float], seconds: float) -> None:
+def test_longest_outage_ignores_write_pauses_that_ended_before_the_fault(
+    pauses: dict[float, float], seconds: float
+) -> None:
     assert longest_pause(pauses, FAULT_AT) == seconds
 
 

@@ -89,7 +89,7 @@ def test_challenge_uses_a_check_of_its_own_chapter(challenge: Challenge) -> None
 
 
 @each_challenge
-def test_values_differ_from_seed_to_seed_and_are_the_same_for_one(challenge: Challenge) -> None:
+def test_random_values_of_a_challenge_are_determined_by_its_seed(challenge: Challenge) -> None:
     topology = load_topology(LAB)
     draws = [challenge.draw(seed, topology, "pg-2") for seed in range(40)]
     assert draws == [challenge.draw(seed, topology, "pg-2") for seed in range(40)]
@@ -158,7 +158,7 @@ def test_outage_counts_from_the_first_attempt_if_no_write_succeeded() -> None:
     assert sum(pauses([], 13.0).values()) == 0.0
 
 
-def test_unmeasured_cost_is_unknown() -> None:
+def test_unmeasured_outage_and_lost_commits_are_unknown_instead_of_zero() -> None:
     assert Meter(None).cost() == Cost(None, None)
     uncounted = SimpleNamespace(
         stop=Recording, recording=Recording(), clients=[SimpleNamespace(name="app")], accounts=[]
@@ -166,7 +166,7 @@ def test_unmeasured_cost_is_unknown() -> None:
     assert Meter(cast(Session, uncounted)).cost() == Cost(0.0, None)
 
 
-def test_challenge_cost_is_summarized_in_one_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_outage_and_lost_commits_of_a_challenge_are_summarized_in_one_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")
     assert str(Cost()) == "The application could always write, and lost no acknowledged commit."
     assert str(Cost(8.2) + Cost(0.0, 1)) == "The application could not write for 8.2 s, and lost 1 acknowledged commit."
@@ -200,7 +200,7 @@ def test_second_concurrent_challenge_is_refused(lab: Lab) -> None:
     assert engine.begin_or_continue(lab, "noon-reboot") == engine.begin_or_continue(lab, None) == RECORD
 
 
-def test_the_wait_ends_when_another_challenge_has_begun(lab: Lab) -> None:
+def test_waiting_for_a_solution_stops_when_another_challenge_has_begun(lab: Lab) -> None:
     other = replace(RECORD, id="ffffffff")
     write_challenge(lab.paths, other)
     assert engine.await_solution(lab, replace(RECORD, can_write=False), print) is None

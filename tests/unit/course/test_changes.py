@@ -35,7 +35,9 @@ def test_unchanged_configuration_lists_nothing(lab: Any) -> None:
     assert describe_changes(lab) == []
 
 
-def test_passed_chapter_keeps_a_change_in_the_list(lab: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_passing_a_chapters_checks_does_not_clear_the_list_of_configuration_changes(
+    lab: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     record_baseline(lab)
     edited = lab_with("a = 2")
     edited.close = lambda: None
@@ -47,7 +49,7 @@ def test_passed_chapter_keeps_a_change_in_the_list(lab: Any, monkeypatch: pytest
 
 
 @pytest.mark.parametrize(("replicas", "is_recorded"), [(2, True), (1, False), (None, False)])
-def test_restored_state_is_the_baseline_only_if_all_members_work(
+def test_restored_snapshot_becomes_the_known_good_configuration_only_if_all_members_work(
     lab: Any, replicas: int | None, is_recorded: bool
 ) -> None:
     write_position(lab.paths, Position("0a1b2c3d", "mine", None, True, None, Expected(True, replicas)))

@@ -177,7 +177,7 @@ def test_paused_cluster_is_reported_with_the_resume_command() -> None:
     assert error and "patronictl resume 17-main" in str(error) and "goto" not in str(error)
 
 
-def test_wrong_state_names_the_prerequisite_and_the_diagnosis_only_in_a_batch(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unmet_prerequisite_is_always_named_but_diagnosed_only_in_a_batch_run(monkeypatch: pytest.MonkeyPatch) -> None:
     finding = Finding("diverged", "pg-1", "timeline 2 at 0/5000001", "", "")
     results = [CheckResult(find_check("start.healthy"), (finding,))]
     monkeypatch.setenv("WORKSHOP_BATCH", "0")

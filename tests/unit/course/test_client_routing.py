@@ -66,7 +66,7 @@ def test_hanging_and_failed_connections_are_distinguished() -> None:
     assert state_of(idle("unknown", route_comparison.HANGS_SECONDS)) == "hangs"
 
 
-def test_table_shows_each_routes_outage_beside_the_published_one(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_routing_comparison_shows_measured_outages_beside_the_public_benchmark(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")
     freeze = trial("freeze", "primary-frozen", dict(zip(NAMES, (20, 24, 23, 22), strict=True)))
     table = compare(freeze)

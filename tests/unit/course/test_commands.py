@@ -49,20 +49,20 @@ def test_variables_are_filled_in_and_other_braces_stay() -> None:
     assert "patroni@18-main /var/lib/postgresql/18/main" in texts(parse(source, edition=NEXT_EDITION))[0]
 
 
-def test_marked_text_and_cells_appear_in_their_edition_only() -> None:
+def test_version_specific_text_and_cells_appear_only_for_their_version() -> None:
     english = 'One{% if version >= 18 %} more{% endif %}\n{% if patroni_version >= "4.1" %}\nNew.\n{% endif %}\nEnd.'
     source = prose(english) + "{% if version < 18 %}\n" + code("old = 1") + "{% endif %}\n"
     assert texts(parse(source)) == ["One\nEnd.", "old = 1"]
     assert texts(parse(source, edition=NEXT_EDITION)) == ["One more\nNew.\nEnd."]
 
 
-def test_cells_that_build_a_start_state_follow_the_edition(tmp_path: Path) -> None:
+def test_cells_that_build_a_start_state_use_the_labs_software_versions(tmp_path: Path) -> None:
     (tmp_path / "src").mkdir()
     (tmp_path / "src" / "04_test.md").write_text(HEADER + code("%%on pg-1\nls ${{ bin_dir }}", "builds"))
     assert all_chapter_code(tmp_path, NEXT_EDITION)[0].builds == ("%%on pg-1\nls /usr/lib/postgresql/18/bin",)
 
 
-def test_cell_gets_a_folded_block_in_each_language() -> None:
+def test_command_cell_gets_a_folded_terminal_block_in_each_language() -> None:
     chapter = parse(prose(), code("%%on pg-1 pg-2 --user postgres --timeout 9\npatronictl list"))
     block = "\n\n```bash\npatronictl list\n```\n</details>"
     assert texts(chapter)[0] == (
@@ -122,7 +122,7 @@ def test_some_cells_get_no_terminal_block(cell: str) -> None:
     assert "no-terminal" not in str(parse(prose(), cell).cells)
 
 
-def test_written_block_replaces_that_of_one_cell_and_keeps_the_order_of_its_nodes() -> None:
+def test_handwritten_terminal_block_replaces_the_generated_one_of_the_next_cell_only() -> None:
     parts = (
         terminal("pg-3 pg-1 --second", "vim a  # save  # fr: enregistrez"),
         code("%%on e1\nsed"),
@@ -143,7 +143,7 @@ def test_solution_shows_its_commands_after_its_explanation(explanation: str) -> 
     assert texts(chapter)[:3] == ["Text.", "%task a", f"{opening}\n\nOn the host:\n\n```bash\nls\n```\n</details>"]
 
 
-def test_blocks_between_texts_make_one_cell_up_to_the_next_section() -> None:
+def test_runbook_section_merges_its_prose_and_terminal_blocks_into_one_cell() -> None:
     first = prose("## A", "## A", ', "tags": ["runbook"]')
     chapter = parse(first, terminal("host", "ls"), prose(), terminal("host", "id"), prose("## B", "## B"))
     assert texts(chapter, "fr") == [
@@ -153,7 +153,7 @@ def test_blocks_between_texts_make_one_cell_up_to_the_next_section() -> None:
     assert chapter.cells[0].is_runbook
 
 
-def test_included_text_continues_a_runbook_and_keeps_the_line_numbers(tmp_path: Path) -> None:
+def test_included_file_joins_the_runbook_cell_and_later_cells_keep_their_source_line(tmp_path: Path) -> None:
     (tmp_path / "shared.md").write_text(prose("On ${{ instance }}."))
     start = HEADER + prose("## A", "## A", ', "tags": ["runbook"]') + '{% include "shared.md" %}\n'
     chapter = parse_chapter(tmp_path / "05_test.md", start + code("a = 1"))
@@ -163,7 +163,7 @@ def test_included_text_continues_a_runbook_and_keeps_the_line_numbers(tmp_path: 
         parse_chapter(Path("05_test.md"), start)
 
 
-def test_guarded_block_names_its_nodes_by_variables() -> None:
+def test_runbook_block_with_a_host_guard_must_name_its_nodes_by_shell_variables() -> None:
     script = "(\n  set -euo pipefail; on $old $new\n  ls\n)"
     assert blocks(terminal("$old $new --guarded", "ls")) == [("On `$old` and `$new`, as `root`:", script)]
     with pytest.raises(InvalidSourcesError, match="by variables"):
@@ -201,18 +201,18 @@ def test_error_names_the_line_of_the_source_even_after_omitted_text(source: str,
         parse(omitted, source)
 
 
-def test_the_solution_of_a_file_shows_its_text() -> None:
+def test_solution_that_writes_a_file_shows_the_files_content() -> None:
     solution = code("%%solution 04.dcs\n%%file /etc/patroni/dcs.yml pg-1\netcd3: {}", "solution")
     assert "```\netcd3: {}\n```" in texts(parse(prose(), solution))[1]
 
 
-def test_cell_body_repeats_the_cell_in_a_written_block() -> None:
+def test_cell_body_placeholder_inserts_the_cells_commands_into_a_terminal_block() -> None:
     parts = terminal("e1", "psql -c '${{ cell_body }}'\nls"), code("%%solution a\n%%sql leader\nselect 1", "solution")
     assert blocks(*parts) == [("On `e1`, as `root`:", "psql -c 'select 1'\nls")]
 
 
 @pytest.mark.parametrize("below", [code("a = 1"), prose()], ids=["python", "prose"])
-def test_cell_body_is_rejected_without_commands_below(below: str) -> None:
+def test_cell_body_placeholder_is_rejected_unless_a_command_cell_follows(below: str) -> None:
     with pytest.raises(InvalidSourcesError, match="needs a %%on, %%host or %%sql cell"):
         blocks(terminal("e1", "${{ cell_body }}"), below)
 
@@ -239,7 +239,9 @@ LOCKED = (
         pytest.param(prose() + LOCKED + terminal("e1", "seq 5 | less") + code("a = 1"), [], id="same block, new cell"),
     ],
 )
-def test_block_is_stale_when_only_its_cell_changes(source: str, stale_cells: list[str], tmp_path: Path) -> None:
+def test_terminal_block_is_reported_as_stale_when_its_cell_changes_without_it(
+    source: str, stale_cells: list[str], tmp_path: Path
+) -> None:
     lock_file = tmp_path / "lock"
     lock_file.write_text(lock_text([parse(LOCKED)]))
     chapter = parse(source)

@@ -217,7 +217,7 @@ def test_generated_patroni_configuration_passes_its_check() -> None:
         ([], None, []),
     ],
 )
-def test_truncated_history_gives_no_unexplained_timeline(
+def test_timelines_missing_from_a_truncated_patroni_history_are_listed(
     told: list[tuple[int, str | None]], timeline: int | None, untold: list[int]
 ) -> None:
     lines = [HistoryLine(number, 0, "", None, leader) for number, leader in told]

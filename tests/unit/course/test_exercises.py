@@ -111,7 +111,7 @@ def test_a_trainee_sees_neither_the_name_of_a_check_nor_the_condition_of_an_outc
             assert not re.search(r"\A%+(check|task|solution) (task|\d\d)\.|%outcome |--must", visible), chapter.name
 
 
-def test_folded_outcome_cells_inject_no_incident() -> None:
+def test_cell_that_grades_a_prediction_injects_no_incident() -> None:
     for chapter in CHAPTERS:
         for cell in chapter.cells:
             if cell.kind == "code" and "%outcome " in cell.text:

@@ -38,7 +38,9 @@ def observed(check: Check, states: dict[str, str], leader: str | None = "pg-1") 
         (DCS_FROZEN, {"e1": "frozen", "e2": "frozen", "e3": "frozen"}, "done"),
     ],
 )
-def test_exactly_the_named_nodes_must_be_frozen(check: Check, states: dict[str, str], expected: str) -> None:
+def test_freeze_task_requires_exactly_the_named_nodes_to_be_frozen(
+    check: Check, states: dict[str, str], expected: str
+) -> None:
     assert observed(check, states).startswith(expected)
 
 
@@ -64,10 +66,10 @@ def test_a_thawed_leader_counts_only_if_its_freeze_caused_a_failover(monkeypatch
         ("pg-2", "not the line"),
     ],
 )
-def test_only_the_latest_promotion_is_accepted(answer: str, expected: str) -> None:
+def test_promotion_log_task_accepts_only_the_latest_promotion(answer: str, expected: str) -> None:
     assert expected in observed(PROMOTION_LINE.with_answer(answer), {"pg-1": "frozen"}, "pg-2")
 
 
 @pytest.mark.parametrize("leader", ["pg-1", None])
-def test_no_log_line_is_accepted_before_the_failover(leader: str | None) -> None:
+def test_promotion_log_task_refuses_any_answer_before_the_failover(leader: str | None) -> None:
     assert "promoted yet" in observed(PROMOTION_LINE.with_answer(PREFIX + PROMOTED), {"pg-1": "frozen"}, leader)

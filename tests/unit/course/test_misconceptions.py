@@ -40,6 +40,6 @@ def test_misconception_check_detects_a_missing_cell() -> None:
     assert not answers("11", ["%outcome crash --must", "%outcome crush"])
 
 
-def test_each_issue_is_listed_once() -> None:
+def test_misconceptions_list_each_upstream_issue_once_and_in_order() -> None:
     issues = [entry["issue"] for entry in ENTRIES]
     assert issues == sorted(set(issues))

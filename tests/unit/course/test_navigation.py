@@ -22,7 +22,7 @@ def footer_on_path(number: str, path: str) -> str:
 
 
 @pytest.mark.parametrize("path", PATHS)
-def test_next_leads_through_a_path_and_says_where_it_ends(path: str) -> None:
+def test_next_chapter_link_follows_the_learning_path_and_marks_its_end(path: str) -> None:
     *numbers, last = PATHS[path]
     targets = [re.findall(r"\((\d\d)_", footer_on_path(number, path)) for number in numbers]
     assert targets == [[number] for number in PATHS[path][1:]]

@@ -78,14 +78,14 @@ def test_haproxy_check_detects_slow_health_checks_and_a_missing_reload() -> None
 @pytest.mark.parametrize(
     ("row", "found"), [((1, 1, True), []), ((2, 1, False), ["ordered-twice"]), ((1, 1, False), ["key-not-unique"])]
 )
-def test_orders_check_requires_one_row_and_a_unique_key(row: tuple[int, int, bool], found: list[str]) -> None:
+def test_duplicate_order_check_requires_one_row_and_a_unique_key(row: tuple[int, int, bool], found: list[str]) -> None:
     scripted_lab: Any = told()
     scripted_lab.postgres = SimpleNamespace(query=lambda node, sql: (["rows", "keys", "unique"], [row]))
     assert keys(scripted_lab, "17.orders") == found
 
 
 @pytest.mark.parametrize(("row", "missing"), [((2, 1, False), "is 2, not 1"), ((1, 1, False), "the same order twice")])
-def test_orders_task_card_says_what_is_missing(row: tuple[int, int, bool], missing: str) -> None:
+def test_duplicate_order_check_explains_why_it_fails(row: tuple[int, int, bool], missing: str) -> None:
     scripted_lab: Any = told()
     scripted_lab.postgres = SimpleNamespace(query=lambda node, sql: (["rows", "keys", "unique"], [row]))
     [finding] = run_check(scripted_lab, "17.orders").findings

@@ -56,6 +56,6 @@ def test_settings_check_reports_the_values_in_use() -> None:
     assert "ttl: 20, loop_wait: 1, retry_timeout: 9" in finding.observed
 
 
-def test_no_params_accepts_a_quoted_true() -> None:
+def test_replica_method_check_accepts_no_params_as_a_quoted_true() -> None:
     method = {"command": "pgbackrest --delta restore", "no_params": "true"}
     assert judge_methods({"create_replica_methods": ["pgbackrest"], "pgbackrest": method}) == ("", "")

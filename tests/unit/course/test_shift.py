@@ -47,7 +47,7 @@ def test_each_shift_case_has_a_fault_checks_and_a_cause() -> None:
     assert all(find_check(name) for case in CASES.values() for name in case.checks)
 
 
-def test_a_seed_draws_the_same_shift_of_the_chapters_taught() -> None:
+def test_same_seed_draws_the_same_faults_from_the_chapters_taught() -> None:
     taught = chapters_in("3-05,11")
     assert taught == ("03", "04", "05", "11")
     assert draw(1, 6, taught) == draw(1, 6, taught) != draw(2, 6, taught)
@@ -105,7 +105,7 @@ SYNCHRONOUS = Finding("synchronous-left", "pg-1", "synchronous_mode: true", "syn
 
 @pytest.mark.usefixtures("english")
 @pytest.mark.parametrize("exam", [False, True])
-def test_a_partial_repair_is_told_once_what_is_missing(exam: bool) -> None:
+def test_partial_repair_gets_one_notice_with_details_only_outside_an_exam(exam: bool) -> None:
     call, feedback = Call("?", 0, 5, 400, noticed_at=9), Feedback("abc", [SYNCHRONOUS], {"count": 2}, exam=exam)
     for count in (2, 2, 1, 1, 1):
         feedback.update(call, [SYNCHRONOUS], {"count": count})
@@ -129,7 +129,7 @@ def test_hints_follow_the_fault_and_a_repeated_one_is_free() -> None:
     assert call.hints == call.hints_given == 4
 
 
-def test_manual_thaw_is_inferred_as_a_host_command() -> None:
+def test_shift_report_infers_lxc_unfreeze_from_a_node_that_runs_again() -> None:
     changes = [NodeChange(100, "e3", "running"), NodeChange(110, "e3", "frozen"), NodeChange(150, "e3", "running")]
     assert host_commands.infer(changes, began=100, since=20) == {ShellCommand(50, "host", "lxc-unfreeze e3")}
 
@@ -157,7 +157,7 @@ def test_slow_commits_do_not_count_as_an_outage() -> None:
     assert divide(WELL_DONE, dict.fromkeys(map(float, range(200)), 0.9), [], Count()) == (Harm(), Harm())
 
 
-def test_orphaned_commit_is_charged_to_the_fault_before_the_timeline_changes() -> None:
+def test_commit_lost_on_the_old_leader_is_charged_to_the_fault_not_to_the_trainee() -> None:
     assert divide(WELL_DONE, {}, [commit(11, 2)], Count(last=10, timeline=2, leader="new")) == (Harm(0, 1), Harm())
 
 

@@ -50,7 +50,7 @@ def test_outage_between_noticing_and_closing_is_charged_to_the_repair(
     assert divide(PERFECT_CALL, {begin: seconds}, [], Count()) == (Harm(fault_seconds), Harm(repair_seconds))
 
 
-def test_outage_during_an_open_call_is_charged_to_the_repair() -> None:
+def test_outage_during_an_open_alert_is_charged_to_the_repair() -> None:
     assert divide(replace(PERFECT_CALL, closed_at=None), {500: 5}, None, Count()) == (Harm(0, None), Harm(5, None))
 
 
@@ -75,7 +75,9 @@ def test_unavoidable_lost_commit_is_charged_to_the_fault(
 
 
 @pytest.mark.parametrize(("repair_seconds", "budget"), [(100, "kept"), (101, "spent")])
-def test_shift_adds_up_points_and_outages_against_five_minutes(repair_seconds: float, budget: str) -> None:
+def test_shift_totals_the_points_and_compares_the_outage_with_the_five_minute_budget(
+    repair_seconds: float, budget: str
+) -> None:
     logbook = shift_with(
         replace(PERFECT_CALL, points=10, by_fault=Harm(200)),
         replace(PERFECT_CALL, points=7, by_repair=Harm(repair_seconds)),
@@ -84,7 +86,7 @@ def test_shift_adds_up_points_and_outages_against_five_minutes(repair_seconds: f
     assert "17 of 30" in verdict(logbook) and budget in verdict(logbook)
 
 
-def test_open_call_is_the_one_not_yet_closed() -> None:
+def test_current_alert_is_the_one_not_yet_closed() -> None:
     open_call = replace(PERFECT_CALL, closed_at=None)
     assert shift_with(PERFECT_CALL, open_call).open_call is open_call
     assert shift_with(PERFECT_CALL).open_call is None

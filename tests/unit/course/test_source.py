@@ -141,7 +141,7 @@ def test_code_with_a_language_is_refused() -> None:
     assert "code is the same in both languages" in reason
 
 
-def test_a_prediction_is_text_and_has_a_language() -> None:
+def test_prediction_cell_appears_only_in_the_notebook_of_its_language() -> None:
     cells = "".join(
         f"```{{code-cell}} ipython3\n---\nlang: {language}\n---\n%%predict leader\nquestion: {text}\n```\n\n"
         for language, text in (("en", "Who?"), ("fr", "Qui ?"))
@@ -154,7 +154,7 @@ def test_a_prediction_is_text_and_has_a_language() -> None:
 @pytest.mark.parametrize(
     "directive", ["```{note}\nHello\n```", ":::{tip}\nHello\n:::", "- 1\n  ```{code-cell}\n  1\n  ```"]
 )
-def test_directives_that_show_raw_are_refused_with_their_line(directive: str) -> None:
+def test_directives_that_jupyterlab_cannot_render_are_refused_with_their_line(directive: str) -> None:
     text = HEADER + f'+++ {{"lang": "en"}}\nA.\n\n{directive}\n\n+++ {{"lang": "fr"}}\nB.\n'
     [(line, reason)] = errors_of(text)
     assert "shows raw in JupyterLab" in reason

@@ -58,6 +58,6 @@ def test_card_notices_that_only_the_initialize_key_was_deleted() -> None:
 
 @pytest.mark.parametrize("task", ["task.oldest-slot", "task.awaited-slot"])
 @pytest.mark.parametrize(("answer", "expected"), [("pg_2", "it is not pg_2"), ("pg-3", "its slot is pg_3")])
-def test_question_about_a_slot_refuses_another_slot_and_a_member(task: str, answer: str, expected: str) -> None:
+def test_replication_slot_question_refuses_a_wrong_slot_or_a_member_name(task: str, answer: str, expected: str) -> None:
     [finding] = run_check(lab_where(output="pg_3"), task, answers={task: answer}).findings
     assert expected in finding.observed

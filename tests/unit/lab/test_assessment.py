@@ -67,7 +67,7 @@ def test_member_that_is_set_up_and_does_not_work_has_a_problem(
         (Problem("disk-full", "pg-3", ""), "pg-2", "cannot-connect", True),
     ],
 )
-def test_problem_keeps_its_remedy_unless_it_follows_from_another(
+def test_remedy_is_omitted_for_a_problem_that_another_problem_causes(
     diagnosed: list[Problem], cause: Problem, node: str, kind: str, has_remedy: bool
 ) -> None:
     diagnosed += [cause, Problem(kind, node, "", remedy="repair it")]

@@ -127,7 +127,7 @@ def why(cluster: Cluster | None, printed: str, etcd: Etcd | None = None) -> list
     return diagnose(cluster, cast(Patroni, patroni), etcd or SmallEtcd(), Logs(printed), states, TOPOLOGY)
 
 
-def test_members_cause_is_listed_once_when_another_member_has_none() -> None:
+def test_failed_pre_promote_script_is_reported_once_for_a_leaderless_cluster() -> None:
     failing = f"unit active enabled\n{NOW}journal 1796126397.0 pg-2 patroni[9]: INFO: the pre-promote script failed\n"
 
     class OneFails(Nodes):
@@ -169,7 +169,7 @@ def test_member_that_holds_the_leader_key_and_is_not_promoted_says_why() -> None
     assert [problem.node for problem in problems if problem.kind == "pre-promote"] == ["pg-1"]
 
 
-def test_cluster_without_a_leader_says_that_it_cannot_read_the_logs() -> None:
+def test_diagnosis_of_a_leaderless_cluster_reports_a_log_level_that_hides_the_cause() -> None:
     headless = Cluster("17-main", tuple(Member(name, "replica", "running") for name in TOPOLOGY.postgres))
     problems = why(headless, f"unit active enabled\n{NOW}setting log.level ERROR\n")
     assert any("can't be read: log.level is ERROR" in problem.text for problem in problems)
@@ -186,7 +186,7 @@ def test_node_that_accepts_writes_beside_the_leader_is_reported_although_its_pat
     assert [problem.node for problem in problems if problem.kind == "second-primary"] == ["pg-3"]
 
 
-def test_nodes_that_do_not_answer_stay_in_the_result() -> None:
+def test_diagnosis_reports_each_node_that_does_not_answer() -> None:
     class TwoMembers(SmallEtcd):
         def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = 0) -> dict[str, Any]:
             if node == "e3":
@@ -208,7 +208,9 @@ def test_pending_restart_is_not_advised_while_another_member_does_not_start(stat
 
 
 @pytest.mark.parametrize(("refusing", "named"), [(["pg-3"], ["pg-3"]), (TOPOLOGY.postgres, [])])
-def test_replica_that_refuses_a_client_of_the_leader_is_reported(refusing: Sequence[str], named: list[str]) -> None:
+def test_replica_is_reported_if_its_pg_hba_refuses_a_client_that_the_leader_accepts(
+    refusing: Sequence[str], named: list[str]
+) -> None:
     def query(node: str, sql: str, timeout: float) -> tuple[list[str], list[str]]:
         if node in refusing:
             raise PostgresUnreachableError(node, "no pg_hba.conf entry")

@@ -96,7 +96,7 @@ def test_wait_for_a_progressing_replay_is_bounded(monkeypatch: pytest.MonkeyPatc
     assert bool(await_replay(read_xlog, ["pg-2"], 100 * int(CATCH_UP_SECONDS))) == is_behind
 
 
-def test_only_test_commits_of_the_same_server_run_are_left_out_of_the_next_xid(state: Path) -> None:
+def test_next_xid_discounts_trailing_test_commits_only_since_the_last_server_start(state: Path) -> None:
     note_test_commit(TOPOLOGY, "1.5", 700)
     note_test_commit(TOPOLOGY, "1.5", 702)
     assert next_xid_without_test_commits(TOPOLOGY, "1.5", 704) == 700

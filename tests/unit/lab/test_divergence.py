@@ -124,7 +124,7 @@ def test_replica_stopped_before_its_first_restartpoint_after_failover_has_not_di
 
 
 @pytest.mark.parametrize(("timelines", "has_diverged"), [((1, 3), True), ((3,), False), ((1,), False)])
-def test_timeline_that_the_leader_skipped_counts_only_with_its_whole_history(
+def test_timeline_absent_from_the_leaders_history_proves_divergence_only_if_it_is_complete(
     timelines: tuple[int, ...], has_diverged: bool
 ) -> None:
     history = [line for line in HISTORY if line.timeline in timelines]
@@ -160,7 +160,7 @@ def assert_problem(problem: Problem | None, kind: str, line: str, lasts: bool, t
         ("not-following", "", "stopped", False, "stopped, not streaming from pg-2; timeline 2*", ""),
     ],
 )
-def test_log_and_state_name_a_problem_that_is_not_divergence(
+def test_replication_failure_other_than_divergence_is_diagnosed_from_log_and_state(
     kind: str, line: str, state: str, lasts: bool, text: str, remedy: str
 ) -> None:
     assert_problem(diagnose(report_with(line), replace(REPLICA, state=state)), kind, line, lasts, text, remedy)
@@ -268,7 +268,9 @@ def test_unit_and_file_are_named_after_the_instance() -> None:
 
 
 @pytest.mark.parametrize(("node_system_id", "leader_system_id"), [("", SYSTEM_ID), (SYSTEM_ID, ""), ("", "")])
-def test_unlisted_node_is_not_judged_without_both_identifiers(node_system_id: str, leader_system_id: str) -> None:
+def test_system_id_mismatch_is_not_reported_if_either_identifier_is_unknown(
+    node_system_id: str, leader_system_id: str
+) -> None:
     assert diagnose_unlisted(report_with(system_id=node_system_id, enabled="enabled"), leader_system_id) is None
 
 
@@ -300,7 +302,7 @@ def test_leader_must_have_a_matching_record_at_the_replicas_position(
     assert ReplayedPosition("pg-3", position, SEGMENT_BYTES, redo).is_missing(record) is is_missing
 
 
-def test_leaders_position_is_the_end_of_its_timeline_so_far() -> None:
+def test_leaders_current_lsn_is_taken_as_the_end_of_its_current_timeline() -> None:
     assert present_end({"timeline": 3, "xlog": {"location": 200}}) == [HistoryLine(3, 200, "", None, None)]
     assert present_end({"xlog": {"location": 200}}) == []
 

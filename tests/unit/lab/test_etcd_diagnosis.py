@@ -118,7 +118,7 @@ def test_lost_quorum_is_reported_with_its_consequence() -> None:
     assert list(why(RecordedEtcd(leader=None))) == ["etcd-no-leader"]
 
 
-def test_member_that_never_started_is_reported_with_the_majority_that_it_causes() -> None:
+def test_unstarted_etcd_member_is_reported_with_the_larger_quorum_that_it_requires() -> None:
     etcd = RecordedEtcd(added=UNSTARTED)
     [problem] = why(etcd).values()
     assert "192.0.2.4:2380 that has not started" in problem.text and "3 of 4" in problem.text
@@ -165,7 +165,7 @@ def test_truncated_etcd_report_is_parsed(odd: str) -> None:
     assert not read(odd).is_outside
 
 
-def test_make_room_keeps_all_keys_and_verifies_a_write() -> None:
+def test_etcd_nospace_repair_keeps_all_keys_and_verifies_a_write() -> None:
     etcd = RecordedEtcd(errors=[NO_SPACE])
     etcd.make_room()
     calls = [call for _, call, _ in etcd.calls]
@@ -175,7 +175,7 @@ def test_make_room_keeps_all_keys_and_verifies_a_write() -> None:
     assert deleted_keys == [encode("/workshop-tries-to-write")]
 
 
-def test_make_room_suggests_a_larger_quota_if_etcd_stays_full() -> None:
+def test_etcd_nospace_repair_suggests_a_larger_quota_if_etcd_stays_full() -> None:
     with pytest.raises(LabError, match="ETCD_QUOTA_BACKEND_BYTES"):
         RecordedEtcd(refuses={"kv/put": TOO_FULL}).make_room()
 

@@ -76,9 +76,9 @@ def test_node_report_lists_the_logs_that_it_cannot_read(output: str, reason: str
 
 
 @pytest.mark.parametrize("locale", ["", "C", "C.UTF-8", "en_US.utf8"])
-def test_english_messages_are_readable(locale: str) -> None:
+def test_log_is_considered_parsable_when_lc_messages_is_english(locale: str) -> None:
     assert report_of(f"setting lc_messages {locale}").unreadable == ()
 
 
-def test_report_is_about_the_instance_of_the_topology() -> None:
+def test_node_report_script_does_not_hard_code_the_instance_name() -> None:
     assert "main" not in script(TOPOLOGY.for_instance("17-other", 5433))

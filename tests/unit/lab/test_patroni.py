@@ -117,7 +117,7 @@ def test_cluster_query_skips_a_leader_that_the_caller_excluded() -> None:
     assert leader is not None and leader.node == "pg-1"
 
 
-def test_refusal_is_reported_in_preference_to_a_timeout() -> None:
+def test_cluster_query_reports_one_nodes_refusal_rather_than_anothers_timeout() -> None:
     with pytest.raises(PatroniRefusedError):
         PartitionedCluster({"pg-1": "refused"}, {}).cluster()
 

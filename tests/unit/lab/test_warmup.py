@@ -47,7 +47,7 @@ def test_nodes_get_the_first_free_subordinate_id_range(given_away: str, free: in
     assert call("free_ids", given_away) == str(free)
 
 
-def test_only_a_high_and_large_range_of_root_is_reused() -> None:
+def test_roots_subordinate_id_range_is_reused_only_if_high_and_large_enough() -> None:
     unsuitable = "ada:1114112:65536\nroot:100000:65536\nroot:2000000:1000\n"
     assert call("range_of_root", unsuitable) == ""
     assert call("range_of_root", f"{unsuitable}root:1048576:65536\n") == "1048576"

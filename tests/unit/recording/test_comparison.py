@@ -197,7 +197,7 @@ def test_unfinished_outage_is_shown_as_unfinished() -> None:
     ) == ["> 30.2 s"]
 
 
-def test_writers_are_reported_while_the_fault_lasts() -> None:
+def test_nodes_that_accept_writes_during_an_ongoing_fault_are_reported() -> None:
     assert writers(session(PARTITION, *commits("pg-1", 0, 20), *commits("pg-2", 35, 40))) == ("pg-2",)
     assert writers(session(PARTITION, *commits("pg-1", 0, 39), *commits("pg-2", 39, 40))) == ("pg-2",)
     assert writers(session(PARTITION, *commits("pg-1", 0, 40), *commits("pg-2", 35, 40))) == ("pg-1", "pg-2")

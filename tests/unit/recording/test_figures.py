@@ -107,7 +107,7 @@ def test_only_a_running_recording_is_described_in_the_present_tense(seconds: flo
         ("promotion", "Simulated beforehand: a promotion after 10–30\u00a0s."),
     ],
 )
-def test_prediction_names_its_event_until_another_incident_begins(measure: str, sentence: str) -> None:
+def test_live_chart_shows_the_predicted_event_until_a_second_incident_begins(measure: str, sentence: str) -> None:
     first = Mark(Z + 5, "m1", "replica-power-cut", ("pg-3",), low_seconds=10, high_seconds=30, measure=measure)
     second = Mark(Z + 6, "m2", "replica-power-cut", ("pg-2",))
     assert sentence in live_headline(chart_data_of([scenes.header(), first])).details
@@ -162,7 +162,7 @@ def test_lag_takes_little_room_while_it_is_flat(recording: Recording) -> None:
     assert flat[1] - flat[0] < 0.1 < 0.2 < rising[1] - rising[0]
 
 
-def test_virtual_ip_has_a_lane_and_the_prediction_names_what_it_left_out() -> None:
+def test_chart_shows_who_holds_the_virtual_ip_and_that_callbacks_were_not_simulated() -> None:
     figure = incident_figure(Recording(scenes.virtual_ips()))
     assert figure.layout.yaxis5.ticktext == ("callback", "vip-manager")
     assert set(figure.data[-2].text) == {"pg-1", "pg-1 + pg-2"}
@@ -170,7 +170,7 @@ def test_virtual_ip_has_a_lane_and_the_prediction_names_what_it_left_out() -> No
 
 
 @pytest.mark.parametrize(("thawed_at", "gone_at"), [(Z + 20, Z + 140), (Z + 10, Z + 50), (None, Z + 500)])
-def test_delay_is_not_counted_from_an_incident_that_is_old_or_over(thawed_at: float | None, gone_at: float) -> None:
+def test_leader_key_expiry_is_not_timed_from_an_old_or_ended_incident(thawed_at: float | None, gone_at: float) -> None:
     mark = Mark(Z + 5, "m", "replica-frozen", ("pg-3",), until=thawed_at)
     keys = [KeyEvent(Z, "held", "pg-1"), KeyEvent(gone_at, "absent")]
     assert markers_of(chart_data_of([scenes.header(), mark, *keys]))[-1].text == "leader key gone"
@@ -222,7 +222,7 @@ def test_time_is_not_compressed_where_only_the_lag_changes() -> None:
     assert live_axis(chart_data).compressed == ()
 
 
-def test_manual_switchover_starts_an_episode_and_a_failover_does_not() -> None:
+def test_chart_counts_a_switchover_as_a_new_episode_but_a_failover_as_part_of_its_incident() -> None:
     holders = {0: "pg-1", 30: None, 31: "pg-2", 200: None, 201: "pg-1"}
     keys = [KeyEvent(Z + at, "held" if holder else "absent", holder) for at, holder in holders.items()]
     mark = Mark(Z + 5, "m", "patroni-crash", ("pg-1",), until=Z + 20)
@@ -398,7 +398,7 @@ def test_live_figure_sends_nothing_where_nothing_changed() -> None:
     assert not live.update()
 
 
-def test_change_waits_until_the_browser_has_drawn_the_one_before(tmp_path: Path) -> None:
+def test_live_chart_update_waits_until_the_browser_has_drawn_the_previous_one(tmp_path: Path) -> None:
     path = tmp_path / "scene.jsonl"
     with closing(RecordingWriter(path)) as writer:
         for record in scenes.frozen_primary(end=30, thaw=29):
@@ -493,7 +493,7 @@ def test_live_figure_fills_the_size_that_the_browser_reports() -> None:
     assert live.drawing.figure["layout"]["height"] == 700
 
 
-def test_live_headline_says_that_two_accept_writes() -> None:
+def test_live_headline_says_that_two_nodes_accept_writes() -> None:
     assert live_headline(chart_data_of(scenes.two_leaders())).findings[0] == "pg-1 and pg-2 both accept writes."
 
 
@@ -505,7 +505,7 @@ def test_late_detected_thaw_is_ordered_before_its_split_brain() -> None:
     assert [(marker.at - Z, marker.text) for marker in markers[1:]] == [(75, "pg-1 thawed"), (75, "split brain")]
 
 
-def test_crash_is_not_shown_as_healed() -> None:
+def test_postgres_crash_gets_no_healed_marker_on_the_chart() -> None:
     mark = Mark(Z + 20, "m1", "postgres-crash", ("pg-1",), until=Z + 25)
     assert [marker.text for marker in markers_of(chart_data_of([scenes.header(), mark]))] == ["pg-1: PostgreSQL crash"]
 

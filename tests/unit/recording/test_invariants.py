@@ -29,7 +29,7 @@ def test_consecutive_writers_are_not_a_split_brain() -> None:
     assert dual_acknowledgement([*acknowledged("pg-1", *moments), *acknowledged("pg-2", 5, 5.5, 6)]) == 0
 
 
-def test_old_leader_without_patroni_breaks_the_second_invariant() -> None:
+def test_old_leader_without_patroni_breaks_the_single_writer_invariant() -> None:
     recording = Recording(scenes.two_leaders())
     both = [*recording.attempts, *acknowledged("pg-2", *(scenes.ZERO + 37 + tick / 4 for tick in range(80)))]
     result = report(both, [], None)
@@ -57,7 +57,7 @@ def one(sequence: int, outcome: AttemptOutcome, at: float = 0.0) -> Attempt:
     return Attempt(at, at, "app", sequence, 1, outcome, "pg-1")
 
 
-def test_lost_rows_that_were_read_are_counted() -> None:
+def test_lost_rows_that_a_client_had_already_read_are_counted() -> None:
     attempts = [one(n, "acknowledged", at=n / 100) for n in range(1, 102)]
     readings = [Reading(0.5, "app", 50, "pg-1"), Reading(0.5, "app", 51, "pg-1"), Reading(0.5, "other", 60, "pg-1")]
     account = account_for("app", attempts, {"pg-2": {"app": range(1, 51)}}, "pg-2", readings)

@@ -33,7 +33,7 @@ def told(lane: MemberLane) -> list[str]:
     return [stretch.what for stretch in lane.stretches]
 
 
-def test_equal_samples_merge_into_one_stretch() -> None:
+def test_consecutive_equal_member_states_merge_into_one_chart_segment() -> None:
     lane = MemberLane("pg-1")
     for tick in range(1000):
         lane.sampled(leader(tick / 4), None)
@@ -74,7 +74,7 @@ def test_gap_between_samples_leaves_a_gap_in_the_lane() -> None:
     assert (first.end, second.begin) == (1.0, 9.0)
 
 
-def test_new_timeline_begins_a_new_stretch() -> None:
+def test_new_timeline_begins_a_new_chart_segment() -> None:
     lane = MemberLane("pg-1")
     lane.sampled(leader(1.0, 3), None)
     lane.sampled(leader(1.25, 4), None)
@@ -128,7 +128,7 @@ def test_flapping_lane_stays_bounded() -> None:
     assert next(iter(stretches)).begin == 0
 
 
-def test_two_leaders_at_once_are_both_in_the_digest() -> None:
+def test_chart_data_shows_both_writable_nodes_of_a_split_brain() -> None:
     digest = chart_data_of(scenes.two_leaders())
     now = Z + 50
     lane_states = {name: [s.what for s in lane.stretches.between(now, now + 1)] for name, lane in digest.lanes.items()}
@@ -221,7 +221,7 @@ def test_members_keep_their_chart_colour() -> None:
     assert rgba("#0072B2", 0.5) == "rgba(0,114,178,0.5)"
 
 
-def test_container_that_stops_after_a_clean_shutdown_does_not_move_its_mark() -> None:
+def test_clean_shutdown_is_charted_at_its_injection_not_when_the_container_stops() -> None:
     shutdown_mark = Mark(Z + 5, "m", "primary-shutdown", ("pg-1",))
     states = [NodeChange(Z, "pg-1", "running"), NodeChange(Z + 19, "pg-1", "stopped")]
     digest = chart_data_of([scenes.header(), *states, shutdown_mark])

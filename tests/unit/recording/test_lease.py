@@ -52,14 +52,14 @@ def test_error_of_etcd_is_not_a_missing_key() -> None:
         read({"message": "etcdserver: no leader"})
 
 
-def test_renewal_refills_the_sawtooth_which_is_clipped_to_the_period() -> None:
+def test_lease_chart_rises_at_each_renewal_and_is_clipped_to_the_shown_period() -> None:
     lease = curve({0: 22, 1: 21, 2: 20, 3: 29, 4: 28, 5: 27})
     assert lease.points(1, 4.5) == {"pg-1": [(1, 21), (2, 20), (3, 29), (4.5, 27.5)]}
     assert lease.points(3, 5, bends=[1, 4]) == {"pg-1": [(3, 29), (4, 28), (5, 27)]}
 
 
 @pytest.mark.parametrize("between", [{2: None}, {}])
-def test_line_has_a_hole_where_etcd_did_not_answer_or_was_not_asked(between: dict[float, int | None]) -> None:
+def test_lease_chart_has_a_gap_where_etcd_did_not_answer_or_was_not_asked(between: dict[float, int | None]) -> None:
     at = 3 if between else 9
     line = curve({0: 29, 1: 28, **between, at: 29 - at}).points(0, 60)["pg-1"]
     assert line[:4] == [(0, 29), (1, 28), (1, None), (at, 29 - at)]

@@ -103,11 +103,11 @@ def test_unacknowledged_commits_are_not_reported_as_lost() -> None:
 
 
 @pytest.mark.parametrize(("name", "label"), [("at-pg-1-0a1b2c", "pinned to pg-1"), ("haproxy-0a1b2c", "haproxy")])
-def test_commit_account_names_its_client(name: str, label: str) -> None:
+def test_lost_commits_summary_names_its_client(name: str, label: str) -> None:
     assert replace(NO_LOSS, client=name).sentence().startswith(f"Client {label}: no commit lost")
 
 
-def test_loss_is_reported_first_and_without_what_may_change_later() -> None:
+def test_lost_commits_summary_gives_the_count_and_nodes_but_no_transient_details() -> None:
     account = replace(
         TWO_LOST,
         lost_acknowledged_by={"pg-1": 1, "pg-3": 1},
@@ -174,7 +174,7 @@ def test_invariants_hold_without_lost_commits() -> None:
     ]
 
 
-def test_one_lost_commit_breaks_the_first_invariant() -> None:
+def test_one_lost_commit_breaks_the_no_data_loss_invariant() -> None:
     result = report([], [replace(NO_LOSS, lost=(10,))], None)
     assert not result.holds
     assert [line.holds for line in result.judged] == [False, True]

@@ -59,7 +59,7 @@ def test_incident_is_emitted_again_when_its_injection_finishes(tmp_path: Path) -
     assert (scene.began, scene.ended) == (["i1", "i1"], [])
 
 
-def test_journal_that_is_not_there_yet_holds_nothing(tmp_path: Path) -> None:
+def test_missing_incident_journal_gives_no_incidents(tmp_path: Path) -> None:
     scene = Scene(tmp_path / "journal")
     scene.follower.poll()
     (tmp_path / "journal").mkdir()
@@ -68,7 +68,7 @@ def test_journal_that_is_not_there_yet_holds_nothing(tmp_path: Path) -> None:
     assert scene.began == ["i1"]
 
 
-def test_journal_that_has_not_changed_for_a_while_is_not_read(tmp_path: Path) -> None:
+def test_incident_journal_is_not_reread_while_it_is_unchanged(tmp_path: Path) -> None:
     scene = Scene(tmp_path)
     scene.follower.poll()
     os.utime(tmp_path, ns=(1, 1))
@@ -80,7 +80,7 @@ def test_journal_that_has_not_changed_for_a_while_is_not_read(tmp_path: Path) ->
     assert scene.reads == reads
 
 
-def test_manual_incident_is_predicted_from_a_healthy_cluster() -> None:
+def test_prediction_for_a_manual_freeze_assumes_a_healthy_cluster() -> None:
     before = in_health(load_topology("test-unit"), {})
     prediction = predict(question_by_hand(before, Mark(0, "m", "primary-frozen", ("pg-2",)), "pg-2"))
     assert (prediction.interval, prediction.leaders) == ("23–33 s", ("pg-1", "pg-3"))

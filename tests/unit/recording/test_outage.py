@@ -36,7 +36,7 @@ def test_frozen_primary_is_split_into_four_phases_that_add_up() -> None:
     assert outage.within_prediction
 
 
-def test_sentence_says_who_took_over_and_how_long_clients_waited(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_outage_summary_says_who_took_over_and_how_long_clients_waited(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
     outage = measure_outage(Recording(scenes.frozen_primary()), prediction=predict("failover"))
     assert outage is not None
@@ -210,7 +210,7 @@ def test_key_release_during_an_injection_is_attributed_to_it() -> None:
     assert outage.client_seconds == pytest.approx(2.5, abs=0.1)
 
 
-def test_power_failure_counts_from_the_link_not_from_the_containers_end() -> None:
+def test_power_cut_is_timed_from_the_network_loss_not_from_the_containers_stop() -> None:
     """The link goes down before the node. The client's last commit is more exact than the end of the injection."""
     recording = scene(
         Mark(Z + 6, "m", "primary-power-cut", ("pg-1",), ordered_at=Z + 4.9),
@@ -279,7 +279,7 @@ def test_recording_without_a_client_measures_no_outage() -> None:
     assert "noticed nothing" not in outage.sentence()
 
 
-def test_second_incident_ends_the_first_ones_span() -> None:
+def test_outages_of_two_consecutive_incidents_are_measured_separately() -> None:
     recording = scene(
         Mark(Z + 5, "m1", "postgres-crash", ("pg-1",)),
         Mark(Z + 20, "m2", "postgres-crash", ("pg-1",)),
@@ -295,7 +295,7 @@ def test_second_incident_ends_the_first_ones_span() -> None:
     assert second.client_seconds == pytest.approx(6.0, abs=0.1)
 
 
-def test_ordinary_client_is_measured_before_a_pinned_one() -> None:
+def test_outage_is_measured_on_the_ordinary_client_rather_than_one_pinned_to_a_node() -> None:
     records: list[Record] = [
         scenes.header(),
         ClientInfo(Z, "pinned", "pg-1", 50.0),

@@ -85,7 +85,7 @@ EXPECT_NOTHING = Prediction("none")
         ),
     ],
 )
-def test_wait_has_a_duration_only_if_the_client_was_running(
+def test_outage_has_an_exact_duration_only_if_the_test_client_was_running(
     outage: Outage, bounds: tuple[float, float], waited_seconds: float | None, text: str | None
 ) -> None:
     assert (outage.bounds, outage.waited_seconds, outage.waited_words) == (bounds, waited_seconds, text)
@@ -130,7 +130,7 @@ def test_outage_without_an_end_or_a_key_change_has_no_phases() -> None:
         ),
     ],
 )
-def test_sentence_names_the_leader_and_the_wait(outage: Outage, sentence: str) -> None:
+def test_outage_summary_names_the_leader_and_how_long_clients_waited(outage: Outage, sentence: str) -> None:
     assert outage.sentence() == sentence
 
 
@@ -184,7 +184,7 @@ def test_prediction_is_compared_with_the_event_that_it_predicts(
     assert (outage.measured_seconds, outage.within_prediction) == (seconds, is_within)
 
 
-def test_sentence_admits_a_wrong_prediction() -> None:
+def test_outage_summary_reports_a_wrong_prediction() -> None:
     assert replace(RESTART, prediction=EXPECT_FAILOVER).sentence() == (
         f"{RESTART.sentence()} The outcome was not as predicted. The prediction: {EXPECT_FAILOVER.short()}"
     )
@@ -194,20 +194,22 @@ def test_sentence_admits_a_wrong_prediction() -> None:
 @pytest.mark.parametrize(
     ("low", "high", "comparison"), [(20, 40, "within"), (20, 25, "more than"), (35, 40, "less than")]
 )
-def test_sentence_has_one_time_and_one_verdict(low: float, high: float, comparison: str) -> None:
+def test_outage_summary_compares_with_the_prediction_without_repeating_the_duration(
+    low: float, high: float, comparison: str
+) -> None:
     outage = replace(FAILOVER, last_commit_at=FAILOVER.fault_at - 0.1)
     predicted = replace(outage, prediction=replace(EXPECT_FAILOVER, low_seconds=low, high_seconds=high))
     verdict = f"That is {comparison} the simulator's prediction of {low}–{high} s."
     assert predicted.sentence() == f"{outage.sentence()} {verdict}"
 
 
-def test_sentence_names_a_predicted_event_that_is_not_the_end_of_the_wait() -> None:
+def test_outage_summary_times_the_promotion_if_that_is_the_predicted_event() -> None:
     sentence = replace(FAILOVER, prediction=EXPECT_TWO_LEADERS).sentence()
     assert "The promotion came 28.0 s after the fault. That is within" in sentence
 
 
 @pytest.mark.parametrize("outage", [FAILOVER, RESTART, ONGOING], ids=["right", "wrong", "open"])
-def test_sentence_names_once_what_was_not_simulated(outage: Outage) -> None:
+def test_outage_summary_names_once_what_was_not_simulated(outage: Outage) -> None:
     prediction = replace(EXPECT_FAILOVER, unmodelled=("pre_promote (pg-2)",))
     assert replace(outage, prediction=prediction).sentence().count("pre_promote (pg-2)") == 1
 

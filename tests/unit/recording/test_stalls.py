@@ -131,7 +131,7 @@ def test_unfinished_outage_after_a_stall_names_the_new_leader() -> None:
     assert "Nobody" not in sentence
 
 
-def test_stall_without_a_surrounding_pause_gives_only_an_upper_bound() -> None:
+def test_write_gap_that_a_stalled_test_client_explains_is_only_an_upper_bound() -> None:
     recording = recorded(*commits("pg-1", 0, 20), *commits("pg-1", 50, 60), *ran(CLIENT, (0, 20), (50, 60)))
     outage = measured(recording)
     assert not outage.interrupted and not outage.undisturbed
@@ -198,7 +198,7 @@ def test_freeze_by_hand_that_the_sampler_missed_begins_with_the_clients_last_com
     assert outage.fault_at == pytest.approx(Z + 10, abs=0.1)
 
 
-def test_client_that_never_resumed_is_not_counted_as_waiting() -> None:
+def test_client_stalled_until_the_end_is_not_an_outage() -> None:
     recording = recorded(
         *commits("pg-1", 0, 20), *ran(CLIENT, (0, 20)), *ran(SAMPLER, (0, 60)), ClientEnd(Z + 60, CLIENT)
     )
@@ -256,7 +256,7 @@ def test_chart_shows_no_outage_for_a_stall_and_no_time_for_late_events() -> None
     assert [(marker.at, marker.text) for marker in markers if "frozen" in marker.text] == [(Z + 10, "pg-1 frozen")]
 
 
-def test_live_title_excludes_the_time_of_a_client_stall() -> None:
+def test_live_chart_reports_no_outage_while_the_test_client_is_stalled() -> None:
     records = [*commits("pg-1", 0, 9), *seen(0, 60), *ran(CLIENT, (0, 9)), *ran(SAMPLER, (0, 60))]
     assert live_headline(chart_data_of(recorded(*records).records)).findings[1:] == ()
 

@@ -47,7 +47,9 @@ def test_a_recording_is_recalled_by_its_whole_name(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("lost", "expected"), [((), "first"), ((7, 8), "second")])
-def test_a_recording_that_lost_commits_is_preferred(tmp_path: Path, lost: tuple[int, ...], expected: str) -> None:
+def test_recall_of_several_recordings_prefers_the_one_that_lost_commits(
+    tmp_path: Path, lost: tuple[int, ...], expected: str
+) -> None:
     for name, sequences in (("first", ()), ("second", lost)):
         write(path := tmp_path / f"{name}-20260101-100000.jsonl", *scenes.frozen_primary())
         save_audit(path, Settings(), [Account("app-1", "pg-2", 90, sequences, 0, 0, 0, {})])

@@ -264,7 +264,7 @@ def test_consul_agent_placement_is_reported_as_an_assumption(
 
 
 @pytest.mark.parametrize("host", ["a", "z"])
-def test_the_consul_server_that_is_lost_is_the_one_that_patroni_uses(host: str) -> None:
+def test_dcs_node_loss_scenario_targets_the_consul_host_in_patronis_configuration(host: str) -> None:
     [fault] = scenario_named(spec_of(MEMBER + f"consul: {{host: {host}}}"), "etcd-node-lost").faults
     assert fault.nodes == (host,)
 
