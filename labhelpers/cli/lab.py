@@ -267,7 +267,7 @@ def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:
         container = f"[{STYLES[node.state]}]{state_text(node.state)}[/]"
         nodes.add_row(node.name, node.role, node.address, container, *([_service_text(node)] if node.service else []))
     console.print(nodes)
-    console.print(tr("Built for {edition}.", edition=lab_status.edition), highlight=False)
+    console.print(tr("Built for these versions: {edition}.", edition=lab_status.edition), highlight=False)
     if lab_status.cluster is None:
         console.print(lab_status.refusal or tr("Patroni does not answer on any node."), soft_wrap=True, markup=False)
     for cluster in filter(None, (lab_status.cluster, *lab_status.others)):

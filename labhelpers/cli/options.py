@@ -107,7 +107,7 @@ chapters_argument = click.argument(
 )
 
 language_option = click.option(
-    "--language", type=click.Choice(LANGUAGES), help=tr("Default: the locale's, else English.")
+    "--language", type=click.Choice(LANGUAGES), help=tr("Default: the locale's language, else English.")
 )
 
 sources_option = click.option(

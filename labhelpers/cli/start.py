@@ -42,7 +42,7 @@ START_SECONDS = 120.0
 )
 @lab_option
 @postgres_option
-@click.option("--language", type=click.Choice(LANGUAGES), help=tr("Default: the one that the browser asks for."))
+@click.option("--language", type=click.Choice(LANGUAGES), help=tr("Default: the browser's language."))
 @click.option(
     "--port",
     type=click.IntRange(1, 65535),

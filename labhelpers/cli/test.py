@@ -39,7 +39,7 @@ from labhelpers.lab.edition import EDITION_VARIABLE, Edition
     nargs=-1,
     type=click.UNPROCESSED,
     metavar="[PART]... [PYTEST'S OPTIONS]...",
-    help=tr("The parts or the files to run, then pytest's options."),
+    help=tr("The test suites or files to run, then pytest's options."),
 )
 @click.option(
     "--all",
@@ -48,7 +48,7 @@ from labhelpers.lab.edition import EDITION_VARIABLE, Edition
     help=tr("Also run the long tests. Without a part, run every part, and every notebook in both languages."),
 )
 @click.option("--language", type=click.Choice(LANGUAGES), help=tr("The notebooks for nbval and papermill."))
-@click.option("--shard", metavar="K/N", help=tr("Execute only the K-th of N sets of notebooks."))
+@click.option("--shard", metavar="K/N", help=tr("Split the notebooks into N shards, and execute only the K-th."))
 @postgres_option
 def test(
     arguments: tuple[str, ...], everything: bool, language: str | None, shard: str | None, edition: Edition | None

@@ -236,7 +236,7 @@ def snapshot(classroom: Classroom, hosts: list[str], force: bool, name: str) -> 
     type=click.IntRange(0),
     default=1,
     show_default=True,
-    help=tr("The random values are the same on every machine."),
+    help=tr("The random seed: it gives every machine the same variant of the challenge."),
 )
 @click.argument("name", help=tr("The challenge's name, as in the list."))
 def challenge(classroom: Classroom, hosts: list[str], seed: int, name: str) -> int:
@@ -299,7 +299,7 @@ def down(classroom: Classroom, hosts: list[str], yes: bool) -> int:
 
 
 @workshop_command(
-    tr("Print user data for machines that set themselves up."),
+    tr("Print cloud-init user data that installs the course."),
     examples={"class cloud-init --repository URL --key ~/.ssh/id_ed25519.pub > user-data": ""},
 )
 @click.option("--repository", metavar="URL", required=True, help=tr("Where the machines clone the course from."))

@@ -58,7 +58,9 @@ The machine may only be under load, or the network down for a moment.
 @click.option(
     "--repeat", type=click.IntRange(min=1), default=1, metavar="N", help=tr("Run everything N times on each machine.")
 )
-@click.option("--resume", is_flag=True, help=tr("Follow the last batch again, and continue what was interrupted."))
+@click.option(
+    "--resume", is_flag=True, help=tr("Reattach to the last batch, and continue the runs that were interrupted.")
+)
 def run(
     classroom: Classroom,
     hosts: list[str],

@@ -48,7 +48,7 @@ def _etcd_unreachable(lab: Lab, node: str, error: EtcdUnreachableError, problem:
     if problem and problem.kind == "etcd-removed":
         remedy, command = rejoin_instructions(lab, node)
     observed = problem.text_with_proof if problem else tr("etcd does not answer ({reason})", reason=error.reason)
-    hint = tr("Does its service run, and what does its process do? After a thaw it needs a few seconds.")
+    hint = tr("Is the etcd service running, and in which state is its process? After a thaw it needs a few seconds.")
     return Finding("etcd-silent", node, observed, tr("etcd answers"), hint, remedy, command)
 
 

@@ -154,7 +154,9 @@ def one_history(lab: Lab) -> Findings:
             raise
         expected = tr("the table in which the clients write")
         hint = tr("Who creates this table, and when?")
-        remedy = tr("The clients of a recording create it. Start one, and stop it once it writes.")
+        remedy = tr(
+            "The test clients of a recording create this table. Start a recording, and stop it once they write."
+        )
         command = 'from labhelpers import experiment\nexperiment.start(lab, "07-commits").stop()'
         yield Finding("commits-missing", error.node, tr("there is no table commits"), expected, hint, remedy, command)
         return

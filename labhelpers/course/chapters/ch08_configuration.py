@@ -129,10 +129,10 @@ def _not_in_use(lab: Lab, node: str, value: str, pending: bool) -> Finding:
     is_raised = value.isdigit() and int(value) < TARGET_VALUE
     restart = f"patronictl restart {lab.topology.scope}"
     if is_lowered:
-        remedy = tr("A lowered value: restart the leader first, then the replicas.")
+        remedy = tr("If you lowered the value, restart the leader first, then the replicas.")
         command = f"{restart} --role primary --force\n{restart} --role replica --force"
     elif is_raised:
-        remedy = tr("A raised value: restart the replicas first, then the leader.")
+        remedy = tr("If you raised the value, restart the replicas first, then the leader.")
         command = f"{restart} --role replica --force\n{restart} --role primary --force"
     else:
         remedy = tr("The value is stored, and takes effect after a restart.")
@@ -278,7 +278,10 @@ CHAPTER = ChapterSpec(
             LookupTask(
                 "pg-2", api("patroni", lambda status: [status["pending_restart_reason"][PARAMETER]["new_value"]])
             ),
-            LazyText("Each Patroni logs what it makes of a new value, and the list of members has a column for it."),
+            LazyText(
+                "Each Patroni logs how it handles a new value, and patronictl list shows the "
+                "reason for a pending restart."
+            ),
             "sudo -iu postgres patronictl list",
             explain=_explain_connections,
         ),

@@ -139,7 +139,7 @@ def _config_findings(lab: Lab, node: str, file: str, sections: Mapping[str, Mapp
 
 def _repo_host(node: str, host: str, expected: str, repair: str) -> Finding:
     hint = tr("Where is the repository, seen from this node?")
-    remedy = tr("The PostgreSQL nodes name the backup server; the backup server names no host.")
+    remedy = tr("Set repo1-host to the backup server on the PostgreSQL nodes, and leave it out on the backup server.")
     return Finding("repo-host", node, f"repo1-host={host or '—'}", expected, hint, remedy, repair)
 
 
@@ -283,7 +283,10 @@ def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Fi
     if fact.require("mode") not in ("on", "always"):
         observed = f"archive_mode: {fact['mode'] or '—'}"
         if is_stored:
-            hint, remedy = tr("Is it only stored, or already in use? See patronictl list."), tr("It needs a restart.")
+            hint, remedy = (
+                tr("Is the setting in effect, or is a restart pending? See patronictl list."),
+                tr("It needs a restart."),
+            )
             command = postgres_cell("leader", f"patronictl restart {lab.topology.scope} --force")
             yield Finding("archive-pending", node, observed, "archive_mode: on", hint, remedy, command)
         else:

@@ -69,7 +69,7 @@ def rows(lab: Lab) -> Findings:
                 customers=CUSTOMERS,
             )
             hint = tr("Was it a DROP, or has somebody written to it since then?")
-            remedy = tr("The restored table has what it had before the mistake.")
+            remedy = tr("The restored table must contain the same rows as before the mistake.")
             command = postgres_cell(
                 "leader",
                 f"psql -d app <<'SQL'\ndelete from customers where id > {CUSTOMERS};\n"
@@ -192,7 +192,7 @@ def _method_finding(lab: Lab, node: str, path: str, parse_result: tuple[dict[str
     document, yaml_error = parse_result
     if document is None:
         hint = tr("Count the spaces at the start of the line.")
-        remedy = tr("Write Debian's own file again, then add the method to it.")
+        remedy = tr("Generate the file again with pg_createconfig_patroni, then add the replica creation method to it.")
         version, unit = lab.topology.postgres_version, lab.topology.patroni_unit
         command = on_cell(node, f"rm {path}\npg_createconfig_patroni {version} main\nsystemctl reload {unit}")
         return Finding("config-yaml", node, tr("not YAML: {why}", why=yaml_error), path, hint, remedy, command)

@@ -59,7 +59,7 @@ def alive(lab: Lab) -> Findings:
         if fact["state"].startswith("T"):
             observed = tr("its Patroni is in state {state}: stopped by a signal", state=fact["state"])
             hint = tr("For systemd a service is active as long as its process is there. But what is the process doing?")
-            remedy = tr("A process in state T goes on when it gets SIGCONT.")
+            remedy = tr("A process in state T (stopped) resumes when it receives SIGCONT.")
             command = on_cell(node, f"systemctl kill --kill-whom=main --signal=CONT {unit}")
             yield Finding("patroni-frozen", node, observed, tr("its Patroni runs"), hint, remedy, command)
 
@@ -73,7 +73,10 @@ def watchdog(lab: Lab) -> Findings:
         path = lab.topology.patroni_config
         expected = tr("a member that may become leader")
         hint = tr("What does its Patroni say about itself? curl -s http://{node}:8008/patroni | jq", node=node)
-        remedy = tr("Its file requires a device that does not exist. Remove the section watchdog, then reload Patroni.")
+        remedy = tr(
+            "Its Patroni configuration requires a watchdog device that does not exist. "
+            "Remove the section watchdog, then reload Patroni."
+        )
         command = on_cell(node, f"{REMOVE_SECTION} {path}\nsystemctl reload {lab.topology.patroni_unit}")
         yield Finding("watchdog-missing", node, "watchdog_failed: true", expected, hint, remedy, command)
 

@@ -44,7 +44,7 @@ def commits(lab: Lab) -> Findings:
     for node, fact in facts.items():
         if fact.require("names"):
             observed = tr("commits wait for: {names}", names=fact["names"])
-            hint = tr("Who told PostgreSQL to wait for it: Patroni's configuration, or somebody else?")
+            hint = tr("Who told PostgreSQL to wait for this standby: Patroni's configuration, or somebody else?")
             remedy = tr(
                 "See which file sets it. In postgresql.auto.conf it was ALTER SYSTEM: reset it, and reload. "
                 "Otherwise strict mode keeps the leader from going on alone."

@@ -33,7 +33,7 @@ def writer(lab: Lab) -> Findings:
         observed = tr("no PostgreSQL node accepts writes")
         expected = tr("a leader that accepts writes")
         hint = tr("What does Patroni's log on a running replica say about its WAL position?")
-        remedy = tr("If Patroni promotes nobody by itself, a person may: patronictl has a command for it.")
+        remedy = tr("If Patroni promotes no replica automatically, an operator can: patronictl has a command for it.")
         command = "patronictl failover --help"
         yield Finding("no-writer", (running or lab.topology.postgres)[0], observed, expected, hint, remedy, command)
 
@@ -48,8 +48,8 @@ def slots(lab: Lab) -> Findings:
             observed = tr("slots without a consumer: {slots}", slots=fact["unused"])
             hint = tr("For which consumer does this slot retain WAL, and does that consumer still exist?")
             remedy = tr(
-                "A member's slot goes with its member. Any other is named in the configuration, below slots. "
-                "Remove it there, or Patroni creates it again."
+                "Patroni drops a member's slot after that member has left the cluster. A permanent slot is in the "
+                "section slots of the dynamic configuration: remove it there, or Patroni creates it again."
             )
             command = postgres_cell(node, "psql -c 'select * from pg_replication_slots'\npatronictl show-config")
             yield Finding(
@@ -73,7 +73,7 @@ def settings(lab: Lab) -> Findings:
         reset = " ".join(f"-s {name}={default if name == _LAG else 'null'}" for name in leftovers)
         observed = ", ".join(f"{name}: {value}" for name, value in leftovers.items())
         expected = tr("{setting}: {default}, and no limit for slots", setting=_LAG, default=default)
-        hint = tr("Which limits does patronictl show-config name, and whom does each of them protect?")
+        hint = tr("Which limits does patronictl show-config list, and what does each of them prevent?")
         remedy = tr("Restore the previous values. null removes a setting.")
         command = postgres_cell(HOME, f"patronictl edit-config --force {reset}")
         yield Finding("limits-left", HOME, observed, expected, hint, remedy, command)

@@ -162,7 +162,10 @@ CHAPTER = ChapterSpec(
             "shop-rules",
             LazyText("Patroni's file has a rule for the application, and the shop's slot"),
             on("pg-1", f"{_REMOTE_RULES} | grep -E '^host(ssl)? (app|all) (app|all) ' | grep -v reject", _has_slot),
-            LazyText("The rules are in the list pg_hba, and slots stands beside ttl. Look at pg_replication_slots."),
+            LazyText(
+                "The rules go in the list pg_hba, and the section slots at the same level as "
+                "ttl. Look at pg_replication_slots."
+            ),
             "- host app app samenet scram-sha-256; slots: {cdc: …}",
             observe=_describe_rule_and_slot,
         ),

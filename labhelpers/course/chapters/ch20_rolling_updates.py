@@ -110,7 +110,8 @@ CHAPTER = ChapterSpec(
         Challenge(
             "closed-ticket",
             LazyText(
-                "A security update is installed on all three PostgreSQL nodes. The scanner still reports one of them."
+                "A security update is installed on all three PostgreSQL nodes. The "
+                "vulnerability scanner still reports one of them."
             ),
             (NOT_RESTARTED,),
             ("20.running", "20.cluster"),

@@ -98,7 +98,7 @@ CHAPTER = ChapterSpec(
             "etcd-accepted",
             LazyText("pg-2 and pg-3 are a leader and a streaming replica"),
             on("pg-2 pg-3", _leads_or_follows, _SEES_CONFIGURATION),
-            LazyText("Patroni forgets the old term when etcd's cluster ID changes. When is that ID computed?"),
+            LazyText("Patroni forgets the old Raft term when etcd's cluster ID changes. When is that ID computed?"),
             "ETCD_INITIAL_CLUSTER_TOKEN, /etc/default/etcd, /var/lib/etcd/default/member",
             observe=MEMBER_ROLES,
         ),

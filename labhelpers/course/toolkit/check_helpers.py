@@ -256,7 +256,7 @@ def no_answer(error: ServiceUnreachableError) -> Finding:
     if isinstance(error, PatroniRefusedError):
         observed = tr("Patroni refuses the request ({reason})", reason=error.reason)
         expected = tr("Patroni answers this machine")
-        hint = tr("What does its file say below restapi?")
+        hint = tr("What is in the section restapi of its Patroni configuration?")
         remedy = rest_api_access_hint(error.reason)
         command = on_cell(error.node, "grep -A12 '^restapi:' /etc/patroni/*.yml")
         return Finding("rest-protected", error.node, observed, expected, hint, remedy, command)

@@ -116,7 +116,7 @@ _HINTS = {
     ),
     "etcd-corrupt": lambda: (
         tr("What does etcdctl alarm list say, and of which member?"),
-        tr("Compare the members' hashes; the one that differs has to join again."),
+        tr("Compare the members' data hashes; the member that differs has to join the cluster again."),
         "etcdctl alarm list\netcdctl endpoint hashkv --cluster -w table",
     ),
     "etcd-auth": lambda: (

@@ -141,7 +141,7 @@ _HINTS = {
         tr("ETCD_INITIAL_CLUSTER must not contain spaces, not even after a comma."),
     ),
     "config-cluster": lambda: (
-        tr("Which members does it name, and does every node name the same ones?"),
+        tr("Which members does ETCD_INITIAL_CLUSTER name, and are they the same on every node?"),
         tr(
             "The value is the same on the three nodes, character by character: three names, three addresses, port 2380."
         ),
@@ -178,9 +178,10 @@ _HINTS = {
         tr("When a cluster is created, the state is “new” on all its members."),
     ),
     "config-compaction": lambda: (
-        tr("For how long does etcd keep a key's former values, unless you say so?"),
+        tr("For how long does etcd keep a key's old revisions by default?"),
         tr(
-            "By default etcd keeps them until its database reaches the quota. Set the automatic compaction to one hour."
+            "By default etcd keeps all revisions, until its database reaches the quota. "
+            "Set the automatic compaction to one hour."
         ),
     ),
 }
@@ -441,7 +442,7 @@ CHAPTER = ChapterSpec(
             "etcd-leader",
             LazyText("Find the name of etcd's leader"),
             LookupTask("e1", lambda lab, _: [lab.etcd.leader()]),
-            LazyText("One table says which ID is the leader, another has the names."),
+            LazyText("One etcdctl command shows which member ID is the leader; another shows the name of each ID."),
             "etcdctl endpoint status --cluster -w table; etcdctl member list",
             explain=_follower,
         ),

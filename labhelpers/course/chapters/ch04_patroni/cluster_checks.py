@@ -76,7 +76,7 @@ def _cluster_wide_findings(lab: Lab, problems: Sequence[Problem]) -> Findings:
             yield Finding("paused", lab.topology.postgres[0], problem.text, expected, hint, remedy, command)
         elif problem.kind == "member-name":
             node, path = problem.node or "", lab.topology.patroni_config
-            hint = tr("Which name does its Patroni file give it?")
+            hint = tr("Which member name does this node's Patroni configuration set?")
             remedy = problem.remedy
             command = on_cell(
                 node, f"sed -i 's/^name: .*/name: \"{node}\"/' {path}\nsystemctl restart {lab.topology.patroni_unit}"
@@ -87,7 +87,7 @@ def _cluster_wide_findings(lab: Lab, problems: Sequence[Problem]) -> Findings:
         elif problem.kind == "rest-protected":
             node = problem.node or ""
             expected = tr("Patroni accepts the requests of the other nodes")
-            hint = tr("What does its file say below restapi?")
+            hint = tr("What is in the section restapi of its Patroni configuration?")
             remedy = problem.remedy
             command = on_cell(node, f"grep -A12 '^restapi:' {lab.topology.patroni_config}")
             yield Finding("rest-protected", node, problem.text, expected, hint, remedy, command)

@@ -149,13 +149,13 @@ def _trial_faults(path: str, trial: Facts) -> Iterator[PatroniFault]:
             yield PatroniFault("config-invalid", observed, tr("a valid configuration"))
 
 
-@check("04.enabled", title=LazyText("Patroni runs on the three nodes, and starts with each of them"))
+@check("04.enabled", title=LazyText("Patroni runs on the three nodes, and starts at boot"))
 def enabled(lab: Lab) -> Findings:
     """Check that Patroni is enabled on every PostgreSQL node, answers, and has started PostgreSQL."""
     return _service_findings(lab, lab.topology.postgres)
 
 
-@check("task.first-patroni", title=LazyText("Patroni runs on pg-1, and starts with it"))
+@check("task.first-patroni", title=LazyText("Patroni runs on pg-1, and starts at boot"))
 def first_patroni(lab: Lab) -> Findings:
     """Check that Patroni is enabled on the first PostgreSQL node, answers, and has started PostgreSQL."""
     return _service_findings(lab, lab.topology.postgres[:1])
@@ -220,7 +220,7 @@ def _initialised_elsewhere(lab: Lab, node: str) -> Finding:
     unit, others = lab.topology.patroni_unit, " ".join(lab.topology.replicas(node))
     observed = tr("Patroni has exited with “system ID mismatch”: another node has initialised the cluster")
     expected = tr("{node} initialises the cluster", node=node)
-    hint = tr("On which node was Patroni started first? Its instance is now the one that etcd knows.")
+    hint = tr("On which node was Patroni started first? etcd now holds the system identifier of that node's instance.")
     remedy = tr(
         "If the cluster has never had a leader: stop Patroni on the other nodes, delete the cluster's keys in etcd, "
         "then start Patroni on {node}.",

@@ -114,7 +114,7 @@ def quick(lab: Lab) -> Findings:
         elif delay_seconds > QUICK_SECONDS:
             observed = tr("a new leader counts as up after {needed} s", needed=f"{delay_seconds:g}")
             hint = tr("How often does HAProxy run its health check, and how many successes does it require?")
-            remedy = tr("Lower inter or rise: their product counts.")
+            remedy = tr("Lower inter or rise: HAProxy needs inter × rise to notice a new leader.")
             edit = f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}"
             command = on_cell(node, f"{edit}\nsystemctl reload haproxy")
             yield Finding("slow-checks", node, observed, tr("after two seconds at most"), hint, remedy, command)

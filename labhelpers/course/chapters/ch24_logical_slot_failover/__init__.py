@@ -205,8 +205,8 @@ CHAPTER = ChapterSpec(
         Challenge(
             "ready-on-paper",
             LazyText(
-                "The parcel service has set up its side as the manual says. Yet it would lose its place at the "
-                "next switchover."
+                "The parcel service has set up its side as the manual says. Yet it would "
+                "lose its position in the WAL at the next switchover."
             ),
             (SLOT_NOT_COPIED,),
             ("24.slots", "24.cluster"),

@@ -86,7 +86,10 @@ CHAPTER = ChapterSpec(
             LazyText("Find timeouts that meet both requirements"),
             "ttl: 45, loop_wait: 5, retry_timeout: 20",
             _timeout_problems,
-            LazyText("One setting decides the tolerance, and another the outage. What does the third one add?"),
+            LazyText(
+                "One setting decides the tolerance of a network partition, and another the "
+                "length of the outage. What does the third one add?"
+            ),
             "loop_wait + 2 * retry_timeout <= ttl",
         ),
     ),
