@@ -109,7 +109,7 @@ def _config_findings(lab: Lab, nodes: Iterable[str]) -> Findings:
     probes = {
         "readable": f"{as_postgres} test -r {path}",
         "patronictl": _PATRONICTL.format(runner=as_postgres, path=path),
-        "validation": f"{as_postgres} timeout 25 patroni --validate-config --ignore-listen-port {path}",
+        "validation": f"{as_postgres} timeout 25 patroni --validate-config --ignore-listen-port {path} 2>&1",
     }
     trials, unreachable = run_probes(lab, [node for node in faults if not faults[node]], probes, _TRIAL_TIMEOUT_SECONDS)
     yield from unreachable
