@@ -100,7 +100,7 @@
   today: etcd3, since the v2 API is off
 - handout: pg_createconfig_patroni 14 main
   chapter: "04"
-  cell: ["%%on pg-1 pg-2 pg-3", pg_createconfig_patroni 17 main]
+  cell: ["%%on pg-1 pg-2 pg-3", pg_createconfig_patroni --force 17 main]
 - handout: /etc/patroni/14-main.yml is generated
   chapter: "04"
   cell: ["%%on pg-1 pg-2 pg-3", ls -l /etc/patroni/17-main.yml]

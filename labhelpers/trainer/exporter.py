@@ -13,7 +13,7 @@ class PageExporter(Exporter):
     export_from_notebook = "Readable page"
     output_mimetype = "text/html"
 
-    def from_notebook_node(
+    def from_notebook_node(  # type: ignore[override]  # as in nbconvert's own exporters of text
         self, nb: Any, resources: dict[str, Any] | None = None, **kw: Any
     ) -> tuple[str, dict[str, Any]]:
         """Return the page's HTML, and nbconvert's resources.

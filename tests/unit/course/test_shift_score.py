@@ -74,7 +74,7 @@ def test_unavoidable_lost_commit_is_charged_to_the_fault(
     assert divide(replace(PERFECT_CALL, noticed_at=None), {}, [commit], COUNT_AT_PAGE) == (Harm(0, 1), Harm(0, 0))
 
 
-@pytest.mark.parametrize(("repair_seconds", "budget"), [(100, "kept"), (101, "spent")])
+@pytest.mark.parametrize(("repair_seconds", "budget"), [(100, "within"), (101, "over")])
 def test_shift_totals_the_points_and_compares_the_outage_with_the_five_minute_budget(
     repair_seconds: float, budget: str
 ) -> None:

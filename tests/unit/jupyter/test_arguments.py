@@ -96,5 +96,5 @@ def test_the_command_after_the_dashes_is_kept_as_written() -> None:
 
 def test_interactive_script_and_answers_are_shell_quoted() -> None:
     line = typed('echo "it\'s"\nread x', ["a'b", ""])
-    assert line.startswith("exec python3 -c ")
+    assert line.startswith("exec python3 -I -c ")
     assert split(line.replace("\n", " "))[0] == "exec"

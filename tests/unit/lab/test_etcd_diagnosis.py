@@ -213,7 +213,7 @@ def test_advice_deletes_no_etcd_data_without_a_quorum() -> None:
 
 def test_advice_bootstraps_etcd_again_if_it_never_worked() -> None:
     commands = advice(RecordedEtcd(silent=TOPOLOGY.etcd))
-    assert commands.startswith("%%on etcd\n") and "mv -T" in commands
+    assert commands.index("systemctl stop") < commands.index("mv -T") < commands.index("systemctl start")
 
 
 def test_cluster_wide_etcd_findings_include_a_command() -> None:
