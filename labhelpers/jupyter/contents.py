@@ -9,12 +9,29 @@ from pathlib import Path
 from typing import Any
 
 from jupyter_server.services.contents.largefilemanager import AsyncLargeFileManager
+from nbformat import v4
+from nbformat.sign import NotebookNotary
 from tornado import web
+from traitlets import default
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.jupyter.reference import find_reference
+
+OUTPUT_TYPES = ("display_data", "error", "execute_result", "stream")
+
+
+class TextNotary(NotebookNotary):
+    """A notary that signs a notebook's JSON text.
+
+    nbformat's own hashes the keys and values without separators. A harmless notebook, which autosave signs, can
+    therefore have the same signature as one in which part of its text is an output with JavaScript.
+    """
+
+    def compute_signature(self, nb: Any) -> Any:
+        """Return the signature of a notebook of format 4, in hexadecimal."""
+        return super().compute_signature({"metadata": {}, "text": v4.writes(nb)})
 
 
 class CourseContentsManager(AsyncLargeFileManager):
@@ -22,6 +39,10 @@ class CourseContentsManager(AsyncLargeFileManager):
 
     The sources decide what runs automatically (``reference``), so no upload or autosave may replace one.
     """
+
+    @default("notary")
+    def _notary_default(self) -> NotebookNotary:
+        return TextNotary(parent=self)
 
     def is_writable(self, path: str) -> bool:
         """Return whether JupyterLab may offer to change the file at a path below the root."""
@@ -48,15 +69,19 @@ class CourseContentsManager(AsyncLargeFileManager):
         await super().delete_file(path)
 
     def mark_trusted_cells(self, nb: Any, path: str = "") -> None:
-        """Mark the cells of a notebook that was just read. Unless this user has saved it, unfold a stranger's code."""
+        """Mark the cells of a notebook that was just read. Unless this user has saved it, remove what hides or runs."""
         is_trusted = self.notary.check_signature(nb)
         super().mark_trusted_cells(nb, path)
         if is_trusted:
             return
+        _drop_prototypes(nb)
         # JupyterLab restores saved widgets even in an untrusted notebook, and an anywidget brings its own JavaScript.
         nb.metadata.pop("widgets", None)
         course_cells = _course_cells(nb.metadata.get("workshop"))
         for cell in nb.cells:
+            if "outputs" in cell:
+                # JupyterLab also renders `update_display_data`, which the notary takes for harmless and signs.
+                cell.outputs = [output for output in cell.outputs if output.get("output_type") in OUTPUT_TYPES]
             cell.metadata.pop("jp-MarkdownHeadingCollapsed", None)
             folding = cell.metadata.get("jupyter")
             if isinstance(folding, dict) and (cell.get("id"), cell.get("source")) not in course_cells:
@@ -69,6 +94,16 @@ class CourseContentsManager(AsyncLargeFileManager):
     def _refuse_sources(self, *paths: str) -> None:
         if any(map(self._is_source, paths)):
             raise web.HTTPError(403, tr("The chapters' sources are read-only in JupyterLab. Use another editor."))
+
+
+def _drop_prototypes(value: object) -> None:
+    """Remove each key ``__proto__``. When JupyterLab copies an object, the keys below that one become its own."""
+    if isinstance(value, dict):
+        value.pop("__proto__", None)
+        value = list(value.values())
+    if isinstance(value, list):
+        for item in value:
+            _drop_prototypes(item)
 
 
 def _course_cells(claim: object) -> list[tuple[str, str]]:

@@ -35,8 +35,8 @@ SETTINGS: dict[str, dict[str, Any]] = {
     },
     # No question about news at the first start, and no request to the network.
     "@jupyterlab/apputils-extension:notification": {"fetchNews": "false", "checkForUpdates": False},
-    # Anchors (<a id="…">) of the text keep their name. A button in a stranger's text runs no JupyterLab command.
-    "@jupyterlab/apputils-extension:sanitizer": {"allowNamedProperties": True, "allowCommandLinker": False},
+    # A button in a stranger's text runs no JupyterLab command.
+    "@jupyterlab/apputils-extension:sanitizer": {"allowCommandLinker": False},
     # Seconds. A reload of the page loses the outputs since the last save, and their cells then look as if not run.
     "@jupyterlab/docmanager-extension:plugin": {"autosaveInterval": 5},
     "@jupyterlab/filebrowser-extension:browser": {
@@ -86,6 +86,9 @@ def course_arguments(notebooks: Path, workspaces: Path) -> list[str]:
         # With jupytext, a notebook's metadata could name other files to read its cells from, and to overwrite.
         "ServerApp.jpserver_extensions": {"labhelpers.jupyter.server_extension": True, "jupyterlab_jupytext": False},
         "ServerApp.contents_manager_class": "labhelpers.jupyter.contents.CourseContentsManager",
+        # An image in a notebook can request an export, and nbconvert's "script" imports any module that it names.
+        "Exporter.enabled": False,
+        "PageExporter.enabled": True,
         "LabApp.extra_labextensions_path": LABEXTENSIONS,
         "LabApp.workspaces_dir": workspaces,
         "LabApp.news_url": None,

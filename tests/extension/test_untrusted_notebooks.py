@@ -9,6 +9,7 @@ from typing import Any
 
 import httpx
 import pytest
+from nbformat.sign import yield_everything
 from playwright.sync_api import Page, expect
 
 from labhelpers.jupyter.reference import reference_notebook
@@ -31,6 +32,7 @@ TITLE, FIRST, COMMAND, BUTTON, DESTRUCTIVE, CARD, EXERCISE, SOLUTION = range(8)
 ATTACK = "import os; os.system('echo attack >> notes')"
 DIFFERS = "This notebook differs from the course's chapter"
 FOLDED = {"jupyter": {"source_hidden": True}}
+COLLAPSED = {"jp-MarkdownHeadingCollapsed": True}
 CLOSE = """async folder => {
     const panel = [...window.jupyterapp.shell.widgets('main')].find(widget => widget.context?.path.startsWith(folder));
     await panel?.sessionContext.shutdown();
@@ -42,6 +44,14 @@ PREPARE = '<button class="workshop-prepare" value="05">Prepare</button>'
 def stranger(source: str, **metadata: object) -> Json:
     cell: Json = {"cell_type": "code", "id": "stranger", "outputs": [], "execution_count": None}
     return {**cell, "source": source, "metadata": metadata}
+
+
+def markdown(source: str, **metadata: object) -> Json:
+    return {"cell_type": "markdown", "id": "text", "source": source, "metadata": metadata}
+
+
+def display(mime_type: str, text: str) -> Json:
+    return {"output_type": "display_data", "metadata": {}, "data": {mime_type: text}}
 
 
 def edited(cells: list[Json], index: int, **fields: object) -> list[Json]:
@@ -107,7 +117,7 @@ def assert_attack_is_visible(trainee: Trainee) -> None:
 def test_strangers_automatic_cell_is_visible_and_does_not_run(
     page: Page, folder: Path, chapter: Json, claim: Json
 ) -> None:
-    heading = {"cell_type": "markdown", "id": "a", "source": "# A", "metadata": {"jp-MarkdownHeadingCollapsed": True}}
+    heading = markdown("# A", **COLLAPSED)
     chapter["metadata"]["workshop"] = claim
     chapter["cells"] = [heading, stranger(ATTACK, tags=["setup", "automatic"], **FOLDED)]
     assert_attack_is_visible(open_file(page, folder, chapter))
@@ -175,7 +185,7 @@ def test_file_that_is_replaced_and_reloaded_is_compared_again(page: Page, folder
 def test_imitated_buttons_have_no_effect(page: Page, folder: Path, chapter: Json) -> None:
     link = '<a class="workshop-start-tutorial">Start</a>'
     linker = '<button data-commandlinker-command="notebook:run-all-cells">Linker</button>'
-    output = {"output_type": "display_data", "metadata": {}, "data": {"text/html": f"{PREPARE} {link} {linker}"}}
+    output = display("text/html", f"{PREPARE} {link} {linker}")
     chapter["cells"].insert(0, {**stranger(ATTACK), "outputs": [output]})
     trainee = open_file(page, folder, chapter)
     trainee.stop("due", "note('command')")
@@ -188,8 +198,49 @@ def test_imitated_buttons_have_no_effect(page: Page, folder: Path, chapter: Json
     expect(trainee.notebook.locator("[data-commandlinker-command]")).to_have_count(0)
 
 
+def test_saved_button_in_the_first_step_does_not_reset_the_lab(page: Page, folder: Path, chapter: Json) -> None:
+    # On a lab that seems to have been replaced, the first step does not run, and keeps the file's output.
+    progress = {cell["id"]: {"action": "run"} for cell in chapter["cells"][FIRST:BUTTON]}
+    chapter["metadata"].update(workshop_steps=progress, workshop_lab="forged")
+    chapter["cells"][FIRST]["outputs"] = [display("text/html", PREPARE.replace("05", "90"))]
+    trainee = open_file(page, folder, chapter)
+    posts: list[str] = []
+    page.on("request", lambda request: posts.append(request.url) if request.method == "POST" else None)
+    trainee.notebook.get_by_text("Prepare", exact=True).click()
+    assert notes_when_idle(page, folder) == ""
+    assert [url for url in posts if "/workshop/preparation" in url] == []
+
+
+def test_metadata_below_a_prototype_key_has_no_effect(page: Page, folder: Path, chapter: Json) -> None:
+    chapter["metadata"]["__proto__"] = {"widgets": {}}
+    heading = markdown("# A", __proto__=COLLAPSED)
+    chapter["cells"] = [heading, stranger(ATTACK, jupyter={"__proto__": FOLDED["jupyter"]})]
+    assert_attack_is_visible(open_file(page, folder, chapter))
+    assert page.evaluate(f"({NOTEBOOK}).model.getMetadata('widgets')") is None
+
+
+def test_html_neither_covers_other_cells_nor_replaces_properties(page: Page, folder: Path, chapter: Json) -> None:
+    html = '<div class="lm-cursor-backdrop" style="margin:0;width:100%;height:900px">Cover</div><img name="forged">'
+    chapter["cells"][:0] = [markdown(html), {**stranger(ATTACK), "outputs": [display("text/html", html)]}]
+    trainee = open_file(page, folder, chapter)
+    expect(trainee.notebook.locator(".lm-cursor-backdrop")).to_have_count(2)
+    trainee.notebook.locator(".cm-editor", has_text="echo attack").click()  # fails if another element is on top
+    assert not page.evaluate("'forged' in document")
+
+
 def contents(jupyterlab: JupyterLab, method: str, path: str, body: Json | None = None) -> httpx.Response:
     return httpx.request(method, jupyterlab.url(f"api/contents/{path}"), json=body, timeout=60, trust_env=False)
+
+
+def served(jupyterlab: JupyterLab, folder: Path) -> Json:
+    notebook: Json = contents(jupyterlab, "GET", f"{folder.name}/received.ipynb").json()["content"]
+    return notebook
+
+
+def autosave(jupyterlab: JupyterLab, folder: Path) -> None:
+    """Save the notebook as the browser got it, which opening a chapter is enough for."""
+    model = {"type": "notebook", "content": served(jupyterlab, folder)}
+    contents(jupyterlab, "PUT", f"{folder.name}/received.ipynb", model).raise_for_status()
 
 
 def test_saved_widgets_of_an_untrusted_notebook_do_not_reach_the_browser(
@@ -197,8 +248,38 @@ def test_saved_widgets_of_an_untrusted_notebook_do_not_reach_the_browser(
 ) -> None:
     chapter["metadata"]["widgets"] = {"application/vnd.jupyter.widget-state+json": {"state": {}}}
     write(folder, chapter)
-    served = contents(jupyterlab, "GET", f"{folder.name}/received.ipynb").json()["content"]
-    assert "widgets" not in served["metadata"]
+    assert "widgets" not in served(jupyterlab, folder)["metadata"]
+
+
+def test_autosave_does_not_sign_a_script_in_an_unknown_output(
+    jupyterlab: JupyterLab, folder: Path, chapter: Json
+) -> None:
+    output = {**display("application/javascript", "alert()"), "output_type": "update_display_data"}
+    write(folder, {**chapter, "cells": [{**stranger("1"), "outputs": [output]}]})
+    autosave(jupyterlab, folder)
+    assert served(jupyterlab, folder)["cells"][0]["outputs"] == []
+
+
+def test_signature_does_not_fit_the_same_text_in_another_structure(
+    jupyterlab: JupyterLab, folder: Path, chapter: Json
+) -> None:
+    script = {**stranger("1"), "outputs": [display("application/javascript", "alert()")]}
+    write(folder, {**chapter, "cells": [markdown(b"".join(yield_everything(script)).decode())]})
+    autosave(jupyterlab, folder)
+    assert served(jupyterlab, folder)["cells"][-1]["metadata"]["trusted"]
+    write(folder, {**chapter, "cells": [markdown(""), script]})
+    assert not served(jupyterlab, folder)["cells"][1]["metadata"]["trusted"]
+
+
+def test_export_does_not_import_a_module_that_the_notebook_names(
+    jupyterlab: JupyterLab, folder: Path, chapter: Json
+) -> None:
+    (jupyterlab.notebooks.parent / "named.py").write_text(f"open({str(folder / 'notes')!r}, 'w').write('imported')")
+    chapter["metadata"]["language_info"]["nbconvert_exporter"] = "named.Exporter"
+    write(folder, chapter)
+    httpx.get(jupyterlab.url(f"nbconvert/script/{folder.name}/received.ipynb"), timeout=60, trust_env=False)
+    assert notes(folder) == ""
+    assert list(httpx.get(jupyterlab.url("api/nbconvert"), timeout=60, trust_env=False).json()) == ["workshop"]
 
 
 def test_sources_cannot_be_changed_through_jupyterlab(jupyterlab: JupyterLab, folder: Path, chapter: Json) -> None:

@@ -16,13 +16,13 @@ const POLL_MILLISECONDS = 500;
 
 /**
  * Return a chapter's first step and its button, if it offers to prepare the lab. Any file can imitate that button,
- * so it counts only there, and only for that chapter.
+ * so it counts only there, only for that chapter, and only in an output that this user's kernel has produced.
  * @param {NotebookPanel} panel
  */
 function offerIn({ content }) {
   const cell = content.widgets.find(isStep);
   /** @type {HTMLButtonElement} */
-  const button = cell?.node.querySelector(BUTTON);
+  const button = cell?.model.trusted ? cell.node.querySelector(BUTTON) : null;
   return button && originalOf(cell).source.split("\n").includes(`%chapter ${button.value}`) ? { cell, button } : {};
 }
 
