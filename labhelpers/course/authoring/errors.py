@@ -7,7 +7,7 @@ from pathlib import Path
 
 from labhelpers.common.errors import LabError, UsageError, did_you_mean
 from labhelpers.common.i18n import tr
-from labhelpers.common.suggested_commands import command_hint
+from labhelpers.common.suggested_commands import command_hint, program
 
 
 class SourceError(LabError):
@@ -83,6 +83,7 @@ class NotebooksMissingError(LabError):
         else:
             message = tr(
                 "The course needs a clone of its repository, because the installed package has no notebooks. Clone "
-                "the repository, and type ./workshop there. Without a clone, you can use: workshop simulate"
+                "the repository, and type ./workshop there. Without a clone, you can use: {simulate}",
+                simulate=f"{program()} simulate",
             )
         super().__init__(message)

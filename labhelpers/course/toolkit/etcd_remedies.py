@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.toolkit.check_helpers import host_cell, on_cell, run_probes
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.clients.etcd import EtcdMember
@@ -53,8 +54,8 @@ def rejoin_instructions(lab: Lab, node: str) -> tuple[str, str]:
     )
     # A member that starts while another still runs finds the old cluster, so each step ends on all nodes first.
     steps = ("systemctl stop etcd", SET_DATA_ASIDE, "systemctl start --no-block etcd")
-    nodes = " ".join(lab.topology.etcd)
-    return remedy, host_cell("\n".join(f"for node in {nodes}; do workshop ssh $node '{step}'; done" for step in steps))
+    nodes, ssh = " ".join(lab.topology.etcd), command_hint("ssh", lab.name)
+    return remedy, host_cell("\n".join(f"for node in {nodes}; do {ssh} $node '{step}'; done" for step in steps))
 
 
 def _nodes_with_keys(lab: Lab) -> list[str]:

@@ -88,7 +88,7 @@ def describe(sources: Sequence[str], options: ClusterOptions) -> ClusterSpec:
         LabError: The REST API does not respond.
         NotSimulatedError: The cluster cannot be simulated.
     """
-    return _build_spec(_read(sources, options), options)
+    return _build_spec(_read_sources(sources, options), options)
 
 
 def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> ClusterSpec:
@@ -102,7 +102,7 @@ def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> 
     Returns:
         The cluster with the second configuration.
     """
-    before, after = first.deployment, _read([source], options)
+    before, after = first.deployment, _read_sources([source], options)
     names = tuple(first.cluster.members)
     if not after.members:
         deployment = replace(before, settings=after.settings, keys=after.keys)
@@ -123,7 +123,7 @@ def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> 
     )
 
 
-def _read(sources: Sequence[str], options: ClusterOptions) -> Deployment:
+def _read_sources(sources: Sequence[str], options: ClusterOptions) -> Deployment:
     return read_sources(sources, TlsFiles(options.cacert, options.cert, options.key), options.read_as)
 
 

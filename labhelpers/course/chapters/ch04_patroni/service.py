@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters.ch03_etcd import cluster as etcd_cluster
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import not_wiped
 from labhelpers.course.chapters.ch04_patroni.config import PatroniFault, config_faults, dcs_faults, read_yaml
@@ -226,9 +227,10 @@ def _initialised_elsewhere(lab: Lab, node: str) -> Finding:
         "then start Patroni on {node}.",
         node=node,
     )
+    ssh = command_hint("ssh", lab.name)
     command = host_cell(
-        f"for node in {others}; do workshop ssh $node systemctl disable --now {unit}; done\n"
-        f"workshop ssh {lab.topology.etcd[0]} etcdctl del --prefix {patroni_key(lab.topology.scope, '')}\n"
-        f"workshop ssh {node} systemctl enable --now {unit}"
+        f"for node in {others}; do {ssh} $node systemctl disable --now {unit}; done\n"
+        f"{ssh} {lab.topology.etcd[0]} etcdctl del --prefix {patroni_key(lab.topology.scope, '')}\n"
+        f"{ssh} {node} systemctl enable --now {unit}"
     )
     return Finding("initialised-elsewhere", node, observed, expected, hint, remedy, command)
