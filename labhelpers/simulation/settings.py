@@ -30,6 +30,8 @@ _UNREADABLE = (ValueError, OverflowError)
 """The errors that Patroni raises for numbers such as ``"1e400"``. Such values count as missing here."""
 
 
+LOCAL_COMMIT_LEVELS = ("local", "off", "false", "no", "0")
+"""The values of ``synchronous_commit`` with which a commit waits for no standby."""
 TIMES = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 """The durations that Patroni casts and clamps, with their defaults in seconds."""
 PROMOTION_SECONDS = 3.0

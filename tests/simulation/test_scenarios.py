@@ -179,7 +179,15 @@ def test_a_lost_site_is_blamed_on_the_dcs_only_if_it_had_the_majority(site: tupl
     spec = ClusterSpec(configured(synchronous_mode=True), "db1", {"a": site})
     with Simulator(range(1)) as simulator:
         results = list(simulator.results(spec, [scenario_named(spec, "site-a-lost")]))
-    assert [finding.kind for finding in surprises(results, synchronous=True)] == [kind]
+    assert [finding.kind for finding in surprises(results, synchronous=True, dcs_nodes=spec.cluster.etcd)] == [kind]
+
+
+@pytest.mark.parametrize("name", ["primary-power-cut", "primary-isolated", "replica-frozen"])
+def test_outage_with_two_etcd_servers_is_blamed_on_the_dcs(name: str) -> None:
+    spec = ClusterSpec(SimulatedCluster({"a": {}, "b": {}}, ("a", "b")), "a")
+    with Simulator(range(1)) as simulator:
+        results = list(simulator.results(spec, [scenario_named(spec, name)]))
+    assert [finding.kind for finding in surprises(results, synchronous=False, dcs_nodes=("a", "b"))] == ["no-dcs"]
 
 
 def test_member_in_a_long_crash_recovery_is_not_reported_as_stranded() -> None:

@@ -128,7 +128,7 @@ class Report:
 
     def _record(self, results: Iterable[ScenarioResult]) -> None:
         self._results = list(results)
-        self._findings = list(surprises(self._results, self._settings.synchronous))
+        self._findings = list(surprises(self._results, self._settings.synchronous, self._spec.cluster.etcd))
         self._document["surprises"] = [json_output.finding_document(finding) for finding in self._findings]
 
     def _search(self, objectives: Objectives, allowed: Sequence[str]) -> Recommendation:

@@ -29,8 +29,8 @@ def preconditions(spec: ClusterSpec, change: Change) -> Iterator[str]:
         yield tr("Each member accepts POST /failsafe from every other: passwords, certificates and allowlists agree.")
     if change.get("synchronous_mode"):
         yield tr("Delayed or distant replicas have the tag nosync, and no session lowers synchronous_commit.")
-    if any(path.startswith(PARAMETERS) for path in change):
-        yield tr("Neither ALTER SYSTEM nor another member's file overrides the PostgreSQL parameter.")
+    if names := [path.removeprefix(PARAMETERS) for path in change if path.startswith(PARAMETERS)]:
+        yield tr("Neither ALTER SYSTEM nor another member's file overrides {names}.", names=", ".join(names))
     yield from unchecked_key_sentences(changed)
     if sentence := assumptions_sentence(spec, except_topic="watchdog" if changed.cluster.watchdogs else ""):
         yield sentence

@@ -57,7 +57,8 @@ class Recommendation:
         before: The result of every scenario before the change, whether it counts or not.
         results: The result of every scenario after the change.
         side_effects: The ways in which these results are worse.
-        obstacles: If no change meets the objectives, the misses of the best one that was tried.
+        obstacles: If no change meets the objectives, the misses of the best one that was tried. Otherwise those
+            that have ruled out a watchdog, if any.
         protected: If no change meets the objectives, the settings that were not tried because they protect data.
     """
 
@@ -114,7 +115,8 @@ def recommend(
             before, after = (tuple(simulator.results(one, scenarios_for(one))) for one in (spec, changed))
             require_all((*before, *after))
             effects = side_effects(simulator, spec, change, list(zip(before, after, strict=True)))
-            return Recommendation(change, before, after, tuple(effects))
+            obstacles = search.watchdog_misses(change) if "split-brain" in miss_kinds else ()
+            return Recommendation(change, before, after, tuple(effects), obstacles)
     return Recommendation(None, obstacles=search.obstacles(), protected=tuple(sorted(protected)))
 
 
@@ -133,7 +135,7 @@ class _Search:
         self.seeds = range(simulator.seeds.start, simulator.seeds.start + max(len(simulator.seeds), RUNS))
         """Never fewer than a gate's default, or a change would fit only some moments of the HA loop cycle."""
         self._failed_runs: list[_Run] = []
-        self._rejections: dict[object, _Run] = {}
+        self._rejections: dict[tuple[tuple[str, object], ...], _Run] = {}
         """The run that each rejected change has failed."""
         settings = Settings.from_config(spec.cluster.settings)
         self._current = {
@@ -180,6 +182,13 @@ class _Search:
         attempts = (list(self._objectives.misses(*stream)) for stream in results)
         best = min(filter(None, attempts), key=len, default=[])
         return tuple({(miss.scenario, miss.kind): miss for miss in best}.values())
+
+    def watchdog_misses(self, change: Change) -> tuple[Miss, ...]:
+        """Return how a change would miss the RTO if a watchdog were added, in the runs that have rejected one."""
+        runs = dict.fromkeys(run for key, run in self._rejections.items() if WATCHDOG.items() <= set(key))
+        results = self._results({**change, **WATCHDOG}, list(runs))
+        misses = sorted(self._objectives.misses(*results), key=lambda miss: miss.seconds)
+        return tuple({miss.scenario: miss for miss in misses if miss.kind == "rto"}.values())
 
     def _relaxed(self, modes: Change) -> dict[str, int]:
         """Restore as many times as possible, then raise the others."""

@@ -29,7 +29,7 @@ from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.formatting import time_text
 from labhelpers.simulation.report.results import ScenarioResult
-from labhelpers.simulation.settings import Settings
+from labhelpers.simulation.settings import LOCAL_COMMIT_LEVELS, Settings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
 
@@ -82,8 +82,9 @@ def miss_rows(misses: Sequence[Miss], results_after: Sequence[ScenarioResult] = 
     groups = defaultdict(list)
     for miss in sorted(misses, key=lambda miss: (list(labels).index(miss.kind), -miss.seconds)):
         if (miss.kind, miss.seconds) != ("rpo", math.inf):  # that is a split brain, which has its own row
-            groups[miss.kind, miss.seconds].append(miss.scenario)
-    for (kind, seconds), names in groups.items():
+            groups[miss.kind, max(miss.seconds, UNNOTICED_SECONDS)].append(miss)
+    for (kind, _), alike in groups.items():
+        names, seconds = [miss.scenario for miss in alike], alike[0].seconds
         label, text = ", ".join(names), labels[kind] + ("" if kind == "failed" else f" {time_text(seconds)}")
         if results := [result for result in results_after if result.scenario.name in names]:
             worst = max(_worst_seconds(result, kind) for result in results)
@@ -142,8 +143,10 @@ def remaining_risks(spec: ClusterSpec, objectives: Objectives, results: Sequence
 
 def _lacks_fencing(spec: ClusterSpec) -> bool:
     is_synchronous = Settings.from_config(spec.cluster.settings).synchronous != "off"
-    commits_wait = is_synchronous or parameters_of(spec, spec.leader).get("synchronous_standby_names")
-    return bool(commits_wait) and spec.cluster.watchdogs != set(spec.cluster.members)
+    parameters = parameters_of(spec, spec.leader)
+    has_standbys = is_synchronous or bool(parameters.get("synchronous_standby_names"))
+    commits_wait = has_standbys and str(parameters.get("synchronous_commit")).lower() not in LOCAL_COMMIT_LEVELS
+    return commits_wait and spec.cluster.watchdogs != set(spec.cluster.members)
 
 
 def recommendation_paragraphs(
@@ -160,6 +163,13 @@ def recommendation_paragraphs(
     if change is None:
         yield from _obstacles(recommendation)
         return
+    if recommendation.obstacles:
+        text = tr(
+            "Only a watchdog cures a split brain, but with one this change misses the objectives: {misses}. To get a "
+            "change with a watchdog, allow a longer RTO.",
+            misses=", ".join(f"{miss.scenario} ({time_text(miss.seconds)})" for miss in recommendation.obstacles),
+        )
+        yield Paragraph("warning", text)
     yield Paragraph("title", tr("This change meets them in the simulation, without a margin. Check first:"))
     yield from (Paragraph("item", text) for text in preconditions(spec, change))
     yield from _instructions(spec, change)

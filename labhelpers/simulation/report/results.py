@@ -129,18 +129,21 @@ class Surprise:
         return tuple(_SETTINGS[self.kind].split())
 
 
-def surprises(results: Sequence[ScenarioResult], synchronous: bool) -> Iterator[Surprise]:
+def surprises(
+    results: Sequence[ScenarioResult], synchronous: bool, dcs_nodes: Sequence[str] = ()
+) -> Iterator[Surprise]:
     """Yield the results that few users expect.
 
     Args:
         results: The results of all scenarios.
         synchronous: Whether the cluster is in synchronous mode, in which a lost commit is a surprise.
+        dcs_nodes: The machines of the DCS's servers, to tell whether an outage is due to the loss of their majority.
     """
     yield from _double_losses(results)
     yield from _split_brains(results)
     yield from _lost_commits(results, synchronous)
     yield from _dcs_outages(results)
-    yield from _missing_failovers(results)
+    yield from _missing_failovers(results, dcs_nodes)
     yield from _stranded_members(results)
 
 
@@ -184,16 +187,16 @@ def _dcs_outages(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
     yield from _surprise("no-dcs", text, (one for one in endless if not one.has_watchdog_reset))
 
 
-def _missing_failovers(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
+def _missing_failovers(results: Sequence[ScenarioResult], dcs_nodes: Sequence[str]) -> Iterator[Surprise]:
     results_by_reason = defaultdict(list)
     for result in results:
         if _ends_without_leader(result) and not _is_about_dcs(result) and not _is_double_loss(result):
-            results_by_reason[_why_nobody_writes(result)].append(result)
+            results_by_reason[_why_nobody_writes(result, dcs_nodes)].append(result)
     for (kind, text), alike in results_by_reason.items():
         yield from _surprise(kind, text, alike)
 
 
-def _why_nobody_writes(result: ScenarioResult) -> tuple[str, str]:
+def _why_nobody_writes(result: ScenarioResult, dcs_nodes: Sequence[str]) -> tuple[str, str]:
     """Return the kind and the text of the finding, which tells a configured protection from a failure."""
     if result.waiting_runs:
         return "commits-wait", tr(
@@ -205,9 +208,17 @@ def _why_nobody_writes(result: ScenarioResult) -> tuple[str, str]:
             "A replica that lags by more than maximum_lag_on_failover is not promoted. This is the protection "
             "working: an operator decides whether to give up the missing WAL."
         )
-    if result.scenario.breaks_quorum:
+    if dcs_nodes and result.typical and _breaks_quorum(result.typical, set(dcs_nodes)):
         return "no-dcs", tr("No running member reaches a majority of the DCS, so none can be promoted.")
     return "no-failover", f"{tr('No replica takes over.')} {_quote(result)}".strip()
+
+
+def _breaks_quorum(trace: Trace, dcs_nodes: set[str]) -> bool:
+    """Return whether the faults of a run leave no majority of the DCS's servers, on either side of a partition."""
+    faults = [fault for fault in trace.faults if fault.until is None]
+    running = dcs_nodes.difference(*(fault.nodes for fault in faults if fault.kind in ("power-cut", "freeze")))
+    sides = [running.difference(group) for fault in faults for group in fault.groups] or [running]
+    return 2 * max(map(len, sides)) <= len(dcs_nodes)
 
 
 def _commits_wait(trace: Trace) -> bool:

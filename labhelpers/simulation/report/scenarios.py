@@ -34,7 +34,6 @@ class Scenario:
         finds_limit: Whether the result is the longest duration of the faults that the leader survives, instead of
             their outcome.
         aliases: The names of the scenarios that are the same faults on this topology, and so have no row of their own.
-        breaks_quorum: For the loss of a site, whether the DCS loses its majority with it.
     """
 
     name: str
@@ -42,7 +41,6 @@ class Scenario:
     faults: tuple[Fault, ...]
     finds_limit: bool = False
     aliases: tuple[str, ...] = ()
-    breaks_quorum: bool = False
 
     def matches(self, pattern: str) -> bool:
         """Return whether its name or an alias matches a pattern.
@@ -183,9 +181,8 @@ def _limits(spec: ClusterSpec) -> Iterator[Scenario]:
 def _site_scenarios(spec: ClusterSpec) -> Iterator[Scenario]:
     sites = spec.sites
     for name, machines in sites.items():
-        breaks_quorum = 2 * len(set(spec.cluster.etcd) - set(machines)) <= len(spec.cluster.etcd)
         title = tr("{site} loses its power.", site=name)
-        yield Scenario(f"site-{name}-lost", title, (Fault("power-cut", machines),), breaks_quorum=breaks_quorum)
+        yield Scenario(f"site-{name}-lost", title, (Fault("power-cut", machines),))
     for (site, site_machines), (other_site, other_machines) in itertools.combinations(sites.items(), 2):
         partition = Fault("partition", groups=(site_machines, other_machines))
         title = tr("A network partition separates {site} from {other_site}.", site=site, other_site=other_site)

@@ -14,7 +14,7 @@ from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.model import DcsSettings, Durations, HealthCheck, RestartPolicy, SimulatedCluster, Span
 from labhelpers.simulation.patroni_versions import patroni_version, supported_versions
-from labhelpers.simulation.settings import Settings, is_on, may_lead, watchdog_mode
+from labhelpers.simulation.settings import LOCAL_COMMIT_LEVELS, Settings, is_on, may_lead, watchdog_mode
 from labhelpers.simulation.sources.deployment import Caveat, Deployment
 from labhelpers.simulation.spec.options import Assumption, ClusterOptions, Topic, origin_of
 from labhelpers.simulation.spec.topology import standby_names
@@ -258,6 +258,9 @@ def caveats_for(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[C
     yield from _unseen_caveats(deployment)
     if is_on(cluster.settings.get("pause")):
         yield Caveat("paused", tr("The cluster is paused: no failover until patronictl resume."))
+    if len(cluster.etcd) == 2:
+        text = tr("With two {dcs} servers, the loss of either leaves no majority. Use three.", dcs=cluster.dcs.name)
+        yield Caveat("two-dcs-servers", text)
     yield from _replication_caveats(cluster)
     member_names = {name.lower() for name in cluster.members}
     if strangers := [
@@ -335,7 +338,7 @@ def _replication_caveats(cluster: SimulatedCluster) -> Iterator[Caveat]:
             **section(config, "postgresql", "parameters"),
         }
         level, names = str(parameters.get("synchronous_commit")).lower(), parameters.get("synchronous_standby_names")
-        if level in ("local", "off", "false", "no", "0") and (is_synchronous or names):
+        if level in LOCAL_COMMIT_LEVELS and (is_synchronous or names):
             text = tr(
                 "With synchronous_commit {level}, commits wait for no standby: a failover can lose acknowledged "
                 "commits, although replication is configured as synchronous.",

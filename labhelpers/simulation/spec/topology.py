@@ -60,7 +60,7 @@ def choose_dcs(deployment: Deployment, options: ClusterOptions) -> tuple[DcsSett
             caveats.append(Caveat("other-dcs", text, is_blocking=True))
     text = tr("The DCS is {dcs}.", dcs=dcs.name)
     if configured and configured.section == "etcd" and dcs.kind == "etcd":
-        text = tr("The DCS is etcd. The etcd section uses API v2; it is simulated with v3.")
+        caveats.append(Caveat("etcd-v2", tr("The etcd section uses API v2, but v3 is simulated: times may differ.")))
     origin = origin_of(options.dcs, bool(configured))
     return dcs, Assumption("dcs", dcs.kind, origin, "--dcs", text, dcs.name), caveats
 

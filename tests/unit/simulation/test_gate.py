@@ -17,11 +17,11 @@ from labhelpers.cli.simulate.text_output import Sheet
 from labhelpers.common.errors import UsageError
 from labhelpers.simulation import Outcome, SimulatedCluster
 from labhelpers.simulation.advice.changes import SENDER_TIMEOUT, WATCHDOG, Change, patronictl_commands
-from labhelpers.simulation.advice.objectives import Objectives
+from labhelpers.simulation.advice.objectives import Miss, Objectives
 from labhelpers.simulation.advice.search import Recommendation
 from labhelpers.simulation.advice.side_effects import Severity, side_effects
 from labhelpers.simulation.advice.unknowns import unchecked_keys
-from labhelpers.simulation.advice.verdict import recommendation_paragraphs, remaining_risks
+from labhelpers.simulation.advice.verdict import miss_rows, recommendation_paragraphs, remaining_risks
 from labhelpers.simulation.outcomes import effects
 from labhelpers.simulation.report.pool import Simulator
 from labhelpers.simulation.report.results import ScenarioResult
@@ -232,6 +232,31 @@ def test_remaining_risks_name_missing_fencing(watchdog: str, is_fenced: bool) ->
     assert any("not fencing" in risk.text for risk in risks) != is_fenced
 
 
+def test_remaining_risks_do_not_say_that_local_commits_hang() -> None:
+    assert not remaining_risks(spec_of("synchronous_mode: true", LOCAL_COMMIT), Objectives(30, 0, ()), [])
+
+
+def test_miss_rows_merge_losses_of_less_than_a_second() -> None:
+    rows = miss_rows([Miss("a", "rpo", 0.25), Miss("b", "rpo", 0.5), Miss("c", "rpo", 20)])
+    assert [(row.label, row.text) for row in rows] == [("c", "lost commits 20 s"), ("b, a", "lost commits 0.50 s")]
+
+
+@pytest.mark.parametrize(
+    ("dcs", "topics"),
+    [("etcd3: {hosts: 'x,x,y'}", ["two-dcs-servers"]), ("etcd: {hosts: 'x,y,z'}", ["etcd-v2"])],
+)
+def test_dcs_caveat_is_a_warning(dcs: str, topics: list[str]) -> None:
+    spec = spec_of(f"name: db1\nbootstrap: {{dcs: {{ttl: 30}}}}\n{dcs}")
+    assert [caveat.topic for caveat in spec.caveats if not caveat.is_blocking] == topics
+
+
+def test_recommendation_names_the_miss_that_rules_out_a_watchdog() -> None:
+    results, misses = (result_of("one", 5),), (Miss("postgres-hung", "rto", 43),)
+    recommendation = Recommendation({"synchronous_mode": True}, results, results, obstacles=misses)
+    warning = next(recommendation_paragraphs(spec_of(DEFAULTS), Objectives(30, 0, ()), recommendation))
+    assert "watchdog" in warning.text and "postgres-hung (43 s)" in warning.text
+
+
 def test_recommendation_groups_its_price_by_setting_with_data_loss_first(capsys: pytest.CaptureFixture[str]) -> None:
     spec, results = spec_of(DEFAULTS), (result_of("dcs-lost", None),)
     change: Change = {**WATCHDOG, "ttl": 27, "loop_wait": 4}
@@ -295,6 +320,14 @@ def test_table_comes_first_and_names_stalled_storage(simulate: Simulate) -> None
     assert output.index("postgres-hung") < output.index("Assumed") < output.index("stalled storage")
     assert "--etcd-two-names" not in output
     assert "--etcd-two-names" in simulate("--scenario postgres-hung --verbose", DEFAULTS)[1]
+
+
+@pytest.mark.long
+def test_watchdog_that_would_miss_the_rto_is_named(simulate: Simulate) -> None:
+    options = "--dcs-placement shared --rto 30 --rpo 0 --scenario patroni-crash --scenario postgres-hung --recommend"
+    output = simulate(options, DEFAULTS)[1]
+    assert "postgres-hung" in output.split("Only a watchdog")[1].split("longer RTO")[0]
+    assert "mode: required" not in output
 
 
 @pytest.mark.long
