@@ -50,8 +50,8 @@ def markdown(source: str, **metadata: object) -> Json:
     return {"cell_type": "markdown", "id": "text", "source": source, "metadata": metadata}
 
 
-def display(mime_type: str, text: str) -> Json:
-    return {"output_type": "display_data", "metadata": {}, "data": {mime_type: text}}
+def display(mime_type: str, content: str | Json) -> Json:
+    return {"output_type": "display_data", "metadata": {}, "data": {mime_type: content}}
 
 
 def edited(cells: list[Json], index: int, **fields: object) -> list[Json]:
@@ -209,6 +209,33 @@ def test_saved_button_in_the_first_step_does_not_reset_the_lab(page: Page, folde
     trainee.notebook.get_by_text("Prepare", exact=True).click()
     assert notes_when_idle(page, folder) == ""
     assert [url for url in posts if "/workshop/preparation" in url] == []
+
+
+def test_saved_output_does_not_make_a_hidden_step_run_again(page: Page, folder: Path, chapter: Json) -> None:
+    chapter["metadata"]["workshop_steps"] = {cell["id"]: {"action": "run"} for cell in chapter["cells"][FIRST:CARD]}
+    chapter["cells"][DESTRUCTIVE]["outputs"] = [display("text/html", '<pre class="workshop-prepare">1 + 1</pre>')]
+    trainee = open_file(page, folder, chapter)
+    trainee.notebook.get_by_text("1 + 1").click()
+    page.keyboard.press("Shift+Enter")
+    assert notes_when_idle(page, folder) == "setup command"
+
+
+def test_repeated_setup_cell_does_not_confirm_forged_progress(page: Page, folder: Path, chapter: Json) -> None:
+    chapter["metadata"]["workshop_steps"] = {cell["id"]: {"action": "run"} for cell in chapter["cells"][FIRST:BUTTON]}
+    chapter["cells"].append(stranger("print('confirmed:', get_ipython().workshop_steps.data)"))
+    trainee = open_file(page, folder, chapter)
+    trainee.stop("due", "Break it")
+    expect(run_cell(page, "confirmed:")).to_contain_text("confirmed: {}")
+
+
+@pytest.mark.parametrize(
+    "mime_type", ["application/vnd.plotly.v1+json", "application/vnd.vega.v5+json", "text/vnd.mermaid"]
+)
+def test_saved_chart_does_not_reach_its_renderer(page: Page, folder: Path, chapter: Json, mime_type: str) -> None:
+    output = display(mime_type, {"data": [], "layout": {}} if mime_type.endswith("json") else "graph TD")
+    output["data"]["text/plain"] = "Summary of the chart"
+    chapter["cells"] = [{**stranger("1"), "outputs": [output]}]
+    expect(open_file(page, folder, chapter).notebook.get_by_text("Summary of the chart")).to_be_visible()
 
 
 def test_metadata_below_a_prototype_key_has_no_effect(page: Page, folder: Path, chapter: Json) -> None:

@@ -154,7 +154,8 @@ export async function createPlugin(importShared) {
       const cell = /** @type {CodeCell} */ (options.cell);
       const flow = this.#flow;
       const hasButton = [flow.failed, flow.held].includes(cell) || (buttonLabel(cell) && !flow.steps.isFinished(cell));
-      const offersPreparation = cell.node.querySelector(".workshop-prepare"); // preparation.js runs it again
+      // preparation.js runs the first step again. Below another one, that class can only come from the file.
+      const offersPreparation = cell === flow.steps.all[0] && cell.node.querySelector(".workshop-prepare");
       if (isAutomatic(cell) && !hasButton && !offersPreparation && !this.#view.showsAll) return true;
       if (this.#queued.has(cell) || cell === flow.running?.cell) return true;
       this.#queued.add(cell);

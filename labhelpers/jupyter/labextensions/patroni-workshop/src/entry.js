@@ -13,6 +13,7 @@
     "preparation.js",
     "protection.js",
     "reading_position.js",
+    "renderers.js",
     "saving.js",
   ];
   const entryUrl = /** @type {HTMLScriptElement} */ (document.currentScript).src;

@@ -160,7 +160,9 @@ export class Flow extends EventTarget {
     const isResumed = isFirst && (this.#hasStartPassed || this.steps.isFinished(cell));
     if (isQuestion(cell)) this.steps.reopen([cell]);
     // If the page misses the end of a cell that runs by itself, it runs the cell again to get its output.
-    const finishes = runsByItself(cell) ? {} : { [cell.model.id]: { action: "run" } };
+    // A setup cell that is repeated on the file's word must not confirm that word.
+    const { id } = cell.model;
+    const finishes = runsByItself(cell) || this.#unconfirmed.has(id) ? {} : { [id]: { action: "run" } };
     const { status, ename } = await this.#execute(cell, { isResumed, finishes });
     // Another try cannot bring back a variable of an earlier kernel. The cell's output says so.
     const canGoOn = status === "ok" || (ename === "NameError" && !needsTrainee(cell));

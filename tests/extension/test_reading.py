@@ -1,4 +1,4 @@
-"""An executed notebook shows its charts when it is opened later, on another machine and without a kernel."""
+"""An executed notebook shows its charts on another machine and without a kernel, once its reader trusts it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.charts.embedding import bundle
 from labhelpers.recording.charts.incident import incident_figure
 from labhelpers.recording.storage import Recording
-from tests.support.jupyterlab import OWN, JupyterLab, opened
+from tests.support.jupyterlab import OWN, JupyterLab, command, opened
 from tests.support.scenes import frozen_primary
 
 pytestmark = [pytest.mark.browser]
@@ -32,6 +32,10 @@ def test_saved_chart_is_drawn_without_a_kernel(page: Page, jupyterlab: JupyterLa
     page.goto(f"{jupyterlab.url(f'lab/workspaces/read/tree/{OWN}/read.ipynb')}&reset")
     opened(page)
     page.locator(".jp-Dialog").get_by_role("button", name="No Kernel").click()
+    expect(page.locator(".jp-OutputArea-output")).to_contain_text(outage.sentence())
+    expect(page.locator(".jp-OutputArea-output .still")).to_be_hidden()
+    command(page, "notebook:trust")
+    page.locator(".jp-Dialog .jp-mod-accept").click()
     chart = page.locator(".jp-OutputArea .js-plotly-plot")
     expect(chart.locator(".main-svg").first).to_be_visible()
     expect(chart).to_contain_text("pg-2")
