@@ -25,8 +25,9 @@ from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_c
 from labhelpers.jupyter.magics.base import NotebookSession, WorkshopMagics, is_typed
 from labhelpers.jupyter.magics.errors import TaskNotDoneError
 from labhelpers.jupyter.magics.failed_step import checks_above
+from labhelpers.jupyter.magics.shell.output import wrapped
 from labhelpers.jupyter.magics.task_card import TaskView
-from labhelpers.jupyter.widgets.display import MONO, MUTED, STATUS, NotebookCanvas, card, escape
+from labhelpers.jupyter.widgets.display import MUTED, STATUS, NotebookCanvas, card, escape
 from labhelpers.lab import progress
 from labhelpers.lab.nodes.topology import load_topology
 
@@ -254,5 +255,5 @@ def _show_note(canvas: NotebookCanvas, text: str, report: object = None) -> None
 def _show_solution(solution: str) -> None:
     """Show the commands whose output follows, because their cell is hidden."""
     title, code = tr("The solution, and its output:"), solution.strip()
-    listing = f'<div style="white-space:pre-wrap;{MONO}">{escape(code)}</div>'
+    listing = wrapped(escape(code))
     NotebookCanvas().draw(card(f'<span style="{MUTED}">{escape(title)}</span>{listing}'), f"{title}\n{code}")

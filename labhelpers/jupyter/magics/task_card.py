@@ -275,7 +275,8 @@ class TaskCard:
             rows += [
                 f'<div style="display:flex;gap:6px">→ <div>{hint}</div></div>' for hint in hints[: self._hints_shown]
             ]
-            self._text.value = "".join(f'<div style="line-height:1.5">{row}</div>' for row in rows)
+            style = "line-height:1.5;overflow-wrap:anywhere"  # a quoted setting may be one long word
+            self._text.value = "".join(f'<div style="{style}">{row}</div>' for row in rows)
             self.widget.layout.border_left = f"4px solid {view.colour}"
             self._hint_button.description = tr(
                 "Hint {number} of {total}", number=self._hints_shown + 1, total=len(hints)

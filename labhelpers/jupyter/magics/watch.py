@@ -25,9 +25,9 @@ from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.shell.host import run_on_host
 from labhelpers.jupyter.magics.shell.magic import host_name
-from labhelpers.jupyter.magics.shell.output import Block, command_html, note
+from labhelpers.jupyter.magics.shell.output import Block, note, wrapped
 from labhelpers.jupyter.magics.watch_conditions import find_obstacle, observe, parse_conditions
-from labhelpers.jupyter.widgets.display import GOOD, WARN, Canvas, NotebookCanvas, colour_of
+from labhelpers.jupyter.widgets.display import GOOD, WARN, Canvas, NotebookCanvas, colour_of, escape
 
 COMMAND_TIMEOUT_SECONDS = 15.0
 """The time limit for one run of the command. A node that does not answer is shown as such, and the watch continues."""
@@ -141,7 +141,7 @@ def _progress(elapsed: float, limit_seconds: float, goal: str) -> str:
 
 def _draw(canvas: Canvas, command: str, block: Block, text: str, colour: str | None = None) -> None:
     # The cell is usually hidden, so its command is a part of the output.
-    html = command_html(command) + block.as_html() + note(text, colour or block.colour)
+    html = wrapped(f"$ {escape(command)}") + block.as_html() + note(text, colour or block.colour)
     canvas.draw(html, f"$ {command}\n{block.as_text(len(block.name))}\n{text}")
 
 

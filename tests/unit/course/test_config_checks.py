@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.course.chapters.ch03_etcd.config import faults, parse_environment
+from labhelpers.course.chapters import ch03_etcd
+from labhelpers.course.chapters.ch03_etcd.config import EtcdFault, faults, parse_environment
 from labhelpers.course.chapters.ch04_patroni.config import (
     config_faults,
     dcs_faults,
@@ -155,6 +156,17 @@ def test_equivalent_dcs_configurations_are_accepted(text: str) -> None:
 )
 def test_wrong_dcs_configuration_is_reported(text: str, key: str) -> None:
     assert dcs(text) == [key]
+
+
+def test_wrong_port_in_the_dcs_configuration_is_named() -> None:
+    [fault] = dcs_faults({"etcd3": {"hosts": "e1:2380,e2:2380,e3:2380"}}, ADDRESSES, ETCD)
+    assert fault.observed.startswith("a port in e1:2380")
+
+
+def test_wrong_entry_of_the_etcd_member_list_is_named() -> None:
+    value = "e1=http://e1:2380,e2=http://10.0.3.102:2380,e3=http://10.0.3.103:2379"
+    finding = ch03_etcd._explain(EtcdFault("config-cluster", "e1", "ETCD_INITIAL_CLUSTER", value, CLUSTER))
+    assert finding.observed.endswith("wrong address or port in e3=http://10.0.3.103:2379")
 
 
 def test_invalid_yaml_is_reported_with_its_position() -> None:

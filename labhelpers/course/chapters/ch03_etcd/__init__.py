@@ -5,11 +5,12 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Sequence
+from urllib.parse import urlsplit
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters.ch03_etcd.config import EtcdFault, faults, parse_environment
+from labhelpers.course.chapters.ch03_etcd.config import EtcdFault, faults, members_of, parse_environment
 from labhelpers.course.chapters.ch03_etcd.trial import DATA_DIRECTORY, ENVIRONMENT, etcd_objection, last_error
 from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS, change_etcd_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
@@ -113,10 +114,20 @@ def _explain(fault: EtcdFault) -> Finding:
     """Return the finding, with hints and a repair, for a mistake in an etcd configuration file."""
     value = fault.value.replace("\u00a0", "⍽").replace("\u200b", "⍽").replace(" ", "␣")
     observed = tr("{variable} is not set", variable=fault.variable) if not fault.value else f"{fault.variable}={value}"
+    if fault.key == "config-cluster" and (entries := _unexpected_entries(fault)):
+        observed = tr("{variable} has a wrong address or port in {entries}", variable=fault.variable, entries=entries)
     hint, remedy = _HINTS[fault.key]()
     return Finding(
         fault.key, fault.node, observed, f"{fault.variable}={fault.expected}", hint, remedy, _repair_cell(fault)
     )
+
+
+def _unexpected_entries(fault: EtcdFault) -> str:
+    """Return the entries of a member list whose URL is no node's peer URL."""
+    peers = members_of(fault.expected, {})
+    addresses = {node: str(urlsplit(url).hostname) for node, url in peers.items()}
+    members = members_of(fault.value, addresses)
+    return ", ".join(f"{name}={url}" for name, url in members.items() if url and url not in peers.values())
 
 
 def _repair_cell(fault: EtcdFault) -> str:

@@ -92,6 +92,8 @@ def dcs_faults(
     port = ports.pop() if document["etcd3"].get("protocol") == "https" and len(ports) == 1 else CLIENT_PORT
     if endpoints != {f"{addresses[node]}:{port}" for node in etcd}:
         observed = tr("the section etcd3 lists these hosts: {hosts}", hosts=", ".join(hosts) or "—")
+        if {endpoint.rpartition(":")[0] for endpoint in endpoints} == {addresses[node] for node in etcd}:
+            observed = tr("a port in {hosts} is not the one on which etcd serves clients", hosts=", ".join(hosts))
         yield PatroniFault("dcs-hosts", observed, expected)
 
 

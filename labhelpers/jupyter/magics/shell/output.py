@@ -269,14 +269,13 @@ def _lines_html(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> s
     return pre("\n".join(render(*line) for line in lines), size)
 
 
-def command_html(command: str) -> str:
-    """Render a command after a prompt, to stand above its output.
+def wrapped(html: str) -> str:
+    """Render commands, with long lines wrapped. Outside ``<pre>``, MathJax would typeset the text between two ``$``.
 
     Args:
-        command: The command, as plain text.
+        html: The commands, already escaped.
     """
-    prompt = f'<span style="{MUTED}">$</span>'
-    return f'<div style="margin:0 0 3px 0;white-space:pre-wrap;{MONO}">{prompt} {escape(command)}</div>'
+    return pre(f'<span style="white-space:pre-wrap">{html}</span>')
 
 
 def note(text: str, colour: str) -> str:
