@@ -44,12 +44,17 @@ def _wait_until_slots_have_caught_up(lab: Lab, leader: str) -> None:
     wait_for_sql(lab, leader, f"bool_and(restart_lsn >= '{lsn}') from pg_replication_slots, pg_log_standby_snapshot()")
 
 
+def _remove_small_disk(lab: Lab) -> None:
+    """It is in memory, and would not survive a reboot."""
+    for incident in incidents.active(lab):
+        incidents.heal(lab, incident)
+
+
 def _assert_repaired(cluster: Cluster) -> None:
     lab = cluster.lab
     assert not lab.nodes[FULL].run(f"find {DATA}/pg_wal -type l; rm -r {SPARE}").stdout
     cluster.assert_intact()
-    for incident in incidents.active(lab):  # the small disk is in memory, and would not survive a reboot
-        incidents.heal(lab, incident)
+    _remove_small_disk(lab)
     leader, standby, _ = cluster.roles()
     reboot_and_fail_over(lab, cluster.client, standby if leader == FULL else FULL)
     cluster.assert_intact()
@@ -70,8 +75,12 @@ def test_forgotten_slot_is_dropped_after_a_failover(cluster: Cluster) -> None:
     runbook.assert_stops("If a slot retains the WAL", because="you have set slot")
     runbook.assert_stops("Make room", because="discard=yes")
     runbook.variables |= {"slot": "forgotten", "discard": "yes"}
-    runbook.run("If a slot retains the WAL", "Free the space", "Make room", "Take the remaining files back")
+    runbook.run("If a slot retains the WAL", "Free the space", "Make room")
     cluster.print_downtime("a full disk, with a failover")
+    # Whether it can follow depends on how far its last promotion got, so take the way that the table gives.
+    _remove_small_disk(lab)
+    Runbook(lab, "replace-replica", replica=FULL).run("Preconditions", "Option 1: keep the old data", "Verification")
+    runbook.run("Take the remaining files back")
     _assert_repaired(cluster)
 
 
