@@ -25,10 +25,13 @@ ARCHIVE = "/var/lib/pgbackrest/archive"
 
 @pytest.fixture
 def cluster(lab: Lab) -> Iterator[Cluster]:
-    incidents.inject(lab, "small-disk", FULL)
-    lab.patroni.wait_for_healthy()
-    lab.patroni.wait_for_leader(FULL)
     with cluster_in_use(lab) as cluster:
+        _wait_until_slots_have_caught_up(lab, FULL)  # the small disk gets only the last two WAL files
+        incidents.inject(lab, "small-disk", FULL)
+        lab.patroni.wait_for_healthy()
+        lab.patroni.wait_for_leader(FULL)
+        cluster.client.wait_for_commits()
+        cluster.wait_for_consumer()
         cluster.roles()
         yield cluster
 
