@@ -87,7 +87,6 @@ export async function createPlugin(importShared) {
       NotebookActions.outputCleared.connect((_, { cell }) => {
         if (cell === this.#flow.open) void this.#flow.request(cell, "run");
       }, panel);
-      this.#revealLinkTargets();
       this.#drawWarning();
       this.#watchCells(shown(panel).then(() => this.#flow.start()));
     }
@@ -235,16 +234,12 @@ export async function createPlugin(importShared) {
       }
     }
 
-    /** JupyterLab has no signal for a link that leads into a notebook. */
-    #revealLinkTargets() {
-      const notebook = this.#panel.content;
-      const setFragment = notebook.setFragment.bind(notebook);
-      notebook.setFragment = fragment => {
-        const index = notebook.widgets.findIndex(cell => fragment === `#cell-id=${cell.model.id}`);
-        if (fragment && index < 0) this.#view.reveal(Infinity);
-        else if (index >= 0 && this.#view.isConcealed(notebook.widgets[index])) this.#view.reveal(index);
-        return setFragment(fragment);
-      };
+    /** @param {string} fragment The target of a link that leads into the chapter. */
+    revealTarget(fragment) {
+      const cells = this.#panel.content.widgets;
+      const index = cells.findIndex(cell => fragment === `#cell-id=${cell.model.id}`);
+      if (fragment && index < 0) this.#view.reveal(Infinity);
+      else if (index >= 0 && this.#view.isConcealed(cells[index])) this.#view.reveal(index);
     }
 
     async #startAgain() {
@@ -312,7 +307,18 @@ export async function createPlugin(importShared) {
 
     // The notebook tracker requires this plugin, so this plugin cannot require the tracker.
     /** @type {(panel: NotebookPanel) => undefined} */
-    const createNew = panel => void inspect(panel);
+    const createNew = panel => {
+      const inspected = inspect(panel);
+      // JupyterLab has no signal for a link that leads into a notebook. One that opens it arrives before the reference.
+      const setFragment = panel.content.setFragment.bind(panel.content);
+      panel.content.setFragment = async fragment => {
+        await inspected;
+        if (panel.isDisposed) return;
+        const entry = chapters.get(panel.model);
+        if (entry?.panel === panel) entry.chapter.revealTarget(fragment);
+        return setFragment(fragment);
+      };
+    };
     app.docRegistry.addWidgetExtension("Notebook", { createNew });
     return { runCell: execute };
   }
