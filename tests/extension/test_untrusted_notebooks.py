@@ -35,9 +35,10 @@ FOLDED = {"jupyter": {"source_hidden": True}}
 COLLAPSED = {"jp-MarkdownHeadingCollapsed": True}
 CLOSE = """async folder => {
     const panel = [...window.jupyterapp.shell.widgets('main')].find(widget => widget.context?.path.startsWith(folder));
-    await panel?.sessionContext.shutdown();
+    await panel?.context.sessionContext.shutdown();
     panel?.dispose();
 }"""
+IS_OPENED = "async options => Boolean(await window.jupyterapp.commands.execute('docmanager:open', options))"
 PREPARE = '<button class="workshop-prepare" value="05">Prepare</button>'
 
 
@@ -236,6 +237,17 @@ def test_saved_chart_does_not_reach_its_renderer(page: Page, folder: Path, chapt
     output["data"]["text/plain"] = "Summary of the chart"
     chapter["cells"] = [{**stranger("1"), "outputs": [output]}]
     expect(open_file(page, folder, chapter).notebook.get_by_text("Summary of the chart")).to_be_visible()
+
+
+@pytest.mark.parametrize(
+    ("name", "viewer"), [("a.plotly", "Plotly"), ("a.plotly.json", "Plotly"), ("a.vg.json", "Vega5")]
+)
+def test_chart_file_opens_only_as_text(page: Page, folder: Path, name: str, viewer: str) -> None:
+    (folder / name).write_text(json.dumps({"description": "Text of the chart"}))
+    path = f"{folder.name}/{name}"
+    assert not page.evaluate(IS_OPENED, {"path": path, "factory": viewer})
+    assert page.evaluate(IS_OPENED, {"path": path})
+    expect(page.locator(".jp-FileEditor:visible, .jp-RenderedJSON:visible")).to_contain_text("Text of the chart")
 
 
 def test_metadata_below_a_prototype_key_has_no_effect(page: Page, folder: Path, chapter: Json) -> None:

@@ -19,6 +19,7 @@ interface SharedPackages {
   "@jupyterlab/apputils": typeof import("@jupyterlab/apputils");
   "@jupyterlab/cells": typeof import("@jupyterlab/cells");
   "@jupyterlab/coreutils": typeof import("@jupyterlab/coreutils");
+  "@jupyterlab/docregistry": typeof import("@jupyterlab/docregistry");
   "@jupyterlab/notebook": typeof import("@jupyterlab/notebook");
   "@jupyterlab/services": typeof import("@jupyterlab/services");
   "@lumino/widgets": typeof import("@lumino/widgets");
