@@ -245,5 +245,5 @@ def test_chapter_notices_a_reset_lab_before_the_next_step(begin: Begin, lab: Lab
     trainee.stop("due").get_by_role("button", name="Skip").click()
     trainee.notebook.locator(".workshop-warning").get_by_role("button", name="Start the chapter again").click()
     trainee.choose("Start the chapter again")
-    trainee.task(1)
     expect(warning).to_be_hidden()
+    trainee.task(1)

@@ -157,8 +157,15 @@ def _serving(directory: Path, arguments: list[str], variables: dict[str, str]) -
         wait_until(jupyterlab.answers, goal="JupyterLab", timeout=90, every=0.3)
         yield jupyterlab
     finally:
-        server.terminate()
-        server.wait(30 * timeout_factor())
+        wait_until(lambda: _stop(server), goal="the end of JupyterLab", timeout=60)
+
+
+def _stop(server: subprocess.Popen[bytes]) -> bool:
+    """Send SIGTERM, and return whether the server has ended. Jupyter abandons a shutdown while a kernel starts."""
+    server.terminate()
+    with suppress(subprocess.TimeoutExpired):
+        server.wait(15)
+    return server.returncode is not None
 
 
 def choose_path(page: Page, title: str) -> None:
