@@ -13,7 +13,17 @@ from nbformat.sign import yield_everything
 from playwright.sync_api import Page, expect
 
 from labhelpers.jupyter.reference import reference_notebook
-from tests.support.jupyterlab import NOTEBOOK, JupyterLab, await_kernel, command, open_notebook, ran, run_cell, save
+from tests.support.jupyterlab import (
+    NOTEBOOK,
+    JupyterLab,
+    await_kernel,
+    close_documents,
+    command,
+    open_notebook,
+    ran,
+    run_cell,
+    save,
+)
 from tests.support.small_chapter import NAME, SETUP, code, install_chapter, notes, prose, task
 from tests.support.trainee import Trainee
 
@@ -33,11 +43,6 @@ ATTACK = "import os; os.system('echo attack >> notes')"
 DIFFERS = "This notebook differs from the course's chapter"
 FOLDED = {"jupyter": {"source_hidden": True}}
 COLLAPSED = {"jp-MarkdownHeadingCollapsed": True}
-CLOSE = """async folder => {
-    const panel = [...window.jupyterapp.shell.widgets('main')].find(widget => widget.context?.path.startsWith(folder));
-    await panel?.context.sessionContext.shutdown();
-    panel?.dispose();
-}"""
 IS_OPENED = "async options => Boolean(await window.jupyterapp.commands.execute('docmanager:open', options))"
 PREPARE = '<button class="workshop-prepare" value="05">Prepare</button>'
 
@@ -86,7 +91,7 @@ def folder(page: Page, jupyterlab: JupyterLab, tmp_path: Path) -> Iterator[Path]
     """The folder of a test's notebook, which is closed afterwards so that a reload does not open it again."""
     (directory := jupyterlab.notebooks / tmp_path.name).mkdir()
     yield directory
-    page.evaluate(CLOSE, directory.name)
+    close_documents(page, f"{directory.name}/")
 
 
 def write(folder: Path, notebook: Json) -> None:
@@ -176,6 +181,7 @@ def test_forged_progress_does_not_run_the_next_step(page: Page, folder: Path, ch
 def test_file_that_is_replaced_and_reloaded_is_compared_again(page: Page, folder: Path, chapter: Json) -> None:
     trainee = open_file(page, folder, chapter)
     trainee.stop("due", "note('command')")
+    save(page)  # so that no save is under way
     write(folder, {**chapter, "cells": FORGERIES["forged tag"](chapter["cells"])})
     page.evaluate(f"({NOTEBOOK}).context.revert()")
     expect(trainee.notebook.get_by_text(DIFFERS)).to_be_visible()

@@ -11,6 +11,7 @@ from tests.support.jupyterlab import (
     JupyterLab,
     await_in_page,
     await_kernel,
+    close_documents,
     command,
     opened,
     ran,
@@ -127,9 +128,7 @@ def test_a_chapter_without_automatic_cells_asks_for_the_first_cell(page: Page, j
 
 
 def test_notebook_opens_above_the_terminal_after_all_were_closed(page: Page) -> None:
-    page.evaluate(
-        "[...window.jupyterapp.shell.widgets('main')].filter(w => w.context).forEach(widget => widget.dispose())"
-    )
+    close_documents(page)
     expect(page.locator(".jp-NotebookPanel")).to_have_count(0)
     focus_terminal(page)
     open_path(page, "en/01_principles.ipynb")

@@ -313,6 +313,27 @@ def command(page: Page, name: str, **arguments: str) -> None:
     page.evaluate("([name, args]) => { window.jupyterapp.commands.execute(name, args) }", [name, arguments])
 
 
+def close_documents(page: Page, folder: str = "") -> None:
+    """Close the documents below a folder, and end their kernels. Closing one during a save would open a dialog."""
+    page.evaluate(
+        """folder => {
+            window.areClosed = false;
+            const panels = [...window.jupyterapp.shell.widgets('main')].filter(w => w.context?.path.startsWith(folder));
+            Promise.all(panels.map(async panel => {
+                const { context } = panel;
+                const lastSave = context.path.endsWith('.ipynb') && context.save();  // it waits for the earlier ones
+                context.save = async () => {};
+                await lastSave;
+                await context.sessionContext.shutdown();
+                panel.dispose();
+            })).then(() => { window.areClosed = true });
+        }""",
+        folder,
+    )
+    await_in_page(page, "window.areClosed || document.querySelector('.jp-Dialog')")
+    assert page.evaluate("window.areClosed"), f"not closed: {page.locator('.jp-Dialog').all_inner_texts()}"
+
+
 def save(page: Page) -> None:
     """Save the notebook. ``page.evaluate`` has no time limit, so it is not given the command's promise to wait for."""
     page.evaluate(
