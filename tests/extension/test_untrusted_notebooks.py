@@ -268,7 +268,7 @@ def test_html_neither_covers_other_cells_nor_replaces_properties(page: Page, fol
     html = '<div class="lm-cursor-backdrop" style="margin:0;width:100%;height:900px">Cover</div><img name="forged">'
     chapter["cells"][:0] = [markdown(html), {**stranger(ATTACK), "outputs": [display("text/html", html)]}]
     trainee = open_file(page, folder, chapter)
-    expect(trainee.notebook.locator(".lm-cursor-backdrop")).to_have_count(2)
+    expect(trainee.notebook.get_by_text("Cover", exact=True)).to_have_count(2)  # JupyterLab 4.7 removes the class
     trainee.notebook.locator(".cm-editor", has_text="echo attack").click()  # fails if another element is on top
     assert not page.evaluate("'forged' in document")
 
