@@ -74,7 +74,7 @@ def test_stop_button_leaves_node_and_kernel_usable(page: Page, lab: Lab) -> None
 
 def test_watch_output_updates_in_place(page: Page) -> None:
     cell = run_cell(page, WATCH)
-    view = cell.locator(".jp-OutputArea-output pre")
+    view = cell.locator(".jp-OutputArea-output pre", has_not_text="$ ")  # below the command
     expect(view).to_have_count(1)
     expect(view).not_to_have_text(view.inner_text())
     expect(view).to_have_count(1)
