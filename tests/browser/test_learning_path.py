@@ -111,6 +111,10 @@ def test_welcome_page_resumes_progress_in_another_browser(page: Page, browser: B
     choose_path(page, "Two hours")
     await_front(page, "05_switchover")
     trainee = Trainee(page)
+    # The previous test has reset the lab since this chapter began, which its next step notices.
+    trainee.task(1).get_by_role("button", name="Skip").click()
+    trainee.notebook.locator(".workshop-warning").get_by_role("button", name="Continue anyway").click()
+    expect(trainee.notebook.get_by_text("The lab was reset or replaced")).to_be_hidden()
     trainee.give_up(trainee.task(1))
     with page_of(browser, locale="fr-FR", viewport={"width": 1280, "height": 720}) as other:
         other.goto(jupyterlab.url("workshop"))
