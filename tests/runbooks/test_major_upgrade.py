@@ -25,7 +25,7 @@ from tests.runbooks.cluster_state import (
     psql,
     row_numbers,
 )
-from tests.runbooks.execute import Runbook
+from tests.runbooks.execute import Runbook, paste
 from tests.runbooks.reboots import reboot_and_fail_over
 from tests.runbooks.writing_client import WritingClient
 from tests.support.instance import BIN, CONFIG, UNIT, VERSION
@@ -82,8 +82,12 @@ echo "$CONFIGURATION" > ~/{OLD_POSTGRES_VERSION}/shop/patroni.dynamic.json
 pgbackrest --stanza shop --no-online stanza-create
 """
 START_CONSUMER = f"""
-systemd-run --unit consumer --uid postgres {BIN}/pg_recvlogical -p {PORT} -d app \
+systemd-run --collect --unit consumer --uid postgres {BIN}/pg_recvlogical -p {PORT} -d app \
   --slot {LOGICAL_SLOT} --start --file {CONSUMED} --fsync-interval 1 --status-interval 1
+"""
+SLOT_LACKS_WAL = f"""
+. /root/runbook.sh && use_instance {VERSION}-shop {PORT}
+has_logical_slots && ! has_wal_for_slots && echo the slot lacks its WAL
 """
 INDEX_FILE = "select pg_relation_filenode('orders_customer_key')"
 COLLATION_IS_CURRENT = "select collversion = pg_collation_actual_version(oid) from pg_collation where collname = 'fr'"
@@ -167,7 +171,11 @@ def test_major_upgrade(lab: Lab, old: Baseline) -> None:
         assert not psql(new, "pg-2", OUTDATED_EXTENSIONS)
         assert psql(new, "pg-2", "select attname from pg_stats where tablename = 'orders'") == "customer"
 
-        runbook.run("Let the application back in", "Finish")
+        runbook.run("Let the application back in")
+        assert paste(lab, "pg-1", SLOT_LACKS_WAL) == "the slot lacks its WAL"
+        lab.nodes["pg-2"].run(START_CONSUMER)
+        runbook.run("Finish")
+        lab.nodes["pg-2"].run("systemctl stop consumer")
         new.patroni.wait_for_healthy()
         _assert_no_commit_lost(new, "pg-2", old.client)
         in_one_version_only = {

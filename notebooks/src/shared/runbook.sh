@@ -100,6 +100,13 @@ finished_segments() {  # TEST...: those before the last checkpoint, to which Pos
   redo=$(LC_ALL=C "$bin/pg_controldata" "$data" | sed -n 's/.*REDO WAL file: *//p') &&
     segments "$@" | awk -v redo="${redo:8}" 'substr($0, 9) "" < redo ""'
 }
+has_wal_for_slots() {  # a new replica's copy of a logical slot can begin before the replica's first WAL file
+  local row size position
+  has_logical_slots && row=$(psql -Atc "select pg_size_bytes(current_setting('wal_segment_size')),
+    min(restart_lsn - '0/0') from pg_replication_slots where slot_type = 'logical'") || return
+  IFS='|' read -r size position <<< "$row"
+  [ -z "$position" ] || segments | grep "$(printf %08X%08X $((position >> 32)) $((position % 2**32 / size)))$"
+}
 newest_timeline() { local name; name=$(segments | tail -n 1) && echo $((16#${name:0:8})); }
 timeline_history() {  # TIMELINE: "TIMELINE POSITION" for the end of each of its ancestors
   local timeline lsn
