@@ -125,6 +125,7 @@ KINDS: Mapping[str, LeftoverKind] = {
     "link-down": LeftoverKind(LazyText("network link down")),
     "link-detached": LeftoverKind(LazyText("network link outside the bridge")),
     "unreachable": LeftoverKind(LazyText("does not answer")),
+    "detection-failed": LeftoverKind(LazyText("could not be checked, because a program is missing or not executable")),
     "suspended": LeftoverKind(LazyText("process suspended"), _running("kill -CONT {pid}")),
     "service-down": LeftoverKind(LazyText("service stopped"), _running("systemctl restart --no-block {detail}")),
     "service-starting": LeftoverKind(LazyText("service that fails to start")),
@@ -227,7 +228,7 @@ exit 0
 _CONFIG = "config: "
 _OF_SERVICES = ("service-down", "service-starting")
 _OFFLINE = ("frozen", "stopped", "link-down", "link-detached")
-_REPAIRED_AT_ONCE = (*_OFFLINE, "etcd-full")
+_REPAIRED_AT_ONCE = (*_OFFLINE, "etcd-full", "detection-failed")
 """The kinds of leftover whose repair succeeds at once or not at all."""
 
 
@@ -279,16 +280,21 @@ def survey(driver: LabDriver) -> Survey:
     return Survey(tuple(leftovers), on_nodes.members, on_nodes.silent, on_nodes.has_etcd)
 
 
-def _shell_tests(*, on_host: bool, suffix: str = "") -> str:
-    """Return a script that prints the name of each kind whose shell test succeeds, followed by ``suffix``."""
+def _shell_tests(*, on_host: bool, prefix: str = "") -> str:
+    """Return a script that prints, after ``prefix``, each kind whose shell test succeeds or can't be executed."""
     kinds = {name: kind for name, kind in KINDS.items() if kind.shell_test and kind.on_host == on_host}
-    return "\n".join(f"if ({kind.shell_test}) >/dev/null; then echo {name}{suffix}; fi" for name, kind in kinds.items())
+    return "\n".join(
+        f"({kind.shell_test}) >/dev/null\n"
+        f"case $? in 0) echo {prefix} {name} ;; 126 | 127) echo {prefix} detection-failed {name} ;; esac"
+        for name, kind in kinds.items()
+    )
 
 
 def _probe_host(driver: LabDriver) -> list[Leftover]:
     """Find the leftovers of each node that are on this machine."""
-    scripts = {node: _shell_tests(on_host=True, suffix=f" {node}") for node in driver.topology.names}
-    return [Leftover(kind, node) for kind, node in map(str.split, driver.network.run(scripts).splitlines())]
+    scripts = {node: _shell_tests(on_host=True, prefix=node) for node in driver.topology.names}
+    lines = driver.network.run(scripts).splitlines()
+    return [Leftover(kind, node, " ".join(detail)) for node, kind, *detail in map(str.split, lines)]
 
 
 def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
@@ -318,7 +324,7 @@ def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
             elif word == "suspended":
                 leftovers.append(Leftover("suspended", answer.node, " ".join(rest), pid=int(rest[0])))
             elif word in KINDS:
-                leftovers.append(Leftover(word, answer.node))
+                leftovers.append(Leftover(word, answer.node, " ".join(rest)))
     if not members:  # while the course's cluster is not set up, the Patroni of another one is its chapter's business
         leftovers = [leftover for leftover in leftovers if not leftover.detail.startswith("patroni@")]
     return Survey(tuple(leftovers), tuple(members), tuple(silent), has_etcd)

@@ -27,7 +27,7 @@ from labhelpers.incidents.catalogue import BY_HAND
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import AutoUndoNotRunningError, JournalUnwritableError
 from labhelpers.incidents.eventlog import tail
-from labhelpers.incidents.healing.leftovers import HealReport, heal, survey
+from labhelpers.incidents.healing.leftovers import KINDS, HealReport, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.reinit.steps import CopyImpossibleError
 from labhelpers.lab.cluster import Cluster, Member
@@ -195,7 +195,7 @@ def test_planted_leftovers_are_found(driver: ScriptedDriver) -> None:
     driver.nodes.answers["pg-1"] += f"down patroni@{driver.topology.instance}\n"
     driver.nodes.answers["pg-2"] += "suspended 412 patroni\n"
     driver.nodes.answers["pg-3"] += "replay-paused\nsmall-disk\nwal-writer\n"
-    driver.network.output = "slow-link e1\n"
+    driver.network.output = "e1 slow-link\n"
     driver.network.block("forgotten", [("pg-1", "e1")])
     driver.client_network.left = True
     assert sorted(kinds(driver)) == [
@@ -332,6 +332,18 @@ def test_failing_etcd_is_reported_before_patroni_is_set_up(engine: Engine, drive
     assert not report.ok and len(report.unresolved) == 1 and "what etcd says" in report.unresolved[0]
 
 
+@pytest.mark.parametrize(("command", "is_ok"), [("false", True), ("no-such-program", False)])
+def test_detection_that_cannot_be_executed_is_reported(
+    engine: Engine, driver: ScriptedDriver, monkeypatch: pytest.MonkeyPatch, command: str, is_ok: bool
+) -> None:
+    monkeypatch.setitem(KINDS, "slow-link", replace(KINDS["slow-link"], shell_test=command))
+    survey(driver)
+    driver.network.output = subprocess.check_output(["sh", "-c", dict(driver.network.scripts)["pg-2"]], text=True)
+    report = heal(engine)
+    assert report.ok is is_ok
+    assert ("pg-2 could not be checked" in repr(report)) is not is_ok
+
+
 def test_missing_firewall_rules_are_loaded_again(engine: Engine, driver: ScriptedDriver) -> None:
     driver.network.has_lab_rules = False
     assert len(heal(engine).repaired) == 1 and driver.network.has_lab_rules
@@ -350,7 +362,7 @@ def test_effect_that_an_action_declares_is_found_and_undone_without_the_journal(
 ) -> None:
     detection = action.detection
     if detection.on_host:
-        driver.network.output = f"{detection.kind} pg-3\n"
+        driver.network.output = f"pg-3 {detection.kind}\n"
     else:
         driver.nodes.answers["pg-3"] += f"{detection.kind}\n"
     commands = driver.network.scripts if detection.on_host else driver.nodes.said
