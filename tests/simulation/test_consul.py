@@ -34,7 +34,7 @@ def test_a_session_lasts_for_the_whole_ttl_although_patroni_asks_for_half() -> N
     assert 54 < earliest < latest <= 60
 
 
-def test_member_key_is_lost_with_its_consul_server() -> None:
+def test_failover_does_not_wait_for_the_ttl_if_the_leader_fails_with_its_consul_server() -> None:
     """https://github.com/patroni/patroni/issues/2868: a promotion after 19 s, with ``ttl: 120``."""
     outcomes = [trace.outcome for trace in traces(LEADER_LOST, servers=MEMBERS, ttl=120, runs=16)]
     assert {outcome.kind for outcome in outcomes} == {"another"}
@@ -52,7 +52,7 @@ def test_serf_health_passes_while_other_agents_relay_the_probes() -> None:
     assert key_lost_after(traces(partition, ttl=60, checks=("serfHealth",)))[0] > 54
 
 
-def test_a_new_consul_leader_starts_the_ttl_again() -> None:
+def test_new_consul_leader_restarts_the_session_ttl() -> None:
     assert key_lost_after(traces(LEADER_LOST, Fault("power-cut", ("s2",), at=20)))[0] > 20 + 5 + 30
 
 

@@ -14,7 +14,7 @@ MARGIN_SECONDS = 2.0
 """A real time may lie this far outside the simulated range, which is that of only a few runs."""
 
 
-def test_each_trial_is_recorded_once_and_each_dcs_has_ten() -> None:
+def test_consul_and_kubernetes_have_at_least_ten_trials_each_recorded_once() -> None:
     assert sorted(result.trial for result in read_results()) == sorted(TRIALS)
     counts = Counter(trial.dcs.kind for trial in TRIALS.values())
     assert min(counts["consul"], counts["kubernetes"]) >= 10

@@ -47,6 +47,6 @@ CASES: dict[str, tuple[list[Fault], str]] = {
 
 
 @pytest.mark.parametrize("kind", get_args(FaultKind))
-def test_fault_has_its_effect(kind: str) -> None:
+def test_each_kind_of_fault_gives_its_expected_outcome(kind: str) -> None:
     faults, outcome = CASES[kind]
     assert simulate(CLUSTER, faults, InitialState("pg-1"), seed=0).outcome.kind == outcome

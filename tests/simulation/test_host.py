@@ -62,7 +62,7 @@ def test_simulation_does_not_modify_patroni() -> None:
     assert state() == before
 
 
-def test_a_configuration_that_names_files_scripts_and_devices_touches_none(tmp_path: Path) -> None:
+def test_simulation_runs_no_script_and_creates_no_file_named_in_the_configuration(tmp_path: Path) -> None:
     script = tmp_path / "script"
     script.write_text(f"#!/bin/sh\ntouch {tmp_path}/ran\n")
     script.chmod(0o755)

@@ -29,7 +29,9 @@ def test_patroni_restarted_by_systemd_causes_no_outage(
     assert engine.inject("patroni-crash").prediction.mechanism == mechanism
 
 
-def test_systemd_does_not_see_a_frozen_patroni(engine: Engine, driver: ScriptedDriver) -> None:
+def test_frozen_patroni_causes_split_brain_despite_systemd_restart_always(
+    engine: Engine, driver: ScriptedDriver
+) -> None:
     driver.nodes.answers["pg-1"] = "always"
     assert engine.inject("patroni-frozen").prediction.mechanism == "two-leaders"
 
@@ -87,7 +89,7 @@ def test_commits_wait_for_a_synchronous_standby_that_falls_silent(
     assert predicted(engine, "replica-lag").mechanism == "none"
 
 
-def test_the_prediction_is_in_the_journal(engine: Engine) -> None:
+def test_prediction_is_stored_with_the_injected_incident(engine: Engine) -> None:
     entry = engine.inject("primary-frozen")
     assert entry.prediction is not None and entry.prediction.leaders == ("pg-2", "pg-3")
     assert engine.active()[0].prediction == entry.prediction
@@ -158,7 +160,9 @@ def test_prediction_without_a_dcs_uses_the_last_known_roles(engine: Engine, driv
     assert engine.inject("patroni-frozen", ["pg-3"]).prediction.mechanism == "read-only"
 
 
-def test_after_a_failover_the_old_leader_is_still_frozen(engine: Engine, driver: ScriptedDriver) -> None:
+def test_prediction_of_a_second_failover_excludes_the_frozen_former_leader(
+    engine: Engine, driver: ScriptedDriver
+) -> None:
     first = engine.inject("primary-frozen")
     engine.journal.write(replace(first, since_monotonic=first.since_monotonic - 60))
     _, second, third = HEALTHY.members

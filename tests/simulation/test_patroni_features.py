@@ -86,7 +86,7 @@ def start() -> Iterator[Start]:
         yield start_cluster
 
 
-def test_basic_synchronous_standby_is_replaced_and_counted(start: Start) -> None:
+def test_basic_stopped_synchronous_standby_is_replaced_and_synchronous_node_count_is_applied(start: Start) -> None:
     steps = start({}, {}, {}, synchronous_mode=True)
     for stopped, remaining in ("cb", "bc"):
         shutdown = steps.inject("shutdown", stopped)
@@ -131,7 +131,7 @@ def test_failsafe_leader_continues_without_the_dcs(start: Start, members: str) -
     assert steps.roles == ("a", members[1:]) and steps.has_logged("a", "failsafe mode is enabled")
 
 
-def test_failsafe_leader_is_demoted_without_its_replica_which_leads_later(start: Start) -> None:
+def test_failsafe_leader_demotes_if_its_replica_is_down_and_the_replica_can_be_promoted_later(start: Start) -> None:
     steps = start({}, {}, failsafe_mode=True)
     outage = steps.inject("power-cut", "e1")
     replica_loss = steps.inject("crash-patroni", "b")
@@ -153,7 +153,7 @@ def test_failsafe_member_that_is_not_listed_is_not_promoted(start: Start) -> Non
     assert set(steps.key("failsafe")) == {"a"} and steps.world.servers["b"].up and steps.world.leader is None
 
 
-def test_watchdog_follows_ttl_pause_and_shutdown(start: Start) -> None:
+def test_watchdog_timeout_follows_ttl_and_watchdog_is_disabled_on_pause_and_shutdown(start: Start) -> None:
     steps = start({}, watchdog=True)
     device = steps.world.nodes["a"].api.patroni.watchdog
     assert device.is_running and device.impl.get_timeout() == 25

@@ -49,7 +49,7 @@ def test_command_refuses_an_untested_patroni_in_one_sentence(version: str, tmp_p
     assert sentence.startswith(f"workshop: {REFUSAL.format(version)}") and sentence.endswith(PIP_COMMAND)
 
 
-def test_refusal_is_a_json_document_on_request(tmp_path: Path) -> None:
+def test_json_option_reports_an_untested_patroni_version_as_json(tmp_path: Path) -> None:
     write_empty_patroni(tmp_path, "5.0.0")
     assert REFUSAL.format("5.0.0") in json.loads(workshop_simulate(tmp_path, "--json").stdout)["error"]
 
@@ -61,7 +61,7 @@ def test_python_api_refuses_an_untested_patroni(tmp_path: Path) -> None:
 
 
 @pytest.mark.fast
-def test_chapter_continues_without_a_prediction_and_says_so(
+def test_chapter_reports_that_an_untested_patroni_version_gives_no_prediction(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")

@@ -46,7 +46,7 @@ def test_predictions_match_all_recorded_lab_outcomes() -> None:
 
 
 @pytest.mark.long
-def test_the_measured_times_are_inside_their_intervals() -> None:
+def test_predicted_intervals_are_narrow_and_contain_nearly_all_measured_times() -> None:
     comparisons = [(record, predicted(record)) for record in read("times")]
     share, width = share_and_width(comparisons)
     assert wrong(comparisons) == []

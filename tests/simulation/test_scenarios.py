@@ -75,11 +75,11 @@ def test_systemd_restarts_a_dead_patroni_in_time() -> None:
     ("name", "scenario"),
     [("crash_recovery", "postgres-crash"), ("shutdown", "switchover"), ("promotion", "switchover")],
 )
-def test_postgresqls_durations_can_be_set(name: str, scenario: str) -> None:
+def test_configured_recovery_shutdown_and_promotion_times_determine_the_outage(name: str, scenario: str) -> None:
     assert lasts(effect(replace(DEFAULT, durations=Durations(**{name: (20, 20)})), scenario, runs=1), 18, 35)
 
 
-def test_failsafe_mode_helps_when_only_etcd_fails_on_the_members_machines() -> None:
+def test_failsafe_mode_keeps_the_leader_writable_when_colocated_etcd_fails() -> None:
     cluster = replace(DEFAULT, etcd=NAMES)
     assert effect(cluster, "dcs-lost").kind == "read-only"
     assert effect(replace(cluster, settings={"failsafe_mode": True}), "dcs-lost").kind == "steady"
@@ -95,7 +95,7 @@ def test_the_loss_of_the_only_etcd_member_stops_all_writes() -> None:
 
 
 @pytest.mark.parametrize("order", [NAMES, ("db1", "db3", "db2")])
-def test_the_synchronous_standby_is_frozen_in_any_order_of_the_members(order: tuple[str, ...]) -> None:
+def test_replica_frozen_scenario_targets_the_synchronous_standby_in_any_member_order(order: tuple[str, ...]) -> None:
     members = {name: {"tags": {"nosync": True, "nofailover": True}} if name == "db2" else {} for name in order}
     cluster = replace(synchronous(), members=members)
     assert effect(cluster, "replica-frozen").kind == "resumed"
@@ -150,7 +150,9 @@ def test_replica_takes_over_within_the_expected_time(
         ("longest-partition", range(7, 20)),
     ],
 )
-def test_limit_search_includes_the_log_of_a_run_beyond_the_limit(scenario: str, seconds: range) -> None:
+def test_search_for_the_longest_tolerated_fault_reports_its_duration_and_a_demotion_log(
+    scenario: str, seconds: range
+) -> None:
     search = result(DEFAULT, scenario)
     assert search.limit and search.limit.seconds in seconds and not search.limit.is_lower_bound
     assert any(line.member == "db1" and "demot" in line.text.lower() for line in search.log)
@@ -190,6 +192,6 @@ def test_outage_with_two_etcd_servers_is_blamed_on_the_dcs(name: str) -> None:
     assert [finding.kind for finding in surprises(results, synchronous=False, dcs_nodes=("a", "b"))] == ["no-dcs"]
 
 
-def test_member_in_a_long_crash_recovery_is_not_reported_as_stranded() -> None:
+def test_member_in_a_long_crash_recovery_is_not_reported_as_unable_to_rejoin() -> None:
     cluster = replace(configured(postgresql={"use_pg_rewind": True}), durations=Durations(crash_recovery=(90, 90)))
     assert effect(cluster, "primary-returns", runs=1).stranded == ()

@@ -28,7 +28,7 @@ def test_a_repeated_ha_loop_cycle_is_shown_once(capsys: pytest.CaptureFixture[st
     assert output.count("continue to run as a leader") == 1
 
 
-def test_an_f_string_message_gets_its_own_source_line() -> None:
+def test_log_message_built_by_an_f_string_is_located_in_patronis_source() -> None:
     source = source_of("switchover: demoting myself")
     lines = (files("patroni") / "ha.py").read_text(encoding="utf-8").splitlines()
     assert source and "{action}: demoting myself" in lines[int(source.removeprefix("ha.py:")) - 1]

@@ -26,7 +26,7 @@ def result_of(directory: Path, scenario: str, *texts: str, watchdog: bool | None
         return next(simulator.results(spec, [scenario_named(spec, scenario)]))
 
 
-def test_a_member_with_a_local_etcd_has_a_successor(tmp_path: Path) -> None:
+def test_cluster_inferred_from_one_file_with_etcd_on_localhost_fails_over(tmp_path: Path) -> None:
     [effect] = result_of(tmp_path, "primary-power-cut", MEMBER + "etcd3: {host: 'localhost:2379'}").effects
     assert effect.outage and {"n2", "n3"} & set(effect.writers)
 
@@ -43,7 +43,7 @@ def test_a_short_wal_sender_timeout_shortens_the_stall(tmp_path: Path) -> None:
     assert effect.outage and 4 < effect.outage[1] < 17
 
 
-def test_failsafe_mode_helps_when_only_etcd_fails(tmp_path: Path) -> None:
+def test_failsafe_mode_keeps_the_leader_writable_when_only_etcd_fails(tmp_path: Path) -> None:
     [effect] = result_of(tmp_path, "dcs-lost", FAILSAFE).effects
     assert effect.writers == ("n1",)
 
@@ -64,7 +64,7 @@ def test_an_automatic_watchdog_fences_only_if_its_device_exists(tmp_path: Path, 
     assert (effect.kind == "both") != has_device
 
 
-def test_the_frozen_replica_is_the_synchronous_standby(tmp_path: Path) -> None:
+def test_replica_frozen_scenario_targets_the_synchronous_standby(tmp_path: Path) -> None:
     first = MEMBER + "bootstrap: {dcs: {synchronous_mode: true}}"
     [effect] = result_of(tmp_path, "replica-frozen", first, "{name: n2, tags: {nosync: true}}", "name: n3").effects
     assert effect.outage and effect.outage[0] > 15
@@ -75,7 +75,9 @@ def test_a_paused_cluster_has_no_failover(tmp_path: Path) -> None:
     assert effect.outage is None
 
 
-def test_a_comparison_says_that_no_fault_exercises_a_setting(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_comparison_reports_that_no_scenario_differs_and_names_a_misspelled_setting(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     old, new = tmp_path / "old.yml", tmp_path / "new.yml"
     old.write_text("ttl: 30", encoding="utf-8")
     new.write_text("{max_timelines_history: 5, failsave_mode: true}", encoding="utf-8")

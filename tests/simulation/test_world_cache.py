@@ -20,13 +20,13 @@ pytestmark = [
 CLUSTER, STATE = SimulatedCluster({"a": {}, "b": {}}, settings={"synchronous_mode": True}), InitialState("a")
 
 
-def test_cached_world_gives_the_same_trace_as_a_fresh_one() -> None:
+def test_cached_simulated_cluster_gives_the_same_trace_as_a_fresh_one() -> None:
     worlds = WorldCache(1)
     for fault in (Fault("freeze", ("b",)), Fault("power-cut", ("a",)), Fault("crash-postgres", ("a",))):
         assert simulate(CLUSTER, [fault], STATE, 3, worlds=worlds) == simulate(CLUSTER, [fault], STATE, 3)
 
 
-def test_world_cache_keeps_only_the_latest_worlds() -> None:
+def test_cache_keeps_only_the_latest_simulated_clusters() -> None:
     worlds = WorldCache(1)
     is_child = [worlds.use(CLUSTER, STATE, seed, lambda _: os.getpid()) != os.getpid() for seed in (0, 0, 1, 0)]
     assert is_child == [False, True, False, False]

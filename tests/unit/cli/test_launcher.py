@@ -50,7 +50,7 @@ def test_launcher_ignores_an_environment_whose_python_changed(clone: Path, pytho
     assert version(clone) == "workshop"
 
 
-def test_simulator_environment_serves_only_the_simulator(clone: Path) -> None:
+def test_launcher_uses_a_simulator_only_virtualenv_for_simulate_but_not_for_other_commands(clone: Path) -> None:
     argv = ["sh", str(clone / "workshop"), "simulate", "patroni.yml"]
     assert subprocess.check_output(argv, text=True) == "environment\n"
     stamp = clone / ".venv" / ".workshop-stamp"

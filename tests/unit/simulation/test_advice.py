@@ -61,19 +61,21 @@ def simulate(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> Simulate:
         ("other", Outcome("both", ("a", "b"), 20, 0.25, 9, 30), [("split-brain", math.inf)]),
     ],
 )
-def test_gate_judges_the_worst_run(name: str, outcome: Outcome, expected: list[tuple[str, float]]) -> None:
+def test_rto_rpo_and_split_brain_are_checked_against_the_worst_run(
+    name: str, outcome: Outcome, expected: list[tuple[str, float]]
+) -> None:
     outcomes = (Outcome("steady", ("a",), None, 0.25, 0, 0),) * 7 + (outcome,)
     result = ScenarioResult(Scenario(name, "", ()), outcomes, effects(outcomes), None)
     assert [(miss.kind, miss.seconds) for miss in Objectives(30, 0, ("counts",)).misses(result)] == expected
 
 
-def test_a_failed_simulation_never_passes() -> None:
+def test_simulation_error_counts_as_a_missed_objective() -> None:
     result = ScenarioResult(Scenario("other", "", ()), (), (), None, "KeyError")
     assert list(Objectives(30, 0, ()).misses(result)) == [Miss("other", "failed", math.inf)]
     assert result.worst_outage_seconds == math.inf
 
 
-def test_gate_includes_single_failures_and_site_losses_by_default() -> None:
+def test_objectives_apply_to_single_failures_and_site_losses_by_default() -> None:
     names = set(objectives_for(SPEC, 30, None, ()).scenarios)
     assert {"primary-frozen", "primary-isolated", "site-eu-1-lost"} <= names
     assert not {"dcs-lost", "replica-then-primary", "postgres-start-hangs", "longest-partition"} & names
@@ -119,7 +121,7 @@ def test_the_table_fits_into_80_columns(
 
 
 @pytest.mark.slow
-def test_an_endless_outage_fails_the_gate_and_nothing_is_prescribed(simulate: Simulate) -> None:
+def test_permanent_outage_misses_the_rto_and_no_edit_config_command_is_suggested(simulate: Simulate) -> None:
     status, output = simulate("ttl: 30", "--rto 30 --scenario dcs-lost --runs 2 --seed 5 --json")
     document: Any = read_document(output, schemas.SimulateJson)
     assert (status, document["seed"], document["settings"]["ttl"]) == (3, 5, 30) and "null" not in output
@@ -128,7 +130,7 @@ def test_an_endless_outage_fails_the_gate_and_nothing_is_prescribed(simulate: Si
 
 
 @pytest.mark.long
-def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simulate) -> None:
+def test_recommendation_meets_the_objectives_only_with_both_synchronous_mode_and_ttl(simulate: Simulate) -> None:
     gate = f"--rto 30 --rpo 0 --scenario primary-power-cut {TOPOLOGY}"
     status, output = simulate("ttl: 30", f"{gate} --runs 1 --recommend --json")
     change = json.loads(output)["recommendation"]["dynamic"]
@@ -138,7 +140,9 @@ def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simul
 
 
 @pytest.mark.long
-def test_recommendation_lists_its_cost_in_scenarios_outside_the_gate(simulate: Simulate, tmp_path: Path) -> None:
+def test_recommendation_lists_side_effects_in_scenarios_that_were_not_selected(
+    simulate: Simulate, tmp_path: Path
+) -> None:
     page = tmp_path / "page.html"
     options = f"--rpo 0 --scenario primary-frozen --runs 1 --recommend --html {page}"
     _, output = simulate("ttl: 30", options)
@@ -171,7 +175,7 @@ def test_a_comparison_reports_only_what_the_settings_change(simulate: Simulate, 
 
 
 @pytest.mark.slow
-def test_explanation_starts_with_the_deciding_log_lines_and_the_page_names_its_input(
+def test_tell_option_prints_the_promotion_near_the_top_and_html_report_names_the_input_file(
     simulate: Simulate, tmp_path: Path
 ) -> None:
     page = tmp_path / "page.html"
@@ -190,7 +194,7 @@ def test_explanation_starts_with_the_deciding_log_lines_and_the_page_names_its_i
         ({"postgresql": {"parameters": {"synchronous_standby_names": "*"}}}, True, {"synchronous_standby_names"}),
     ],
 )
-def test_a_change_of_mode_may_weaken_a_protection(
+def test_synchronous_mode_change_is_flagged_only_if_it_weakens_existing_settings(
     settings: dict[str, Any], mode: bool | str, weakened: set[str]
 ) -> None:
     spec = ClusterSpec(SimulatedCluster({"a": {}}, settings=settings), "a")
@@ -224,7 +228,7 @@ def test_a_watchdog_is_recommended_with_its_precondition_and_never_without_a_dev
         ("postgresql: {pre_promote: fence}", f"primary-frozen {TOPOLOGY}", "--harmless", "--harmless pre_promote"),
     ],
 )
-def test_the_gate_names_the_option_that_its_verdict_depends_on(
+def test_unconfirmed_objectives_name_the_option_that_supplies_the_missing_fact(
     simulate: Simulate, text: str, scenario: str, option: str, answer: str
 ) -> None:
     config = f"name: n1\nbootstrap: {{dcs: {{ttl: 30, failsave_mode: true}}}}\n{text}"
@@ -237,6 +241,6 @@ def test_the_gate_names_the_option_that_its_verdict_depends_on(
 
 
 @pytest.mark.long
-def test_a_limit_does_not_depend_on_the_number_of_runs(simulate: Simulate) -> None:
+def test_longest_tolerated_dcs_outage_does_not_depend_on_the_number_of_runs(simulate: Simulate) -> None:
     few, many = (simulate("ttl: 30", f"--scenario longest-dcs-outage --json --runs {runs}")[1] for runs in (1, 16))
     assert json.loads(few)["limits"] == json.loads(many)["limits"]

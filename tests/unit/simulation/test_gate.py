@@ -112,24 +112,24 @@ def result_of(name: str, outage_seconds: float | None) -> ScenarioResult:
         ("restapi: {listen: '[2001:db8::a]:8008'}", []),
     ],
 )
-def test_unusable_address_blocks_the_gate(text: str, topics: list[str]) -> None:
+def test_wildcard_or_loopback_member_address_leaves_the_objectives_unconfirmed(text: str, topics: list[str]) -> None:
     assert list(blockers(DEFAULTS + text)) == topics
 
 
-def test_show_config_needs_a_member_file() -> None:
+def test_dynamic_configuration_without_a_member_file_leaves_the_objectives_unconfirmed() -> None:
     assert list(blockers("ttl: 30")) == ["no-member-file"]
     assert not blockers("ttl: 30", MEMBER)
 
 
 @pytest.mark.usefixtures("api")
-def test_url_needs_the_file_of_each_member() -> None:
+def test_rest_api_url_without_every_members_file_leaves_the_objectives_unconfirmed() -> None:
     assert "given for db1, db2." in blockers(URL)["no-member-file"]
     assert "given for db2." in blockers(URL, MEMBER)["no-member-file"]
     assert not blockers(URL, MEMBER, MEMBER.replace("db1", "db2"))
 
 
 @pytest.mark.usefixtures("api")
-def test_url_gives_the_settings_and_files_give_the_overrides() -> None:
+def test_dynamic_configuration_comes_from_the_rest_api_and_local_settings_from_files() -> None:
     cluster = spec_of(URL, LOCAL_COMMIT + "\nbootstrap: {dcs: {ttl: 99}}").cluster
     assert (cluster.settings, cluster.etcd) == ({"synchronous_mode": True}, ("x", "y", "z"))
     assert cluster.members["db1"] == {"postgresql": {"parameters": {"synchronous_commit": "local"}}}
@@ -137,7 +137,7 @@ def test_url_gives_the_settings_and_files_give_the_overrides() -> None:
 
 @pytest.mark.usefixtures("api")
 @pytest.mark.parametrize("text", [MEMBER.replace("db1", "db9"), MEMBER.replace("shop", "bank")])
-def test_url_refuses_the_file_of_another_cluster(text: str) -> None:
+def test_member_file_that_does_not_belong_to_the_running_cluster_is_refused(text: str) -> None:
     with pytest.raises(UsageError, match="Its members are: db1, db2"):
         spec_of(URL, text)
 
@@ -151,24 +151,28 @@ def test_url_refuses_the_file_of_another_cluster(text: str) -> None:
         ({"api_url": "http://0.0.0.0:8008/patroni"}, "restapi-address"),
     ],
 )
-def test_member_that_cannot_take_over_is_named(api: dict[str, Any], fields: dict[str, Any], topic: str) -> None:
+def test_unhealthy_or_misaddressed_replica_is_named_as_a_reason_for_unconfirmed_objectives(
+    api: dict[str, Any], fields: dict[str, Any], topic: str
+) -> None:
     api["/cluster"]["members"][1] |= fields
     assert "db2" in blockers(URL)[topic]
 
 
 @pytest.mark.parametrize("version", ["3.0.2", None])
-def test_other_patroni_version_blocks_the_gate(api: dict[str, Any], version: str | None) -> None:
+def test_different_or_unknown_patroni_version_leaves_the_objectives_unconfirmed(
+    api: dict[str, Any], version: str | None
+) -> None:
     api["/patroni"]["patroni"]["version"] = version
     assert "other-patroni" in blockers(URL)
 
 
 @pytest.mark.parametrize("texts", [[PASTED_BOOTSTRAP], [DEFAULTS, "postgresql: {use_pg_rewind: true}"]])
-def test_ambiguous_document_is_refused(texts: list[str]) -> None:
+def test_file_that_could_be_local_or_dynamic_configuration_is_refused(texts: list[str]) -> None:
     with pytest.raises(UsageError, match="--read-as member or --read-as dynamic"):
         spec_of(*texts)
 
 
-def test_read_as_chooses_the_keys_that_count() -> None:
+def test_read_as_option_selects_between_local_and_dynamic_configuration() -> None:
     spec = spec_of(PASTED_BOOTSTRAP, read_as="dynamic")
     assert spec.cluster.settings == {"synchronous_mode": True, "ttl": 30}
     assert [key.path for key in spec.keys if key.status == "ignored"] == ["bootstrap"]
@@ -178,7 +182,7 @@ def test_read_as_chooses_the_keys_that_count() -> None:
 @pytest.mark.parametrize(
     ("name", "is_settled"), [("pre_promote", True), ("postgresql.pre_promote", True), ("*", False)]
 )
-def test_harmless_takes_names_and_no_wildcard(name: str, is_settled: bool) -> None:
+def test_harmless_option_matches_settings_by_name_but_not_by_wildcard(name: str, is_settled: bool) -> None:
     assert (not unchecked_keys(spec_of(MEMBER + "postgresql: {pre_promote: x}", harmless=(name,)))) == is_settled
 
 
@@ -192,7 +196,7 @@ def test_address_without_a_scheme_gets_a_hint() -> None:
         describe(["db1:8008"], ClusterOptions())
 
 
-def test_consul_block_pauses_edits_waits_and_resumes() -> None:
+def test_patronictl_commands_pause_the_cluster_during_a_ttl_change_on_consul() -> None:
     spec = spec_of("{scope: shop, name: db1, consul: {host: '127.0.0.1:8500'}}")
     assert [line.strip() for line in patronictl_commands(spec, {"ttl": 37, SENDER_TIMEOUT: "5s"}).splitlines()] == [
         "patronictl pause --wait shop && {",
@@ -206,7 +210,9 @@ def test_consul_block_pauses_edits_waits_and_resumes() -> None:
 @pytest.mark.parametrize(
     ("is_strict", "waiting_runs", "is_missed"), [(True, 1, False), (True, 0, True), (False, 1, True)]
 )
-def test_only_strict_mode_may_block_writes(is_strict: bool, waiting_runs: int, is_missed: bool) -> None:
+def test_waiting_for_a_standby_is_exempt_from_the_rto_only_in_strict_mode(
+    is_strict: bool, waiting_runs: int, is_missed: bool
+) -> None:
     result = replace(result_of("one", None), waiting_runs=waiting_runs)
     assert any(Objectives(30, 0, ("one",), is_strict=is_strict).misses(result)) == is_missed
 
@@ -220,7 +226,9 @@ def test_only_strict_mode_may_block_writes(is_strict: bool, waiting_runs: int, i
         (5, None, Severity.NO_WRITES),
     ],
 )
-def test_side_effect_within_the_spread_is_minor(old: float, new: float | None, severity: Severity) -> None:
+def test_side_effect_is_rated_minor_only_if_an_existing_outage_grows_slightly(
+    old: float, new: float | None, severity: Severity
+) -> None:
     unused: Any = None  # one setting needs no experiment
     [effect] = side_effects(unused, spec_of(DEFAULTS), {"ttl": 20}, [(result_of("one", old), result_of("one", new))])
     assert (effect.severity, effect.settings) == (severity, ("ttl",))
@@ -236,7 +244,7 @@ def test_remaining_risks_do_not_say_that_local_commits_hang() -> None:
     assert not remaining_risks(spec_of("synchronous_mode: true", LOCAL_COMMIT), Objectives(30, 0, ()), [])
 
 
-def test_miss_rows_merge_losses_of_less_than_a_second() -> None:
+def test_rpo_violations_of_less_than_a_second_are_reported_in_one_row() -> None:
     rows = miss_rows([Miss("a", "rpo", 0.25), Miss("b", "rpo", 0.5), Miss("c", "rpo", 20)])
     assert [(row.label, row.text) for row in rows] == [("c", "lost commits 20 s"), ("b, a", "lost commits 0.50 s")]
 
@@ -245,19 +253,21 @@ def test_miss_rows_merge_losses_of_less_than_a_second() -> None:
     ("dcs", "topics"),
     [("etcd3: {hosts: 'x,x,y'}", ["two-dcs-servers"]), ("etcd: {hosts: 'x,y,z'}", ["etcd-v2"])],
 )
-def test_dcs_caveat_is_a_warning(dcs: str, topics: list[str]) -> None:
+def test_two_etcd_members_or_the_etcd_v2_api_cause_only_a_warning(dcs: str, topics: list[str]) -> None:
     spec = spec_of(f"name: db1\nbootstrap: {{dcs: {{ttl: 30}}}}\n{dcs}")
     assert [caveat.topic for caveat in spec.caveats if not caveat.is_blocking] == topics
 
 
-def test_recommendation_names_the_miss_that_rules_out_a_watchdog() -> None:
+def test_recommendation_names_the_rto_violation_that_rules_out_a_watchdog() -> None:
     results, misses = (result_of("one", 5),), (Miss("postgres-hung", "rto", 43),)
     recommendation = Recommendation({"synchronous_mode": True}, results, results, obstacles=misses)
     warning = next(recommendation_paragraphs(spec_of(DEFAULTS), Objectives(30, 0, ()), recommendation))
     assert "watchdog" in warning.text and "postgres-hung (43 s)" in warning.text
 
 
-def test_recommendation_groups_its_price_by_setting_with_data_loss_first(capsys: pytest.CaptureFixture[str]) -> None:
+def test_recommendation_groups_its_drawbacks_by_setting_with_data_loss_first(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     spec, results = spec_of(DEFAULTS), (result_of("dcs-lost", None),)
     change: Change = {**WATCHDOG, "ttl": 27, "loop_wait": 4}
     paragraphs = list(recommendation_paragraphs(spec, Objectives(30, 0, ()), Recommendation(change, results, results)))
@@ -283,7 +293,7 @@ def test_side_effect_is_blamed_on_the_setting_that_causes_it() -> None:
 
 
 @pytest.mark.slow
-def test_wildcard_address_is_not_confirmed_and_tuning_is_not_mentioned(simulate: Simulate) -> None:
+def test_wildcard_address_leaves_the_objectives_unconfirmed_but_tuning_parameters_do_not(simulate: Simulate) -> None:
     text = MEMBER + "bootstrap: {dcs: {postgresql: {parameters: {max_connections: 200, shared_buffers: 2GB}}}}\n"
     options = f"--rto 30 --scenario switchover --members 3 {TOPOLOGY}"
     status, output = simulate(options, text + "restapi: {listen: '0.0.0.0:8008'}")
@@ -294,7 +304,9 @@ def test_wildcard_address_is_not_confirmed_and_tuning_is_not_mentioned(simulate:
 @pytest.mark.slow
 @pytest.mark.usefixtures("api")
 @pytest.mark.parametrize("source", [URL, "synchronous_mode: true"])
-def test_local_commit_behind_the_dynamic_configuration_never_passes(simulate: Simulate, source: str) -> None:
+def test_zero_rpo_is_not_confirmed_if_a_member_file_is_missing_or_sets_synchronous_commit_local(
+    simulate: Simulate, source: str
+) -> None:
     options = f"--rto 90 --rpo 0 --scenario primary-isolated --members db1,db2 {TOPOLOGY}"
     for texts, verdict in (([source], "not confirmed"), ([source, LOCAL_COMMIT], "missed")):
         status, output = simulate(options, *texts)
@@ -302,20 +314,22 @@ def test_local_commit_behind_the_dynamic_configuration_never_passes(simulate: Si
 
 
 @pytest.mark.slow
-def test_strict_mode_without_a_standby_passes_and_says_so(simulate: Simulate) -> None:
+def test_strict_mode_without_a_standby_meets_the_objectives_and_blocked_writes_are_reported(simulate: Simulate) -> None:
     status, output = simulate(f"--rto 600 --rpo 0 --scenario primary-cut-from-replicas --members 3 {TOPOLOGY}", STRICT)
     assert status == 0 and "until a standby is back: primary-cut-from-replicas" in output
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("scenario", ["postgres-hung", "primary-frozen"])
-def test_strict_mode_does_not_excuse_a_missing_failover(simulate: Simulate, scenario: str) -> None:
+def test_leader_failure_in_a_paused_cluster_misses_the_rto_even_in_strict_mode(
+    simulate: Simulate, scenario: str
+) -> None:
     paused = STRICT.replace("{synchronous_mode:", "{pause: true, synchronous_mode:")
     assert "Objectives missed" in simulate(f"--rto 600 --scenario {scenario}", paused)[1]
 
 
 @pytest.mark.slow
-def test_table_comes_first_and_names_stalled_storage(simulate: Simulate) -> None:
+def test_report_prints_results_then_assumptions_then_the_note_on_stalled_storage(simulate: Simulate) -> None:
     output = simulate("--scenario postgres-hung", DEFAULTS)[1]
     assert output.index("postgres-hung") < output.index("Assumed") < output.index("stalled storage")
     assert "--etcd-two-names" not in output
@@ -323,7 +337,7 @@ def test_table_comes_first_and_names_stalled_storage(simulate: Simulate) -> None
 
 
 @pytest.mark.long
-def test_watchdog_that_would_miss_the_rto_is_named(simulate: Simulate) -> None:
+def test_recommendation_omits_a_watchdog_that_would_miss_the_rto_and_names_the_scenario(simulate: Simulate) -> None:
     options = "--dcs-placement shared --rto 30 --rpo 0 --scenario patroni-crash --scenario postgres-hung --recommend"
     output = simulate(options, DEFAULTS)[1]
     assert "postgres-hung" in output.split("Only a watchdog")[1].split("longer RTO")[0]
@@ -331,7 +345,7 @@ def test_watchdog_that_would_miss_the_rto_is_named(simulate: Simulate) -> None:
 
 
 @pytest.mark.long
-def test_split_brain_is_cured_by_a_watchdog_and_rto_alone_changes_no_replication(simulate: Simulate) -> None:
+def test_without_an_rpo_only_a_watchdog_is_recommended_against_split_brain(simulate: Simulate) -> None:
     options = "--members 2 --rto 320 --scenario patroni-crash --recommend --json"
     change = json.loads(simulate(options, DEFAULTS)[1])["recommendation"]
     assert (change["local"], change["dynamic"]) == (WATCHDOG, {})

@@ -51,7 +51,7 @@ def test_a_single_lost_commit_counts_as_a_run_with_losses() -> None:
     assert SimulationSummary.of(MOSTLY_FAILOVERS).loses == 0.25
 
 
-def test_runs_without_a_change_have_no_interval() -> None:
+def test_summary_of_runs_without_an_outage_has_no_time_interval() -> None:
     summary = SimulationSummary.of([steady(1), steady(2)])
     assert (summary.seconds, summary.interval, summary.loses) == ((), None, 0)
 
@@ -65,7 +65,7 @@ def test_result_of_a_scenario_keeps_all_outcomes_and_the_typical_run() -> None:
     assert result.typical == MOSTLY_FAILOVERS[3]
 
 
-def test_prediction_is_the_most_frequent_mechanism_and_names_the_others() -> None:
+def test_prediction_gives_the_most_frequent_outcome_and_lists_the_alternatives() -> None:
     assert prediction_from(MOSTLY_FAILOVERS) == Prediction(
         "failover",
         low_seconds=24,

@@ -97,7 +97,7 @@ def test_the_files_of_all_members_are_one_cluster(tmp_path: Path) -> None:
     assert description.cluster.members["ada"]["tags"] == {"nofailover": True}
 
 
-def test_sites_can_be_lost_and_cut_off(tmp_path: Path) -> None:
+def test_declared_sites_get_site_loss_and_network_partition_scenarios(tmp_path: Path) -> None:
     sites = {"paris": ("pg-1", "e1"), "lyon": ("pg-2", "e2"), "tours": ("e3",)}
     names = [scenario.name for scenario in scenarios_for(described(tmp_path, "ttl: 30", sites=sites, members=5))]
     assert {"site-paris-lost", "site-paris-cut-from-lyon", "site-tours-isolated"} <= set(names) and len(names) == len(

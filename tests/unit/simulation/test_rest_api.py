@@ -68,7 +68,7 @@ def test_the_client_certificate_is_presented(folder: Path, port: int, names: str
     ],
     ids=["unknown server", "no client certificate", "unknown client", "other host name"],
 )
-def test_a_failed_handshake_names_the_options(folder: Path, port: int, host: str, names: str) -> None:
+def test_tls_handshake_error_names_the_certificate_options(folder: Path, port: int, host: str, names: str) -> None:
     with pytest.raises(LabError, match=r"TLS connection .* --cacert"):
         RestApi(f"https://{host}:{port}", tls_files(folder, names)).get("/config")
 
@@ -78,6 +78,6 @@ def test_a_key_of_another_certificate_is_refused(folder: Path) -> None:
         RestApi("https://localhost", tls_files(folder, "server.crt client.crt stranger.key"))
 
 
-def test_certificates_are_not_ignored_for_plain_http(folder: Path) -> None:
+def test_certificate_option_is_refused_with_a_plain_http_url(folder: Path) -> None:
     with pytest.raises(UsageError, match="https://"):
         RestApi("http://localhost", tls_files(folder, "server.crt"))

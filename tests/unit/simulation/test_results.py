@@ -80,7 +80,9 @@ def test_outage_is_that_of_the_worst_run(outages: tuple[float | None, ...], inte
 
 
 @pytest.mark.parametrize(("seconds", "interval"), [(None, None), (0.75, None), (1, (1, 2))])
-def test_writes_that_stop_at_once_have_no_delay(seconds: float | None, interval: tuple[int, int] | None) -> None:
+def test_time_until_writes_stop_is_omitted_below_one_second(
+    seconds: float | None, interval: tuple[int, int] | None
+) -> None:
     [effect] = effects([replace(READ_ONLY_RUN, seconds=seconds)])
     assert effect.stops_after == interval
 
@@ -122,7 +124,7 @@ def result_of(
     return ScenarioResult(Scenario(name, name, (Fault("freeze", ("pg-1",)),) * fault_count), (), run_effects, trace)
 
 
-def test_expected_results_are_no_surprise() -> None:
+def test_ordinary_failovers_produce_no_findings() -> None:
     results = [
         result_of("one-loss", FAILOVER),
         result_of("two-losses", FAILOVER, fault_count=2),
@@ -156,7 +158,7 @@ def test_split_brain_and_synchronous_loss_name_their_scenarios() -> None:
 
 
 @pytest.mark.parametrize("has_trace", [False, True])
-def test_no_leader_after_two_losses_is_a_surprise_with_patronis_reason(has_trace: bool) -> None:
+def test_missing_failover_after_losing_two_members_is_reported_with_patronis_log_line(has_trace: bool) -> None:
     line = LogLine(40, "pg-3", "following a different leader because i am not the healthiest node", "ha.py:1")
     trace = Trace(0, "pg-1", replace(READ_ONLY_RUN, kind="nobody"), {}, (), (), (line,), (), 90)
     result = result_of("two-losses", FAILOVER, READ_ONLY, fault_count=2, trace=trace if has_trace else None)

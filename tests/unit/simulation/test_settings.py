@@ -52,11 +52,13 @@ def test_timing_defaults_match_patroni() -> None:
         ({"ttl": 60, "postgresql": "abc"}, (30, 10, 10)),
     ],
 )
-def test_times_are_cast_and_clamped_and_fall_back(config: dict[str, Any], used: tuple[int, int, int]) -> None:
+def test_ttl_loop_wait_and_retry_timeout_are_cast_clamped_or_reset_to_defaults(
+    config: dict[str, Any], used: tuple[int, int, int]
+) -> None:
     assert Timing.from_config(config) == Timing(*used)
 
 
-def test_a_time_that_patroni_cannot_read_is_named() -> None:
+def test_timing_setting_that_patroni_cannot_parse_is_reported() -> None:
     assert unreadable_times({"ttl": "abc", "loop_wait": "5", "retry_timeout": 0}) == {"ttl": "abc"}
 
 
@@ -94,12 +96,14 @@ def test_each_setting_has_the_value_that_patroni_uses(config: dict[str, Any], ex
         ({"clonefrom": True}, True),
     ],
 )
-def test_tags_decide_who_may_lead(tags: dict[str, Any], leads: bool) -> None:
+def test_nofailover_and_failover_priority_tags_decide_whether_a_member_can_be_promoted(
+    tags: dict[str, Any], leads: bool
+) -> None:
     assert Member("pg-1", "replica", "streaming", tags=tags).may_lead is leads
 
 
 @pytest.mark.parametrize(("nostream", "may_stream"), [("on", False), (True, False), ("off", True), ("nonsense", True)])
-def test_a_tag_may_forbid_to_stream(nostream: object, may_stream: bool) -> None:
+def test_nostream_tag_decides_whether_a_member_may_stream(nostream: object, may_stream: bool) -> None:
     assert Member("pg-1", "replica", "running", tags={"nostream": nostream}).may_stream is may_stream
 
 
@@ -116,7 +120,7 @@ def test_no_setting_value_makes_parsing_fail(value: object) -> None:
     assert is_on(value) in (True, False)
 
 
-def test_reading_changes_neither_the_environment_nor_the_log(
+def test_parsing_settings_changes_no_environment_variable_and_logs_nothing(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setenv("PATRONI_TTL", "77")

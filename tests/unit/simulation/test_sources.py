@@ -129,11 +129,11 @@ def test_a_compose_file_gives_the_nodes_and_asks_for_the_file_in_the_image() -> 
     assert spec.cluster.settings == {"ttl": 50} and not warnings_of(spec)
 
 
-def test_containers_are_not_known_to_be_on_different_hosts() -> None:
+def test_dcs_placement_from_a_compose_file_is_reported_as_an_assumption() -> None:
     assert assumption(spec_of(COMPOSE), "dcs_placement").origin == "assumed"
 
 
-def test_spilo_is_a_member_unless_it_runs_another_command() -> None:
+def test_spilo_compose_service_counts_as_a_member_unless_it_runs_another_command() -> None:
     cluster = spec_of(SPILO).cluster
     assert (list(cluster.members), cluster.etcd, cluster.restart) == (["a", "b"], ("etcd",), "always")
     assert (cluster.settings["ttl"], cluster.settings["maximum_lag_on_failover"]) == (50, 33_554_432)
@@ -143,7 +143,7 @@ def test_spilo_prefers_consul_to_etcd() -> None:
     assert spec_of(SPILO.replace("SCOPE: bank", "CONSUL_HOST: agent")).cluster.dcs.kind == "consul"
 
 
-def test_a_file_that_no_service_reads_is_refused() -> None:
+def test_configuration_file_that_no_compose_service_reads_is_refused() -> None:
     with pytest.raises(UsageError, match=r"1\.yml: no service"):
         spec_of(SPILO, "bootstrap: {dcs: {synchronous_mode: true}}")
 
@@ -160,7 +160,7 @@ def test_variables_take_precedence_over_the_file() -> None:
     assert (spec.leader, spec.cluster.etcd) == ("m1", ("u", "v")) and "PATRONI_TTL" in warnings_of(spec)
 
 
-def test_fragments_are_one_member_as_files_or_as_a_directory() -> None:
+def test_configuration_fragments_from_files_or_a_directory_are_merged_into_one_member() -> None:
     spec = spec_of(MEMBER, "bootstrap: {dcs: {synchronous_mode: true}}", "watchdog: {mode: required}")
     assert spec.cluster.settings == {"synchronous_mode": True} and spec.cluster.watchdogs == {"n1", "n2", "n3"}
     assert describe(["."], ClusterOptions()).cluster == spec.cluster
@@ -193,7 +193,7 @@ def test_every_configuration_key_is_classified() -> None:
     assert "Patroni reads bootstrap.dcs.failsafe_mode" in warnings_of(spec) and spec.cluster.settings == {"ttl": 40}
 
 
-def test_a_tag_of_a_later_patroni_is_named() -> None:
+def test_tag_unknown_to_the_installed_patroni_causes_a_warning() -> None:
     warnings = warnings_of(spec_of(MEMBER + "tags: {sync_priority: 2}"))
     assert ("does not know it" in warnings) == ("tags.sync_priority" not in schema_paths())
 
@@ -221,7 +221,7 @@ def test_single_etcd_address_is_assumed_to_be_the_only_server() -> None:
     assert servers.origin == "assumed" and "stops all writes" in servers.summary
 
 
-def test_the_watchdog_device_is_an_assumption() -> None:
+def test_watchdog_device_is_assumed_to_exist_in_automatic_mode_unless_overridden() -> None:
     text = MEMBER + "watchdog: {mode: automatic}"
     watchdog = assumption(spec_of(text), "watchdog")
     assert (watchdog.value, watchdog.origin) == (("n1", "n2", "n3"), "assumed")
@@ -296,7 +296,9 @@ def report_on(path: str, value: object = "x") -> KeyReport:
         ("bootstrap.dcs.brand_new_mode", True, "does not know it"),
     ],
 )
-def test_key_that_can_change_a_verdict_has_its_reason(path: str, value: object, reason: str) -> None:
+def test_unsimulated_setting_that_could_change_the_result_is_reported_with_a_reason(
+    path: str, value: object, reason: str
+) -> None:
     report = report_on(path, value)
     assert report.status == "not-simulated" and reason in report.reason
 
@@ -313,7 +315,9 @@ def test_key_that_can_change_a_verdict_has_its_reason(path: str, value: object, 
         ("restapi.verify_client", "none"),
     ],
 )
-def test_tuning_and_safe_values_are_irrelevant(path: str, value: object) -> None:
+def test_tuning_parameters_and_safe_values_are_classified_as_irrelevant_to_the_simulation(
+    path: str, value: object
+) -> None:
     assert report_on(path, value).status == "irrelevant"
 
 
@@ -340,7 +344,7 @@ def test_no_key_that_patronis_source_reads_is_called_ignored(
 
 
 @pytest.mark.parametrize("failsafe", [False, True])
-def test_an_allowlist_matters_in_failsafe_mode(failsafe: bool) -> None:
+def test_restapi_allowlist_causes_a_warning_only_in_failsafe_mode(failsafe: bool) -> None:
     spec = spec_of(MEMBER + "restapi: {allowlist: [127.0.0.1]}", f"failsafe_mode: {failsafe}")
     assert bool(unchecked_keys(spec)) == ("403" in warnings_of(spec)) == failsafe
 
@@ -353,7 +357,7 @@ def test_an_allowlist_matters_in_failsafe_mode(failsafe: bool) -> None:
     ],
     ids=["zalando", "percona"],
 )
-def test_what_an_operator_overwrites_is_changed_in_its_manifest(
+def test_recommendation_puts_settings_managed_by_a_kubernetes_operator_in_its_manifest(
     manifest: str, fields: list[str], dynamic: list[str]
 ) -> None:
     places = places_of(spec_of(manifest), {"ttl": 20, "primary_start_timeout": 10})
@@ -371,7 +375,7 @@ def test_scenario_names_are_unique_and_the_same_for_every_topology(etcd: tuple[s
     assert sorted(name for name in names(etcd) if name != "machine-majority-lost") == sorted(set(names(tuple("uvw"))))
 
 
-def test_equal_partitions_are_one_row() -> None:
+def test_identical_network_partition_scenarios_are_merged() -> None:
     scenarios = select_scenarios(spec_of("ttl: 30", dcs_placement="shared"), ["primary-cut-*"])
     assert [scenario.name for scenario in scenarios] == ["primary-isolated"]
 
@@ -401,7 +405,9 @@ def test_equal_partitions_are_one_row() -> None:
         "resume",
     ],
 )
-def test_the_advice_fits_the_deployment(change: dict[str, Any], words: str, concerned: str, spared: str) -> None:
+def test_recommendation_includes_a_warning_or_command_only_for_deployments_that_need_it(
+    change: dict[str, Any], words: str, concerned: str, spared: str
+) -> None:
     def advice(spec: ClusterSpec) -> str:
         costs = (cost.text for cost in price(spec, Recommendation(change)))
         return " ".join([*preconditions(spec, change), patronictl_commands(spec, change), *costs])
