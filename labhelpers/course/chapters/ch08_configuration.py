@@ -260,7 +260,10 @@ CHAPTER = ChapterSpec(
             "work-mem",
             LazyText("All three instances use a work_mem of 8 MB"),
             on("postgres", "shows work_mem 8MB", _STORES_WORK_MEM),
-            LazyText("One change of the dynamic configuration reaches all members within loop_wait."),
+            LazyText(
+                "A value under postgresql.parameters in the dynamic configuration reaches all members within "
+                "loop_wait. Units are case-sensitive: Patroni ignores an invalid value, and logs a warning."
+            ),
             "patronictl edit-config --force -p …=…",
             observe=_work_mem_values,
         ),
@@ -268,7 +271,10 @@ CHAPTER = ChapterSpec(
             "work-mem-restored",
             LazyText("No node overrides work_mem"),
             _NO_WORK_MEM_OVERRIDE,
-            LazyText("pg_settings shows which source wins. After you have removed one, look again."),
+            LazyText(
+                "pg_settings shows which source wins. After you have removed one, reload and look again. Patroni "
+                "writes postgresql.conf from both the dynamic and the local configuration."
+            ),
             "select setting, sourcefile from pg_settings where name = 'work_mem'",
             observe=_work_mem_override_count,
         ),

@@ -218,7 +218,10 @@ def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
     if repository is None:
         observed = tr("the repository has no stanza {stanza}", stanza=STANZA)
         hint = tr("What does pgbackrest info say on the backup server?")
-        remedy = tr("Create the stanza once, from the leader.")
+        remedy = tr(
+            "Create the stanza once, as postgres on the leader. If pgBackRest may not use its lock file (error 050), "
+            "it was run as root before: as root on that node, run chown -R postgres: /tmp/pgbackrest"
+        )
         return None, [Finding("stanza-missing", backup, observed, STANZA, hint, remedy, create)]
     control = f"{lab.topology.bin_directory}/pg_controldata"
     datadir = lab.topology.data_directory
@@ -355,8 +358,12 @@ def leader_script(lab: Lab) -> Findings:
             yield Finding("script-not-executable", node, observed, "755", hint, remedy, command)
         elif fact["says"] != leader:
             observed = tr("the script prints {says} instead of the leader's name", says=fact["says"] or tr("nothing"))
-            hint = tr("Which scope does the script ask for, and through which API?")
-            remedy = tr("The scope is {scope}; the v3 API wants base64, and v2 is off.", scope=lab.topology.scope)
+            hint = tr("Does the script select the leader, and print only its name, without quotes (jq -r)?")
+            remedy = tr(
+                "In Patroni's /cluster, select the member whose role is leader. In etcd, the scope is {scope}; the v3 "
+                "API requires base64, and v2 is disabled.",
+                scope=lab.topology.scope,
+            )
             yield Finding("script-wrong", node, observed, leader or "—", hint, remedy, repair)
         elif fact["offline"] == leader:
             observed = tr(
@@ -383,7 +390,10 @@ def backup(lab: Lab) -> Findings:
     if not full_backups:
         observed = tr("the stanza has no full backup")
         hint = tr("What does pgbackrest info list below the archive?")
-        remedy = tr("Take a full backup from the leader.")
+        remedy = tr(
+            "Take a full backup as postgres, and name the leader with --pg1-host. If pgBackRest may not use its lock "
+            "file (error 050), it was run as root before: as root on that node, run chown -R postgres: /tmp/pgbackrest"
+        )
         yield Finding("no-backup", node, observed, tr("a full backup"), hint, remedy, take_backup)
     elif (
         any(entry.failed for entry in repository.backups[repository.backups.index(full_backups[-1]) :])

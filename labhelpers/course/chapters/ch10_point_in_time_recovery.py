@@ -296,7 +296,7 @@ _SEQUENCE_IS_AHEAD = "holds 'select last_value >= (select max(id) from orders) f
 
 def _saved_orders(lab: Lab) -> str:
     return tr(
-        "late_orders.csv is missing, or does not have the right orders (orders found: {count})",
+        "late_orders.csv is missing, or does not have the right orders (lines of the form id,at: {count})",
         count=len(script_output(lab, "pg-1", _SAVED_IDS).split()),
     )
 

@@ -120,7 +120,7 @@ def quick(lab: Lab) -> Findings:
             yield Finding("slow-checks", node, observed, tr("after two seconds at most"), hint, remedy, command)
         elif not fact.ok("loaded"):
             observed = tr("HAProxy has not read its file since it was changed")
-            hint = tr("Which program has to reload a unit file after a change?")
+            hint = tr("When does HAProxy read its configuration file?")
             remedy = tr("Reload HAProxy. It keeps the open connections.")
             command = on_cell(node, "systemctl reload haproxy")
             yield Finding("not-reloaded", node, observed, tr("the file is in use"), hint, remedy, command)
