@@ -62,6 +62,25 @@ mv archive_status/{OLD_SEGMENT}.ready archive_status/{OLD_SEGMENT}.done
 {_CHANGE}
 rm {OLD_SEGMENT}"""
 
+LATE_ORDERS = "/var/lib/postgresql/late_orders.csv"
+ONE_LATE_ORDER = (
+    # Chapter 17 has replaced chapter 10's table by another of the same name.
+    psql(
+        "create schema kept; alter table orders set schema kept; "
+        "create table orders (id bigint generated always as identity, at timestamptz); "
+        "insert into orders (at) values ('2020-01-01 12:00+00'), ('2020-01-03 12:00+00')",
+        "drop table orders; alter table kept.orders set schema public; drop schema kept",
+        database="app",
+    ),
+    written("/var/lib/postgresql/before_the_mistake", "pg-1", "2020-01-02 12:00+00\n"),
+    on(
+        "pg-1",
+        f"mv {LATE_ORDERS} {LATE_ORDERS}.kept && echo '2,2020-01-03 12:00+00' >{LATE_ORDERS}",
+        f"mv {LATE_ORDERS}.kept {LATE_ORDERS}",
+        user="postgres",
+    ),
+)
+
 _NOTED = f"{BIN}/pg_controldata {DATA} | grep -q 'max_connections.* 123$'"
 
 
@@ -110,6 +129,9 @@ CASES: tuple[Case, ...] = (
     _pgbackrest("the backup server looks for it elsewhere", "repo-host", "backup",
         "sed -i 's/^.global./&\\nrepo1-host=pg-1/' $f"),
     _pgbackrest("the user of the repository is missing", "repo-user", "pg-2", "sed -i '/^repo1-host-user/d' $f"),
+    _pgbackrest("start-fast is yes instead of y", "config-rejected", "backup", "sed -i 's/^start-fast=y/&es/' $f"),
+    wrong("archive_command has a wrong program path", "task.archiving-stored", "task-open", None,
+          parameter("archive_command", f"/usr/local/bin/{PUSH}", PUSH)),
     wrong("postgres can't read the file", "09.config", "config-unreadable", "pg-1",
           on("pg-1", f"chown root:root {PGBACKREST}", f"chown postgres:postgres {PGBACKREST}")),
     right("another order, an address, blanks", "09.config",
@@ -146,7 +168,7 @@ CASES: tuple[Case, ...] = (
     right("pgBackRest's own place for the file", "09.config",
           on("pg-2", f"install -D -o postgres -m 640 {PGBACKREST} {READ_FIRST}",
              f"rm -r {READ_FIRST}"), written(PGBACKREST, "pg-2", "[demo]\n")),
-    right("the path in [global]", "09.config",
+    wrong("pg1-path is in [global], where it is ignored", "09.config", "stanza-section", "pg-3",
           written(PGBACKREST, "pg-3", f"[global]\npg1-path={DATA}\nrepo1-host=backup\n"
                   "repo1-host-user=postgres\n")),
     wrong("the archive can't be reached", "09.archiving", "archive-failing", "pg-1",
@@ -196,6 +218,19 @@ CASES: tuple[Case, ...] = (
           edited(CONFIG, "pg-3", "sed -i '/^    - pgbackrest/d' $f")),
     wrong("the method lacks no_params", "10.method", "method-settings", "pg-3",
           edited(CONFIG, "pg-3", "sed -i '/no_params/d' $f")),
+    wrong("the method names another stanza", "10.method", "method-command", "pg-3",
+          edited(CONFIG, "pg-3", "sed -i 's/--stanza=main/--stanza=demo/' $f")),
+    wrong("restore_command has an option of restore", "task.restore-command", "task-open", None,
+          stored({"postgresql": {"recovery_conf": {"restore_command": f"{GET} --delta"}}},
+                 {"postgresql": {"recovery_conf": {"restore_command": GET}}})),
+    wrong("the orders are saved without their time of day", "task.late-orders-saved", "task-open", None,
+          written(LATE_ORDERS, "pg-1", "2,2020-01-03\n")).given(*ONE_LATE_ORDER),
+    wrong("the orders are back with new times", "task.late-orders-back", "task-open", None,
+          psql("update orders set at = at + '1 h'", "update orders set at = at - interval '1 h'",
+               database="app")).given(*ONE_LATE_ORDER),
+    wrong("the sequence restarts at the highest id", "task.late-orders-back", "task-open", None,
+          psql("alter table orders alter id restart with 2", "alter table orders alter id restart with 3",
+               database="app")).given(*ONE_LATE_ORDER),
     right("the method under another name", "10.method",
           edited(CONFIG, "pg-3", "sed -i 's/^    - pgbackrest$/    - library/; s/^  pgbackrest:/  library:/' $f")),
     right("the methods as an inline list", "10.method",

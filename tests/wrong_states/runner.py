@@ -48,9 +48,8 @@ def caught_by(case: Case, result: CheckResult) -> bool:
     return any(
         finding.key == case.key
         and (case.node is None or case.node in finding.node.split())
-        and all(
-            text.strip() for text in (finding.observed, finding.expected, finding.hint, finding.remedy, finding.command)
-        )
+        and all(text.strip() for text in (finding.observed, finding.expected, finding.hint, finding.remedy))
+        and (finding.key == "task-open" or finding.command.strip())  # a task has only two hints
         for finding in merged(result.findings)[:SHOWN_FINDINGS]
     )
 

@@ -155,7 +155,7 @@ def _pending(lab: Lab, node: str) -> Finding:
 def one_source(lab: Lab) -> Findings:
     """Check that no instance has a setting made by ``ALTER SYSTEM``."""
     path = f"{lab.topology.data_directory}/postgresql.auto.conf"
-    facts = yield from probe(lab, lab.topology.postgres, auto=f"cat {path}", there=f"test -r {path}")
+    facts = yield from probe(lab, lab.topology.postgres, auto=f"cat {path}")
     for node, fact in facts.items():
         settings = _alter_system_settings(fact)
         if settings:
@@ -170,7 +170,7 @@ def one_source(lab: Lab) -> Findings:
 def _alter_system_settings(fact: Facts) -> dict[str, str]:
     """Return the settings in ``postgresql.auto.conf``, except those written by restores and replication."""
     settings = {}
-    for line in fact["auto"].splitlines():
+    for line in fact.require("auto", unless="No such file").splitlines():
         name, equals, value = line.partition("=")
         name = name.strip()
         if equals and not name.startswith(("#", *_RECOVERY)):

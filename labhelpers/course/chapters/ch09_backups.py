@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import configparser
 import re
+import shlex
 from collections.abc import Mapping
 from typing import Any
 
+from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, PAUSED
@@ -25,8 +27,8 @@ from labhelpers.course.toolkit.check_helpers import (
     run_probes,
 )
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
-from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.tasks import on, task
+from labhelpers.course.toolkit.rest_conditions import api, evaluate
+from labhelpers.course.toolkit.tasks import on, script_output, task
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
 from labhelpers.lab.lab import Lab
@@ -47,6 +49,8 @@ sudo "$(command -v ansible-playbook)" -i inventory.yml exchange_ssh_keys.yml -f 
   -e lab="$WORKSHOP_LAB" -e network="$NETWORK\""""
 REFUSED = re.compile("WAL file '([0-9A-F]{24})' already exists")
 """pgBackRest's error 045, ``ArchiveDuplicateError``."""
+_CALL = re.compile(r"([\w./-]*pgbackrest)\s(.*?)(?:\s\d>|[<>|;&]|$)")
+"""The program and its arguments in a shell command that calls pgBackRest."""
 
 
 @check("09.config", title=LazyText("pgBackRest knows the instance and the repository"))
@@ -54,11 +58,16 @@ def config(lab: Lab) -> Findings:
     """Check the pgBackRest configuration on the PostgreSQL nodes and on the backup server."""
     nodes = (*lab.topology.postgres, *lab.topology.backup)
     print_path = f"if [ -e {READ_FIRST} ]; then echo {READ_FIRST}; else echo {CONFIG}; fi"
+    # The help validates the configuration and shows an option's value. It needs neither SSH keys nor a repository.
+    show_option = f"{AS_POSTGRES} pgbackrest --stanza={STANZA} help backup"
     probes = {
         "there": "command -v pgbackrest",
         "path": print_path,
         "file": f"cat $({print_path})",
         "readable": f"{AS_POSTGRES} test -r $({print_path})",
+        "pg_path": f"{show_option} pg1-path 2>&1",
+        "repo_host": f"{show_option} repo1-host 2>&1",
+        "repo_user": f"{show_option} repo1-host-user 2>&1",
     }
     facts = yield from probe(lab, nodes, **probes)
     for node, fact in facts.items():
@@ -73,7 +82,7 @@ def config(lab: Lab) -> Findings:
             command = chown if fact["file"] else _config_cell(lab, node, path)
             yield Finding("config-unreadable", node, observed, "postgres:postgres 640", hint, remedy, command)
         else:
-            yield from _config_findings(lab, node, path, read_ini(fact["file"]))
+            yield from _config_findings(lab, node, path, fact)
 
 
 def read_ini(text: str) -> dict[str, dict[str, str]]:
@@ -107,31 +116,41 @@ def _config_cell(lab: Lab, node: str, path: str) -> str:
     return f"%%file {path} {node} --owner postgres:postgres --mode 640\n" + "\n".join(lines)
 
 
-def _config_findings(lab: Lab, node: str, file: str, sections: Mapping[str, Mapping[str, str]]) -> Findings:
+def _current_value(option_help: str) -> str:
+    """Return the configured value in pgBackRest's help for an option, or an empty string."""
+    match = re.search(r"^current:\s+(?:\w+1: )?(.*)", option_help, re.MULTILINE)
+    return match[1] if match else ""
+
+
+def _config_findings(lab: Lab, node: str, file: str, fact: Facts) -> Findings:
     data_directory = lab.topology.data_directory
     repair = _config_cell(lab, node, file)
-    stanza, global_options = sections.get(STANZA, {}), sections.get("global", {})
-    if STANZA not in sections and "pg1-path" not in global_options:
+    if not fact.ok("pg_path"):
+        observed = tr("pgBackRest rejects its configuration: {reason}", reason=quoted(fact["pg_path"]))
+        hint = tr("Which option or line does the message name?")
+        remedy = tr("Correct it in {file}.", file=file)
+        yield Finding("config-rejected", node, observed, tr("a valid configuration"), hint, remedy, repair)
+        return
+    path, host, user = (_current_value(fact.require(name)) for name in ("pg_path", "repo_host", "repo_user"))
+    if not path and STANZA not in read_ini(fact["file"]):
         observed = tr("{file} has no section [{stanza}]", file=file, stanza=STANZA)
         hint = tr("What is the stanza called in the commands?")
         remedy = tr("The section has the stanza's name.")
         yield Finding("stanza-section", node, observed, f"[{STANZA}]", hint, remedy, repair)
         return
-    path = stanza.get("pg1-path") or global_options.get("pg1-path", "")
     if path.rstrip("/") != data_directory:
         expected = f"pg1-path={data_directory}"
         hint = tr("Does this directory exist on the PostgreSQL nodes? The handout's PostgreSQL is older than yours.")
         remedy = tr("pg1-path is the instance's data directory: show data_directory.")
         yield Finding("stanza-path", node, f"pg1-path={path or '—'}", expected, hint, remedy, repair)
-    host = stanza.get("repo1-host") or global_options.get("repo1-host", "")
     backup = lab.topology.backup[0]
     if node in lab.topology.backup:
         if host:
             yield _repo_host(node, host, tr("no repo1-host: the repository is here"), repair)
     elif host not in (backup, lab.topology.node(backup).address):
         yield _repo_host(node, host, f"repo1-host={backup}", repair)
-    elif (stanza.get("repo1-host-user") or global_options.get("repo1-host-user", "pgbackrest")) != "postgres":
-        observed = f"repo1-host-user={global_options.get('repo1-host-user', '—')}"
+    elif user != "postgres":
+        observed = f"repo1-host-user={user or '—'}"
         hint = tr("As which user does this node log in to the backup server?")
         remedy = tr("Without this line pgBackRest logs in as pgbackrest, which does not exist here.")
         yield Finding("repo-user", node, observed, "repo1-host-user=postgres", hint, remedy, repair)
@@ -431,27 +450,49 @@ def _each_node_archives(lab: Lab) -> None:
 ARCHIVE = RepairTest(LazyText("each node becomes leader once, and archives"), _each_node_archives)
 
 
-def names_stanza(command: str) -> bool:
-    """Return whether a command calls pgBackRest with the lab's stanza.
+def command_error(lab: Lab, node: str, command: str) -> str:
+    """Let pgBackRest validate the options of a command, without executing the command.
 
     Args:
-        command: A shell command, such as the value of ``archive_command``.
+        node: The node on which the command would run.
+        command: A shell command that calls pgBackRest. Arguments with ``%p`` or ``%f`` are left out.
+
+    Returns:
+        Why the command cannot work on the lab's stanza, or an empty string if pgBackRest accepts it.
+
+    Raises:
+        ReadFailedError: The node does not answer.
     """
-    return bool(re.search(rf"\bpgbackrest\s.*--stanza[= ]+['\"]?{STANZA}(?![\w-])", command))
+    other_stanza = tr("it does not call pgBackRest with the stanza {stanza}", stanza=STANZA)
+    call = _CALL.search(command)
+    if not call:
+        return other_stanza
+    try:
+        arguments = [word for word in shlex.split(call[2]) if not re.search("%[pf]", word)]
+    except ValueError as error:
+        return str(error)
+    show_stanza = shlex.join([call[1], "help", *arguments, "stanza"])
+    output, _, status = script_output(lab, node, f"{AS_POSTGRES} {show_stanza} 2>&1; echo $?").rpartition("\n")
+    if status != "0":
+        return quoted(output) or tr("exit status {status}", status=status)
+    return "" if _current_value(output) == STANZA else other_stanza
 
 
 def _pushes_to_stanza(command: str) -> bool:
-    return names_stanza(command) and bool(re.search(r"\sarchive-push\s.*%p", command))
+    names_stanza = re.search(rf"\bpgbackrest\s.*--stanza[= ]+['\"]?{STANZA}(?![\w-])", command)
+    return bool(names_stanza and re.search(r"\sarchive-push\s.*%p", command))
 
 
-def _archives_with_pgbackrest(config: Mapping[str, Any]) -> bool:
-    return stores_archiving(config) and _pushes_to_stanza(parameters_of(config)["archive_command"])
-
-
-def _archiving_settings(lab: Lab) -> str:
-    parameters = parameters_of(lab.patroni.config())
-    settings = ", ".join(f"{name}: {parameters.get(name, '—')}" for name in ("archive_mode", "archive_command"))
-    return tr("the stored settings would not send segments to the stanza main ({settings})", settings=settings)
+def _archiving_problem(lab: Lab) -> str:
+    """Return why the dynamic configuration would not archive to the stanza, or an empty string."""
+    config = evaluate(api("config", dict), lab, "pg-1") or {}
+    parameters = parameters_of(config)
+    command = str(parameters.get("archive_command", ""))
+    if not stores_archiving(config) or not _pushes_to_stanza(command):
+        settings = ", ".join(f"{name}: {parameters.get(name, '—')}" for name in ("archive_mode", "archive_command"))
+        return tr("the stored settings would not send segments to the stanza main ({settings})", settings=settings)
+    error = command_error(lab, "pg-1", command)
+    return error and tr("{setting} would fail: {reason}", setting="archive_command", reason=error)
 
 
 CHAPTER = ChapterSpec(
@@ -462,12 +503,12 @@ CHAPTER = ChapterSpec(
         task(
             "archiving-stored",
             LazyText("Archiving is in the dynamic configuration"),
-            on("pg-1", api("config", _archives_with_pgbackrest)),
+            on("pg-1", lambda lab, _: not _archiving_problem(lab)),
             LazyText(
                 "Set archive_mode and archive_command. The command needs the stanza's name and the segment's path."
             ),
             "patronictl edit-config --force -p archive_mode=… -p 'archive_command=pgbackrest … archive-push …'",
-            observe=_archiving_settings,
+            observe=_archiving_problem,
         ),
     ),
     challenges=(

@@ -9,7 +9,7 @@ from typing import Any
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml
-from labhelpers.course.chapters.ch09_backups import names_stanza, read_stanza, stores_archiving
+from labhelpers.course.chapters.ch09_backups import command_error, read_stanza, stores_archiving
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config, run_sql
@@ -20,7 +20,7 @@ from labhelpers.course.toolkit.check_helpers import (
     probe,
 )
 from labhelpers.course.toolkit.observations import dynamic_setting
-from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.rest_conditions import api, evaluate
 from labhelpers.course.toolkit.tasks import on, script_output, task
 from labhelpers.lab.clients.pgbackrest import STANZA
 from labhelpers.lab.diagnosis.node_reports import log_path
@@ -160,17 +160,22 @@ def restored_onto(text: str) -> int:
 
 @check("10.method", title=LazyText("A replica can be built from the backup"))
 def method(lab: Lab) -> Findings:
-    """Check that at least one node creates its replica from the backup, and that a ``restore_command`` is set."""
+    """Check that at least one node creates its replica from the backup, and that ``restore_command`` is valid.
+
+    Patroni does not publish its local configuration, so the method is read from the file. pgBackRest validates both
+    commands.
+    """
     path, nodes = lab.topology.patroni_config, lab.topology.postgres
     facts = yield from probe(lab, nodes, config=f"cat {path}")
-    findings = {node: _method_finding(lab, node, path, read_yaml(fact["config"])) for node, fact in facts.items()}
+    findings = {
+        node: _method_finding(lab, node, path, read_yaml(fact.require("config"))) for node, fact in facts.items()
+    }
     if findings and None not in findings.values():
         finding = findings.get(nodes[-1]) or next(iter(findings.values()))
         if finding is not None:
             yield finding
-    elif findings and not _has_restore_command(lab):
+    elif findings and (observed := _restore_command_problem(lab)):
         node = next(node for node, finding in findings.items() if finding is None)
-        observed = tr("replicas have no restore_command")
         expected = 'restore_command: pgbackrest --stanza=main archive-get %f "%p"'
         hint = tr("The backup is a few hours old. Where does the WAL written since then come from?")
         remedy = tr(
@@ -182,9 +187,16 @@ def method(lab: Lab) -> Findings:
         yield Finding("method-no-archive", node, observed, expected, hint, remedy, command)
 
 
-def _has_restore_command(lab: Lab) -> bool:
-    section: Any = lab.patroni.config().get("postgresql") or {}
-    return bool((section.get("recovery_conf") or {}).get("restore_command"))
+def _restore_command_problem(lab: Lab) -> str:
+    """Return why the dynamic configuration would not let a replica read the archive, or an empty string."""
+    node = leader_or_first(lab)
+    stored_command = api("config", lambda config: config["postgresql"]["recovery_conf"]["restore_command"])
+    command = str(evaluate(stored_command, lab, node) or "")
+    if not re.search("archive-get.*%f.*%p", command):
+        setting = dynamic_setting("postgresql", "recovery_conf", "restore_command")(lab)
+        return tr("a replica would not fetch WAL from the stanza main, because {setting}", setting=setting)
+    error = command_error(lab, node, command)
+    return error and tr("{setting} would fail: {reason}", setting="restore_command", reason=error)
 
 
 def _method_finding(lab: Lab, node: str, path: str, parse_result: tuple[dict[str, Any] | None, str]) -> Finding | None:
@@ -206,7 +218,19 @@ def _method_finding(lab: Lab, node: str, path: str, parse_result: tuple[dict[str
         hint = tr("Which command does Patroni run, with which arguments?")
         remedy = tr("Without no_params, Patroni adds --scope and others, which pgBackRest refuses.")
         return Finding(key, node, observed, expected, hint, remedy, _write_method(lab, node, path))
+    name = _method_names(document["postgresql"])[0]
+    if error := command_error(lab, node, str(document["postgresql"][name]["command"])):
+        observed = tr("{setting} would fail: {reason}", setting=f"{name}.command", reason=error)
+        expected = f"pgbackrest --stanza={STANZA} --delta restore"
+        hint = tr("Which command does Patroni run, with which arguments?")
+        remedy = tr("Correct the command, then reload Patroni. When a method fails, Patroni uses the next one.")
+        return Finding("method-command", node, observed, expected, hint, remedy, _write_method(lab, node, path))
     return None
+
+
+def _method_names(options: Mapping[str, Any]) -> list[str]:
+    methods = options.get("create_replica_methods") or options.get("create_replica_method") or []
+    return [str(method) for method in (methods if isinstance(methods, list) else [methods])]
 
 
 def judge_methods(section: Any) -> tuple[str, str]:
@@ -223,8 +247,7 @@ def judge_methods(section: Any) -> tuple[str, str]:
         ('method-missing', 'create_replica_methods: basebackup')
     """
     options: Mapping[str, Any] = section if isinstance(section, Mapping) else {}
-    methods = options.get("create_replica_methods") or options.get("create_replica_method") or []
-    names = [str(method) for method in (methods if isinstance(methods, list) else [methods])]
+    names = _method_names(options)
     first = names[0] if names else ""
     settings: Any = options.get(first) or {}
     command = str(settings.get("command", "")) if isinstance(settings, Mapping) else ""
@@ -273,31 +296,31 @@ DELETED_ROW = RepairableFault(
 )
 
 
-def _restores_from_archive(config: Mapping[str, Any]) -> bool:
-    command = config["postgresql"]["recovery_conf"]["restore_command"]
-    return names_stanza(command) and bool(re.search("archive-get.*%f.*%p", command))
-
-
-_SAVED_IDS = r"grep -oP '^\d+(?=,.?\d{4}-)' ~postgres/late_orders.csv | sort -n"
-"""A command that prints the id of each line with an id and a date, and so skips a header."""
+_SAVED = (
+    "select field[1]::bigint, field[2]::timestamptz from regexp_matches("
+    "pg_read_file('/var/lib/postgresql/late_orders.csv', 0, 1000000, true), "
+    r"'^\"?(\d+)\"?,\"?(\d{4}-[^\"\r]+)', 'gn') field"
+)
+"""A query, escaped for the shell's double quotes, for the id and time of each saved order. It skips a header."""
+_LATE = "select id, at from orders where at > pg_read_file('/var/lib/postgresql/before_the_mistake')::timestamptz"
 _LATE_ORDERS_SAVED = (
-    f'ids=$({_SAVED_IDS}); [ -n "$ids" ] && [ "$ids" = '
-    '"$(sql "select id from orders where at > \'$(cat ~postgres/before_the_mistake)\' order by id" -d app)" ]'
+    f'holds "select (select array_agg(saved order by saved) from ({_SAVED}) saved) = '
+    f'(select array_agg(late order by late) from ({_LATE}) late)" -d app'
 )
-_MISSING_ORDERS = (
-    f"sql \"select count(*) from unnest('{{$({_SAVED_IDS} | paste -sd,)}}'::bigint[]) saved (id) "
-    'where id not in (select id from orders)" -d app'
-)
+_MISSING_ORDERS = f'sql "select count(*) from ({_SAVED} except select id, at from orders) missing" -d app'
 _TARGET_IS_SAVED_TIME = """\
 target=$(grep ^recovery_target_time $data_dir/postgresql.auto.conf | tail -n 1 | cut -d "'" -f 2)
 [ -n "$target" ] && [ "$(date -d "$target" +%s.%N)" = "$(date -f ~postgres/before_the_mistake +%s.%N)" ]"""
-_SEQUENCE_IS_AHEAD = "holds 'select last_value >= (select max(id) from orders) from orders_id_seq' -d app"
+_SEQUENCE_IS_AHEAD = (
+    "holds 'select last_value + is_called::int > (select max(id) from orders) from orders_id_seq' -d app"
+)
 
 
 def _saved_orders(lab: Lab) -> str:
     return tr(
-        "late_orders.csv is missing, or does not have the right orders (lines of the form id,at: {count})",
-        count=len(script_output(lab, "pg-1", _SAVED_IDS).split()),
+        "late_orders.csv is missing, or does not have the right orders with their exact times "
+        "(lines of the form id,at: {count})",
+        count=script_output(lab, "pg-1", f'sql "select count(*) from ({_SAVED}) saved"') or "?",
     )
 
 
@@ -311,16 +334,11 @@ def _recovery_target(lab: Lab) -> str:
     )
 
 
-def _restore_command(lab: Lab) -> str:
-    setting = dynamic_setting("postgresql", "recovery_conf", "restore_command")(lab)
-    return tr("a replica would not fetch WAL from the stanza main, because {setting}", setting=setting)
-
-
 def _missing_orders(lab: Lab) -> str:
     count = script_output(lab, "pg-1", _MISSING_ORDERS)
     if count == "0":
         return tr("the saved orders are back, but the sequence is behind the highest id")
-    return tr("saved orders that are missing from the table: {count}", count=count or "?")
+    return tr("saved orders that are missing from the table, or have another time: {count}", count=count or "?")
 
 
 CHAPTER = ChapterSpec(
@@ -362,10 +380,10 @@ CHAPTER = ChapterSpec(
         task(
             "restore-command",
             LazyText("All members have a restore_command"),
-            on("pg-1", api("config", _restores_from_archive)),
+            on("pg-1", lambda lab, _: not _restore_command_problem(lab)),
             LazyText("The command needs the stanza's name, archive-get, and then the segment's name and path."),
             "patronictl edit-config --force -s 'postgresql.recovery_conf.restore_command=pgbackrest …'",
-            observe=_restore_command,
+            observe=_restore_command_problem,
         ),
     ),
     challenges=(

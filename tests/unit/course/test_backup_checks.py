@@ -16,24 +16,15 @@ from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 from tests.support.scripted_lab import Reply, ScriptedContainers, lab, probed
 
-DATABASE = """\
-[main]
-pg1-path=/var/lib/postgresql/17/main
 
-[global]
-repo1-host=backup
-repo1-host-user=postgres
-"""
-BACKUP = "[main]\npg1-path=/var/lib/postgresql/17/main\n"
-
-
-def configured(changed: dict[str, str], path: str = "/etc/pgbackrest.conf") -> Lab:
-    """Nodes with the chapter's files, and another one where ``changed`` has it."""
+def configured(**changed: str | tuple[int, str]) -> Lab:
+    """Nodes on which pgBackRest reports the chapter's options, except for the ``changed`` probes on pg-2."""
 
     def reply(name: str, command: str) -> Reply:
-        facts = {"there": "/usr/bin/pgbackrest", "path": path}
-        facts["file"] = changed.get(name, BACKUP if name == "backup" else DATABASE)
-        return probed(command, facts)
+        facts = {"there": "/usr/bin/pgbackrest", "pg_path": "current: /var/lib/postgresql/17/main"}
+        if name != "backup":
+            facts |= {"repo_host": "current: backup", "repo_user": "current: postgres\ndefault: pgbackrest"}
+        return probed(command, {**facts, **changed} if name == "pg-2" else facts)
 
     return lab(reply)
 
@@ -54,13 +45,15 @@ def failing(error: LabError, **parts: Any) -> Lab:
     return scripted_lab
 
 
-def test_repository_path_is_accepted_in_the_global_section() -> None:
-    common = "[global]\npg1-path=/var/lib/postgresql/17/main\nrepo1-host=backup\nrepo1-host-user=postgres\n"
-    assert run_check(configured({"pg-2": common}), "09.config").passed
+def test_config_check_quotes_the_error_of_pgbackrest() -> None:
+    error = "ERROR: [032]: boolean option 'start-fast' must be 'y' or 'n'"
+    (finding,) = run_check(configured(pg_path=(32, error)), "09.config").findings
+    assert (finding.key, finding.node) == ("config-rejected", "pg-2")
+    assert error in finding.observed
 
 
 def test_hint_edits_the_file_that_pgbackrest_reads_first() -> None:
-    result = run_check(configured({"pg-2": "[demo]\n"}, "/etc/pgbackrest/pgbackrest.conf"), "09.config")
+    result = run_check(configured(pg_path="", file="[demo]\n", path="/etc/pgbackrest/pgbackrest.conf"), "09.config")
     (finding,) = result.findings
     assert finding.key == "stanza-section"
     assert finding.command.startswith("%%file /etc/pgbackrest/pgbackrest.conf pg-2 ")

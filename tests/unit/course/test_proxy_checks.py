@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers.course.chapters.ch17_client_routing import seconds_until_up
+from labhelpers.course.chapters.ch17_client_routing import _check_statuses, seconds_until_up
 from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
 from tests.support.scripted_lab import lab, probed
@@ -61,6 +61,23 @@ def test_pooler_check_fails_if_no_query_passes() -> None:
 )
 def test_haproxy_detection_time_is_inter_times_rise(inter: str, rise: int, needed: float) -> None:
     assert seconds_until_up(CONFIG.format(inter=inter, rise=rise)) == needed
+
+
+@pytest.mark.parametrize(
+    ("options", "needed"),
+    [("inter 1s", 2.0), ("inter 1sec", 2.0), ("downinter 1s fastinter 500", 1.5), ("rise 1 # inter 1s", 3.0)],
+)
+def test_haproxy_server_options_override_the_defaults(options: str, needed: float) -> None:
+    assert seconds_until_up(f"{CONFIG.format(inter='3s', rise=2).rstrip()} {options}") == needed
+
+
+def test_haproxy_default_server_of_one_proxy_does_not_apply_to_the_next() -> None:
+    assert seconds_until_up("listen a\n default-server inter 1s\n server x x:1\nlisten b\n server x x:1") == 4.0
+
+
+@pytest.mark.parametrize(("shown", "accepted"), [("* L4TOUT", ["L4TOUT", "L7TOUT"]), ("L7STS", ["L7STS"]), ("", [])])
+def test_check_status_question_also_accepts_the_earlier_timeout(shown: str, accepted: list[str]) -> None:
+    assert _check_statuses(lab({"backup": (0, shown, "")}), "backup") == accepted
 
 
 def test_haproxy_defaults_apply_to_missing_settings() -> None:

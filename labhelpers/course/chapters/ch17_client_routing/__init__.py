@@ -8,6 +8,7 @@ The check of the routing reads HAProxy's statistics page, so it does not depend 
 from __future__ import annotations
 
 import re
+from string import ascii_lowercase
 
 from labhelpers.common.errors import PatroniUnreachableError, failure_reason
 from labhelpers.common.i18n import LazyText, tr
@@ -26,7 +27,7 @@ from labhelpers.course.toolkit.challenge import (
     change_file,
 )
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, leader_or_first, on_cell, postgres_cell, probe
-from labhelpers.course.toolkit.tasks import LookupTask, frozen, question, task
+from labhelpers.course.toolkit.tasks import LookupTask, frozen, question, script_output, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 
@@ -35,10 +36,9 @@ PGBOUNCER = "/etc/pgbouncer/pgbouncer.ini"
 STATUS = "curl -sf 'http://127.0.0.1:7000/;csv' | cut -d, -f1,2,18"
 TAKES_CONNECTIONS = ("UP", "no check")
 """The states in which a server receives connections. A server without a health check always receives them."""
-_THROUGH_POOLER = "timeout 10 psql -Xw -h $(hostname) -p 6432 -U app -d app -c 'select 1'"
+_THROUGH_POOLER = "timeout 10 psql -Xw -h $(hostname) -p 6432 -U app -d app -Atc 'select pg_is_in_recovery()'"
 QUICK_SECONDS = 2.0
-DEFAULT_INTER_SECONDS = 2.0
-DEFAULT_RISE = 2
+DEFAULT_CHECK_OPTIONS = {"inter": "2s", "rise": "2"}
 """HAProxy's defaults (https://docs.haproxy.org/3.0/configuration.html#5.2)."""
 
 _LOADED = f"test $(($(date +%s) - $(ps -o etimes= -C haproxy | sort -n | head -n 1))) -ge $(stat -c %Y {HAPROXY})"
@@ -73,7 +73,7 @@ def haproxy(lab: Lab) -> Findings:
 
 @check("17.pooler", title=LazyText("PgBouncer goes through HAProxy"))
 def pooler(lab: Lab) -> Findings:
-    """Check that a query passes through PgBouncer, and that it does not connect directly to a PostgreSQL node."""
+    """Check that a query through PgBouncer reaches the leader, and that its file names no PostgreSQL node."""
     facts = yield from probe(lab, lab.topology.backup, file=f"cat {PGBOUNCER}")
     for node, fact in facts.items():
         environment = {"PGPASSWORD": lab.secret("app")}
@@ -88,7 +88,8 @@ def pooler(lab: Lab) -> Findings:
             )
             continue
         target = read_ini(fact["file"]).get("databases", {}).get("app", "")
-        if any(re.search(rf"host=\S*{name}\b", target) for name in lab.topology.postgres):
+        hosts = [host for name in lab.topology.postgres for host in (name, lab.topology.node(name).address)]
+        if any(re.search(rf"host=\S*{re.escape(host)}\b", target) for host in hosts):
             expected = "app = host=127.0.0.1 port=5001"
             hint = tr("Where does PgBouncer send the application when the leader changes?")
             remedy = tr("PgBouncer connects to one address only, which should be HAProxy's.")
@@ -96,11 +97,21 @@ def pooler(lab: Lab) -> Findings:
                 node, f"sed -i 's/^app *=.*/app = host=127.0.0.1 port=5001/' {PGBOUNCER}\nsystemctl restart pgbouncer"
             )
             yield Finding("pooler-bypasses", node, f"app = {target}", expected, hint, remedy, command)
+        elif query.stdout.strip() == "t":
+            observed = tr("a query through PgBouncer reaches a replica")
+            hint = tr("Has PgBouncer read its file since it was changed, and does HAProxy route only to the leader?")
+            remedy = tr("Restart PgBouncer, so that it reads its file and opens new server connections.")
+            command = on_cell(node, "systemctl restart pgbouncer")
+            yield Finding("pooler-on-replica", node, observed, tr("the present leader"), hint, remedy, command)
 
 
 @check("17.quick", title=LazyText("HAProxy notices a new leader within two seconds"))
 def quick(lab: Lab) -> Findings:
-    """Check that HAProxy's loaded configuration marks a new leader as up within two seconds."""
+    """Check that HAProxy's loaded configuration marks a new leader as up within two seconds.
+
+    HAProxy's statistics do not include the interval. It is therefore read from the file, which HAProxy must have
+    accepted and loaded.
+    """
     validation = f"haproxy -c -f {HAPROXY}"
     facts = yield from probe(lab, lab.topology.backup, file=f"cat {HAPROXY}", valid=validation, loaded=_LOADED)
     for node, fact in facts.items():
@@ -133,18 +144,34 @@ def seconds_until_up(config: str) -> float:
         config: The content of ``haproxy.cfg``.
 
     Returns:
-        The largest ``inter``, in seconds, times the largest ``rise``. HAProxy's default replaces a missing setting.
+        The seconds for the slowest server: ``downinter`` until the first successful check, and ``fastinter`` for each
+        further one up to ``rise``. Both default to ``inter``.
     """
-    lines = [line for line in config.splitlines() if re.match(r"\s*(default-)?server\s", line)]
-    text = " ".join(lines)
-    intervals = [_seconds(number, unit) for number, unit in re.findall(r"\binter\s+(\d+)(ms|s|m)?\b", text)]
-    rises = [int(number) for number in re.findall(r"\brise\s+(\d+)", text)]
-    return max(intervals, default=DEFAULT_INTER_SECONDS) * max(rises, default=DEFAULT_RISE)
+    defaults = section = dict(DEFAULT_CHECK_OPTIONS)
+    servers = []
+    for keyword, rest in re.findall(r"^\s*([\w-]+)([^#\n]*)", config, re.MULTILINE):
+        options = dict(re.findall(r"\s(inter|downinter|fastinter|rise)\s+(\d+(?:us|ms|[smhd])?)", rest))
+        if keyword == "defaults":
+            defaults = section = dict(DEFAULT_CHECK_OPTIONS)
+        elif keyword in ("listen", "backend"):
+            section = dict(defaults)
+        elif keyword == "default-server":
+            section.update(options)
+        elif keyword == "server":
+            servers.append(section | options)
+    return max(map(_rise_seconds, servers or [defaults]))
 
 
-def _seconds(number: str, unit: str) -> float:
+def _rise_seconds(options: dict[str, str]) -> float:
+    first, further = (_seconds(options.get(name, options["inter"])) for name in ("downinter", "fastinter"))
+    return first + (int(options["rise"].rstrip(ascii_lowercase)) - 1) * further
+
+
+def _seconds(time: str) -> float:
     """Return an HAProxy time value in seconds. A value without a unit is in milliseconds."""
-    return int(number) * {"": 0.001, "ms": 0.001, "s": 1.0, "m": 60.0}[unit]
+    number = time.rstrip(ascii_lowercase)
+    unit = time.removeprefix(number) or "ms"
+    return int(number) * {"us": 1e-6, "ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}[unit]
 
 
 @check("17.orders", title=LazyText("An order that is sent twice is stored once"))
@@ -223,6 +250,15 @@ def _status_at_primary(lab: Lab, node: str) -> list[int | None]:
     return [200]
 
 
+def _check_statuses(lab: Lab, node: str) -> list[str]:
+    """Return the code of HAProxy's last health check of pg-2, and the code that a trainee may have read before."""
+    # HAProxy puts "* " before the code while the next check is running.
+    status = script_output(lab, node, "curl -s -m 3 'localhost:7000/;csv' | grep ^leader,pg-2, | cut -d, -f37")
+    codes = status.lstrip("* ").split()
+    # L7TOUT becomes L4TOUT once the frozen node's queue of pending connections is full.
+    return [*codes, "L7TOUT"] if "L4TOUT" in codes else codes
+
+
 def _explain_status(_: Lab, answer: str) -> str | None:
     return tr("200 is the leader's answer; ask a replica") if answer == "200" else None
 
@@ -248,8 +284,7 @@ CHAPTER = ChapterSpec(
         question(
             "check-status",
             LazyText("Find the result of HAProxy's last health check of pg-2"),
-            # HAProxy puts "* " before the code while the next check is running.
-            LookupTask("backup", "curl -s -m 3 'localhost:7000/;csv' | grep ^leader,pg-2, | cut -d, -f37 | tr -d '* '"),
+            LookupTask("backup", _check_statuses),
             LazyText("The first line of the CSV names the columns. Look for check_status."),
             "curl -s 'backup:7000/;csv' | cut -d, -f1,2,18,37",
             explain=_explain_check_status,
