@@ -24,6 +24,10 @@ accept_rules() { printf '%s\n' "-i $BRIDGE" "-o $BRIDGE"; }
 unfinished="$PREFIX-new"
 create_bridge() {
   [ -d "/sys/class/net/$unfinished" ] || ip link add name "$unfinished" type bridge
+  # A bridge without a MAC address of its own takes the lowest of its ports. When a node stopped or started, the others
+  # would then lose this machine until their ARP entry expired.
+  # shellcheck disable=SC2086  # three words
+  ip link set dev "$unfinished" address "$(printf '02:00:%02x:%02x:%02x:01' ${NETWORK//./ })"
   ip link set dev "$unfinished" alias "$mark"
   ip link set dev "$unfinished" name "$BRIDGE"
 }
