@@ -80,7 +80,9 @@ def _yaml_problem(lab: Lab) -> str | None:
 def _describe_parameters(lab: Lab) -> str:
     if problem := _yaml_problem(lab):
         return problem
-    return tr("missing or wrong in bootstrap.dcs: {names}", names=", ".join(_wrong_parameters(lab)))
+    return tr(
+        "missing or wrong in bootstrap.dcs.postgresql.parameters: {names}", names=", ".join(_wrong_parameters(lab))
+    )
 
 
 def _has_slot(lab: Lab, _: str) -> bool:

@@ -160,7 +160,10 @@ CHAPTER = ChapterSpec(
                 f'holds "select {_EXTENSIONS_ARE_CURRENT} and {_INDEX_IS_REBUILT} and {_COLLATION_IS_CURRENT} '
                 f'and {_HAS_STATISTICS}" -p 5433 -d app',
             ),
-            LazyText("Rebuild the indexes that use the collation fr, then record the collation's new version."),
+            LazyText(
+                "Work in the database app. Rebuild the indexes that use the collation fr, then record the "
+                "collation's new version."
+            ),
             "update_extensions.sql; reindexdb; ALTER COLLATION; vacuumdb",
             observe=listing(
                 LazyText("not up to date: {values}"),

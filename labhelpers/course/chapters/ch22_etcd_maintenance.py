@@ -91,7 +91,7 @@ CHAPTER = ChapterSpec(
                 "etcd", "[ \"$(etcdctl member list | grep -c ', started,')\" = 3 ] && etcdctl endpoint health --cluster"
             ),
             LazyText("Send the commands to e1. When you add the member, etcdctl prints the settings that e3 needs."),
-            "etcdctl member list, remove, add --peer-urls=…",
+            "etcdctl member list, remove, add --peer-urls=…; journalctl -u etcd",
             observe=listing(LazyText("the state of the etcd service: {values}"), "etcd", "systemctl is-active etcd"),
         ),
         task(

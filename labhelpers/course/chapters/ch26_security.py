@@ -170,7 +170,10 @@ CHAPTER = ChapterSpec(
             "api-protected",
             LazyText("Changes need the password and an allowed address"),
             on("postgres", _is_protected, f"grep -q api-pass {PATRONI}"),
-            LazyText("The allow-list needs all three members, and the gateway that ip route shows."),
+            LazyText(
+                "allowlist must be a YAML list, such as [a, b], of all three members and the gateway that ip route "
+                "shows. Patroni reads its file again only at a reload."
+            ),
             "restapi: authentication, allowlist; systemctl reload $patroni_unit",
             observe=_observe_protection,
         ),

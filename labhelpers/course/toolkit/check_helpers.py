@@ -30,10 +30,11 @@ class ReadFailedError(LabError):
 
     Attributes:
         node: The node's name.
+        reason: The command's error.
     """
 
     def __init__(self, node: str, reason: str) -> None:
-        self.node = node
+        self.node, self.reason = node, reason
         super().__init__(tr("a command of the check failed: {reason}", reason=reason))
 
 

@@ -29,7 +29,7 @@ def listing(text: LazyText, nodes: str, source: str | Lookup) -> Observation:
         try:
             return ", ".join(LookupTask(node, source).answers(lab))
         except ReadFailedError as error:
-            return f"? ({error})"
+            return tr("no answer: {reason}", reason=error.reason)
         except LabError:
             return tr("nothing found")
 

@@ -37,4 +37,4 @@ def test_task_card_shows_the_error_of_a_failed_request() -> None:
     lab = scripted_lab.lab(lambda node, command: (0, "", ""), patroni=SimpleNamespace(get=get))
     [finding] = task("streams", LazyText("title"), on("pg-2", STREAMS), LazyText("hint"), "").run(lab).findings
     assert "connection refused" in finding.observed
-    assert "connection refused" in MEMBER_ROLES(lab)
+    assert "pg-2 (no answer: connection refused)" in MEMBER_ROLES(lab)
