@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import subprocess
+from pathlib import Path
+
 import pytest
 
 from labhelpers.course.chapters import ch03_etcd
@@ -61,6 +64,16 @@ def test_chapter_configuration_files_pass() -> None:
 )
 def test_equivalent_configuration_passes(change) -> None:  # type: ignore[no-untyped-def]
     assert judge(e2=change(right("e2"))) == []
+
+
+def test_repair_of_the_member_list_keeps_the_state_and_the_token(tmp_path: Path) -> None:
+    spaced = CLUSTER.replace(",", ", ")
+    file = tmp_path / "etcd"
+    file.write_text(right("e1").replace(CLUSTER, spaced))
+    cell = ch03_etcd._repair_cell(EtcdFault("config-space", "e1", "ETCD_INITIAL_CLUSTER", spaced, CLUSTER))
+    edits = "\n".join(line for line in cell.splitlines() if ch03_etcd.FILE in line)
+    subprocess.run(["bash", "-ec", edits.replace(ch03_etcd.FILE, file.name)], cwd=tmp_path, check=True)
+    assert sorted(file.read_text().splitlines()) == sorted(right("e1").splitlines())
 
 
 def test_members_may_use_tls_among_themselves() -> None:

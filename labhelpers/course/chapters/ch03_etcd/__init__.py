@@ -134,7 +134,7 @@ def _repair_cell(fault: EtcdFault) -> str:
     if fault.key in ("config-missing", "config-plus"):
         return f"%%file {FILE} etcd\n{TEMPLATE}"
     line = f"{fault.variable}='{fault.expected}'"
-    script = f"sed -i '/^{fault.variable}/d' {FILE}\necho \"{line}\" >> {FILE}\nsystemctl restart --no-block etcd"
+    script = f"sed -i '/^{fault.variable}\\b/d' {FILE}\necho \"{line}\" >> {FILE}\nsystemctl restart --no-block etcd"
     return on_cell(fault.node, script)
 
 
@@ -300,6 +300,9 @@ def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) ->
     if state == "activating":
         hint = tr("etcd starts, then waits. What does it need from the other members?")
         remedy = tr("A single member waits for a majority: start all three together.")
+    elif state == "inactive":
+        hint = tr("The service is called {unit}. Was it started on this node?", unit="etcd")
+        remedy = tr("Start etcd on all the nodes where it is inactive, at the same time.")
     else:
         hint = tr("Why did it stop? Its log says so.")
         remedy = tr("Read the log; if the configuration is right, start all three together.")
@@ -443,7 +446,7 @@ CHAPTER = ChapterSpec(
             "etcd-installed",
             LazyText("etcd is installed on the three etcd nodes"),
             on("etcd", "installed etcd-server etcd-client"),
-            LazyText("In a cell, apt-get can't ask you: give it -y."),
+            LazyText("Each node needs both etcd-server and etcd-client. In a cell, apt-get also needs -y."),
             "%%on e1 e2 e3, apt-get install -y",
             observe=listing(LazyText("installed packages: {values}"), "etcd", _INSTALLED),
         ),
