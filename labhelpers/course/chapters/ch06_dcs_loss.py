@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from datetime import datetime
 
 from labhelpers.common.errors import EtcdUnreachableError
@@ -101,7 +102,9 @@ def _demotion_times(lab: Lab) -> list[str]:
     return [f"{datetime.fromisoformat(timestamp):%H:%M:%S}" for timestamp in timestamps]
 
 
-def _earlier_demotion(lab: Lab, answer: str) -> str | None:
+def _why_not_this_time(lab: Lab, answer: str) -> str | None:
+    if not re.search(r"\d\d:\d\d:\d\d", answer):
+        return tr("give the time alone, as HH:MM:SS")
     if any(time in answer for time in _demotion_times(lab)[:-1]):
         return tr("that demotion belongs to an earlier outage")
     return None
@@ -136,7 +139,7 @@ CHAPTER = ChapterSpec(
             LookupTask("pg-1", lambda lab, _: _demotion_times(lab)[-1:]),
             LazyText("The former leader's Patroni has logged that it is demoting itself, and why."),
             "journalctl -u $patroni_unit | grep demoting",
-            explain=_earlier_demotion,
+            explain=_why_not_this_time,
         ),
         task(
             "reports-connect",

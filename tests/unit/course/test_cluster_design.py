@@ -52,7 +52,12 @@ def test_design_solution_is_accepted(name: str) -> None:
         ("task.either-site", "synchronous_node_count: 2", "site-paris-lost, no member accepts writes"),
         ("task.either-site", "synchronous_mode=off", "commits are lost"),
         ("task.timeouts", "ttl: 50, retry_timeout: 20", "lasts up to 52 s"),
-        ("task.timeouts", "ttl: 30, retry_timeout: 25", "survives a partition of only"),  # Patroni reduces it
+        ("task.timeouts", "ttl: 30, retry_timeout: 25", "reduced retry_timeout to 14"),
+        ("task.timeouts", "ttl 40 and retry_timeout 15.", "survives a partition of only"),
+        ("task.timeouts", "tll: 45, loop_wait: 5, retry_timeout: 20", "tll is not a setting"),
+        ("task.timeouts", "ttl: 45, loop_wait: 5s, retry_timeout: 20", "loop_wait must be a whole number"),
+        ("task.timeouts", '{"ttl": 45, "loop_wait": 0, "retry_timeout": 20}', "loop_wait must be a whole number"),
+        ("task.either-site", "synchronous_mode: ture, synchronous_node_count: 3", "ture is not a valid value"),
         ("task.timeouts", "TTL=44 loop_wait=4 retry_timeout=20", ""),
     ],
 )

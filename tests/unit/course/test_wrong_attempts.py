@@ -49,6 +49,14 @@ def test_task_card_describes_a_wrong_attempt(task: str, fails: str, output: str,
     assert expected in finding.observed
 
 
+@pytest.mark.parametrize(("answer", "expected"), [("21:48", "HH:MM:SS"), ("21:47:22", "an earlier outage")])
+def test_demotion_question_explains_a_wrong_time(answer: str, expected: str) -> None:
+    lab = lab_where(output="2026-03-01T21:47:22+00:00\n2026-03-01T21:48:27+00:00")
+    lab.nodes.run = lab.nodes.try_run
+    [finding] = run_check(lab, "task.demotion-time", answers={"task.demotion-time": answer}).findings
+    assert expected in finding.observed
+
+
 def test_card_notices_that_only_the_initialize_key_was_deleted() -> None:
     key = patroni_key(scripted_lab.topology().fill("$version-shop"), "config")
     lab = lab_where(etcd=SimpleNamespace(contents=lambda node: {key: "{}"}))

@@ -11,6 +11,7 @@ import yaml
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.tasks import LookupTask, QuestionCheck, question
+from labhelpers.simulation.settings import TIMES, Timing
 
 if TYPE_CHECKING:
     from labhelpers.course.chapters.ch27_cluster_design.simulated_designs import Design
@@ -19,11 +20,22 @@ FIVE_MEMBERS = {"paris": "pg-1 pg-2 pg-3 e1", "lyon": "pg-4 pg-5 e2", "lille": "
 ONE_SITE = {"paris": "pg-1 pg-2 pg-3 e1 e2 e3"}
 PARTITION_SECONDS, RTO_SECONDS = 15, 50
 
-SETTING = re.compile(
-    r"\b(ttl|loop_wait|retry_timeout|synchronous_node_count)[ =:]+([1-9]\d{0,2})\b"
-    r"|\b(synchronous_mode|synchronous_mode_strict|failsafe_mode)[ =:]+(true|false|on|off|quorum)\b"
-)
-"""A setting in an answer. Three digits are enough, and keep a simulation short."""
+NUMBERS = (*TIMES, "synchronous_node_count")
+MODES = ("synchronous_mode", "synchronous_mode_strict", "failsafe_mode")
+SETTING = re.compile(rf"\b(\w[\w-]*(?= *[=:])|{'|'.join(NUMBERS + MODES)})[ =:]+([^\s,;}}]*\w)")
+"""A name and its value in an answer. After a known name, a space is enough to separate them."""
+
+
+def _setting_problem(name: str, value: str) -> str | None:
+    """Say why a setting cannot be simulated. Ignoring it would judge another answer than the trainee's."""
+    if name not in NUMBERS + MODES:
+        return tr("{name} is not a setting that this task simulates; check its spelling", name=name)
+    if name in NUMBERS and not re.fullmatch(r"[1-9]\d{0,2}", value):  # three digits keep a simulation short
+        return tr("{name} must be a whole number from 1 to 999, without a unit", name=name)
+    is_boolean = value in ("true", "false", "on", "off", "yes", "no", "1", "0")
+    if name in MODES and not is_boolean and (name, value) != ("synchronous_mode", "quorum"):
+        return tr("{value} is not a valid value for {name}", name=name, value=value)
+    return None
 
 
 def _design(sites: dict[str, str], **settings: Any) -> Design:
@@ -47,7 +59,15 @@ def _timeout_problems(settings: dict[str, Any]) -> Iterator[str]:
     if (outage := design.simulate("primary-power-cut").worst_outage_seconds) > RTO_SECONDS:
         yield tr("in the simulation, the outage after a power cut lasts up to {seconds:g} s", seconds=outage)
     if (survived := design.survives("longest-partition")) < PARTITION_SECONDS:
-        yield tr("in the simulation, the leader survives a partition of only {seconds} s", seconds=survived)
+        problem = tr("in the simulation, the leader survives a partition of only {seconds} s", seconds=survived)
+        retry_timeout = Timing.from_config(settings).retry_timeout_seconds
+        if retry_timeout < settings.get("retry_timeout", 0):
+            problem = tr(
+                "{problem}; Patroni has reduced retry_timeout to {seconds:g}, because ttl is too short for it",
+                problem=problem,
+                seconds=retry_timeout,
+            )
+        yield problem
 
 
 def _settings_question(
@@ -61,9 +81,12 @@ def _settings_question(
     """Declare a question that accepts any settings for which ``problems`` yields nothing."""
 
     def first_problem(_lab: object, answer: str) -> str | None:
-        pairs = [filter(None, groups) for groups in SETTING.findall(answer.lower())]
+        pairs = SETTING.findall(re.sub("[\"'`]", "", answer.lower()))
         if not pairs:
-            return tr("it names no setting that this task simulates; write it like ttl: 30, loop_wait: 10")
+            return tr("it names no setting; write each one in the form name: value")
+        for key, value in pairs:
+            if problem := _setting_problem(key, value):
+                return problem
         return next(problems({key: yaml.safe_load(value) for key, value in pairs}), None)
 
     return question(name, title, LookupTask("", lambda lab, node: [solution]), hint, tool, objection=first_problem)
