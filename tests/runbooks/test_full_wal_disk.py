@@ -96,11 +96,16 @@ def test_archive_gets_every_file_after_the_only_member_has_stopped(cluster: Clus
     _fill_the_disk(lab)
     waiting = set(lab.nodes[FULL].run(f"ls {DATA}/pg_wal | grep -xE '[0-9A-F]{{24}}' | head -n -2").stdout.split())
 
+    Runbook(lab, "full-wal-disk", spare="/root/spare-wal").assert_stops("Make room", because="postgres can open")
     runbook = Runbook(lab, "full-wal-disk", megabytes="128")
     runbook.run("Preconditions", "Make room", "Find the cause")
     cluster.client.wait_for_commits()
     lab.nodes["backup"].run(f"chmod 750 {ARCHIVE}")
+    history = "00000002.history"  # as if it had been waiting when Patroni deleted the marks
+    lab.nodes["backup"].run(f"find {ARCHIVE} -name {history} -delete")
+    lab.nodes[FULL].run(f"rm -f {DATA}/pg_wal/archive_status/{history}.*")
     runbook.run("If archiving fails")
+    assert lab.nodes["backup"].run(f"find {ARCHIVE} -name {history}").stdout
     lab.nodes.run(replicas, f"systemctl start {UNIT}")
     cluster.roles()
     _wait_until_slots_have_caught_up(lab, FULL)

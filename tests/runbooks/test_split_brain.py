@@ -18,7 +18,8 @@ pytestmark = pytest.mark.live
 
 USERS = 'public."Users"'
 SCHEMA = f"create sequence unowned; create table {USERS} (id bigint primary key default nextval('unowned'), name text)"
-FENCE = f". /root/runbook.sh && use_instance {SCOPE} 5432\nfence\n"
+SETUP = f". /root/runbook.sh && use_instance {SCOPE} 5432\n"
+FENCE = f"{SETUP}fence\n"
 
 
 def cut_off_the_leader(cluster: Cluster) -> tuple[str, str]:
@@ -67,6 +68,32 @@ def test_commits_of_a_demoted_leader_are_found_before_and_after_its_rebuild(lab:
         runbook.run("Preconditions")
         runbook.assert_stops("Advance the sequences", because="a history of its own")
         restore_lost_rows(lab, cluster.client, leader, orphan)
+
+
+def test_table_that_an_open_transaction_has_locked_is_rescued(lab: Lab) -> None:
+    with cluster_in_use(lab, mode=False) as cluster:
+        orphan, *replicas = cluster.roles()
+        psql(lab, orphan, SCHEMA)
+        for replica in replicas:
+            wait_for_sql(lab, replica, f"count(*) = 0 from {USERS}")
+        lab.nodes[orphan].run(f"systemctl kill --kill-whom=main --signal=STOP {UNIT}")
+        leader = lab.patroni.wait_for_leader(*replicas)
+        wait_for_sql(lab, leader, "not pg_is_in_recovery()")
+        psql(lab, orphan, f"insert into {USERS} (name) values ('ada')")
+        paste(lab, orphan, f"{SETUP}(psql -d app -c 'truncate {USERS}; select pg_sleep(300)' &> /dev/null &)\n")
+        wait_for_sql(lab, orphan, "count(*) > 0 from pg_stat_activity where wait_event = 'PgSleep'")
+        psql(lab, orphan, "checkpoint")
+        crash(lab, orphan)  # during the fencing, systemd may stop PostgreSQL cleanly, which releases the lock
+
+        runbook = Runbook(lab, "split-brain", leader=leader, orphan=orphan, tables=USERS)
+        runbook.run("Preconditions", "Fence the orphan", "Advance the sequences")
+        with pytest.raises(StoppedError, match=r"(?s)waiting for WAL.*lock timeout"):
+            runbook.run("Compare the rows")
+        assert "STOP" in paste(lab, leader, f"{SETUP}abort_transactions\n")
+        assert "STOP" not in paste(lab, orphan, f"{SETUP}abort_transactions\n")
+        runbook.variables["rescued"] = f"{RESCUED}-again"
+        outputs = runbook.run("Preconditions", "Advance the sequences", "Compare the rows")
+        assert f"{USERS}: 1 rows only on the orphan" in outputs[leader]
 
 
 def test_fencing_in_strict_mode_reports_that_commits_wait(lab: Lab) -> None:

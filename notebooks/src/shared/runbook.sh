@@ -209,6 +209,7 @@ replay_own_wal() {  # OPTION...: as a replica, which writes no WAL; the archive 
   local timeline
   timeline=$(newest_timeline)
   as_postgres touch "$data/standby.signal"
+  echo "If the start hangs, and $isolated_log repeats 'waiting for WAL', see 'If a block stops'"
   start_isolated -c restore_command= -c "recovery_target_timeline=$timeline" -c recovery_min_apply_delay=0 "$@"
   wait_for 600 "all WAL is replayed (progress: $isolated_log)" \
     is_true "wait_event = 'RecoveryRetrieveRetryInterval' from pg_stat_activity where backend_type = 'startup'"
@@ -225,7 +226,17 @@ open_orphan() {  # read-only, on a port of its own; psql and pg_ctl then refer t
   echo "Opening $data"
   check "no rewind or copy has begun in $data" test ! -e "$data/backup_label"
   PGPORT=$((PGPORT + 10000))
-  replay_own_wal -c "data_directory=$data" -c "port=$PGPORT" -c "external_pid_file=$data.pid" -c archive_mode=off
+  replay_own_wal -c "data_directory=$data" -c "port=$PGPORT" -c "external_pid_file=$data.pid" -c archive_mode=off \
+    -c lock_timeout=5s  # a transaction that was open keeps its exclusive locks: report a lock timeout
+}
+abort_transactions() {  # on the orphan: crash recovery, which keeps every commit and all WAL
+  local data=$data
+  if [ -d "$data.orphan" ]; then data=$data.orphan; else check "$HOSTNAME is fenced" is_fenced || return; fi
+  is_stopped || pg_ctl stop -m fast || return
+  rm -f "$data/standby.signal"
+  check "the open transactions are aborted" as_postgres "$bin/postgres" --single -D "$data" \
+    --config-file="$conf_dir/postgresql.conf" -c "data_directory=$data" -c archive_mode=off -c wal_keep_size=100TB \
+    template1 < /dev/null
 }
 save_configuration() {  # SUFFIX: Debian's script that copies the leader deletes the configuration files and logs
   if [ -d "$conf_dir" ]; then cp -aT "$conf_dir" "/root/$instance-configuration.$1"; fi
