@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 import yaml
 
 from labhelpers.common.i18n import LazyText, tr
@@ -11,6 +13,7 @@ from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, run_sql
+from labhelpers.course.toolkit.check_helpers import ReadFailedError
 from labhelpers.course.toolkit.rest_conditions import SHOP
 from labhelpers.course.toolkit.tasks import LookupTask, on, question, script_output, task
 from labhelpers.lab.clients.etcd import patroni_key
@@ -40,13 +43,32 @@ STARTS_AT_BOOT = RepairableFault(
 
 _SHOP_IDENTIFIER = f"{BIN}/pg_controldata /var/lib/postgresql/$version/shop | awk '/system identifier/ {{print $NF}}'"
 _ADMITS_APP = "psql -w -h pg-1 -p 5433 -U app -c '' 2>&1 | grep 'no password supplied'"
-_REMOTE_RULES = "rules /etc/patroni/$version-shop.yml | grep ^host | grep -vE ' (127|::1)' | tr -s ' '"
 _ORIGINAL_FILES = " && ".join(
     f"cmp /root/shop-configuration/{name} /etc/postgresql/$version/shop/{name}"
     for name in ("postgresql.conf", "pg_hba.conf")
 )
 _SHOP_PARAMETERS = {"max_connections": "200", "max_locks_per_transaction": "256", "wal_level": "logical"}
 _SHOP_SLOT = {"type": "logical", "database": "app", "plugin": "pgoutput"}
+_ORIGINAL_SETTINGS = " && ".join(
+    f'[ "$(sql "show {name}" -p 5433)" = {value} ]' for name, value in _SHOP_PARAMETERS.items()
+)
+_TRY_RULES = f"""\
+cd "$(mktemp -d)" || exit
+trap '{BIN}/pg_ctl stop -D data -m immediate &>/dev/null; rm -rf "$PWD"' EXIT
+{BIN}/initdb -N -A peer --no-locale data >/dev/null || exit
+cat >data/pg_hba.conf
+{BIN}/pg_ctl start -D data -l log -o "-p 5439 -h '*' -k $PWD -c log_line_prefix= -c fsync=off -c ssl=on \
+  -c ssl_cert_file=/etc/ssl/certs/ssl-cert-snakeoil.pem \
+  -c ssl_key_file=/etc/ssl/private/ssl-cert-snakeoil.key" &>/dev/null ||
+  {{ grep -m 1 -B 1 ^CONTEXT log | sed -n '1s/^LOG: */verdict: /p' | grep . || grep -m 1 FATAL log; exit; }}
+psql -Xw -h "$(hostname)" -p 5439 -U app -c '' 2>&1 | sed -E 's/.*(FATAL|fe_sendauth): */verdict: /; q'
+"""
+"""Connects as app to a temporary instance whose ``pg_hba.conf`` is the standard input, and prints the server's verdict.
+
+No server has these rules before Patroni starts, and the shop's own must stay as they are.
+"""
+_verdicts: dict[tuple[str, str], str] = {}
+"""The results of ``_TRY_RULES`` by lab and rules. The card polls, and each trial needs an ``initdb``."""
 
 
 def _bootstrap_mapping(lab: Lab, *keys: str) -> dict[str, object]:
@@ -89,12 +111,28 @@ def _has_slot(lab: Lab, _: str) -> bool:
     return _SHOP_SLOT.items() <= _bootstrap_mapping(lab, "slots", "cdc").items()
 
 
+def _rules_refusal(lab: Lab) -> str | None:
+    """Return PostgreSQL's reason to reject the rules in the shop's file, or to refuse app; None if it admits app."""
+    lines = _bootstrap_mapping(lab, "postgresql").get("pg_hba")
+    rules = "\n".join(map(str, lines)) if isinstance(lines, list) else ""
+    if (lab.name, rules) not in _verdicts:
+        # The trial connects from the server's own node, which the application does not.
+        remote_rules = shlex.quote(rules.replace("samehost", "::1/128"))
+        script = f"flock -o /run/lock/shop-rules runuser -u postgres -- bash -c {shlex.quote(_TRY_RULES)}"
+        output = script_output(lab, "pg-3", f"cd / && {script} 2>&1 <<<{remote_rules}")
+        if "verdict: " not in output:
+            raise ReadFailedError("pg-3", output)
+        _verdicts[lab.name, rules] = output.partition("verdict: ")[2]
+    verdict = _verdicts[lab.name, rules]
+    return None if verdict in ("no password supplied", 'role "app" does not exist') else verdict
+
+
 def _describe_rule_and_slot(lab: Lab) -> str:
     if problem := _yaml_problem(lab):
         return problem
     if not _has_slot(lab, "pg-1"):
         return tr("bootstrap.dcs does not declare the slot cdc with its type, database and plugin")
-    return tr("no rule in Patroni's file admits app")
+    return tr("with the rules in Patroni's file, PostgreSQL would not admit app: {reason}", reason=_rules_refusal(lab))
 
 
 def _explain_identifier(lab: Lab, answer: str) -> str | None:
@@ -113,7 +151,9 @@ def _describe_shop(lab: Lab) -> str:
         return tr("the shop is down")
     if on("pg-1", _ADMITS_APP)(lab):
         return tr("the shop is running, but refuses app")
-    return tr("the shop is running, but with other configuration files than before")
+    if on("pg-1", _ORIGINAL_FILES)(lab):
+        return tr("the shop is running, but with other configuration files than before")
+    return tr("the files are restored, but the shop still runs with other settings, some of which need a restart")
 
 
 def _describe_shop_keys(lab: Lab) -> str:
@@ -139,7 +179,7 @@ CHAPTER = ChapterSpec(
         task(
             "shop-open",
             LazyText("The shop runs with its original configuration"),
-            on("pg-1", _ORIGINAL_FILES, _ADMITS_APP),
+            on("pg-1", _ORIGINAL_FILES, _ADMITS_APP, _ORIGINAL_SETTINGS),
             LazyText("Compare /etc/postgresql/$version/shop with the copy in /root/shop-configuration."),
             "diff -r; cp -a; systemctl restart postgresql@$version-shop",
             observe=_describe_shop,
@@ -163,7 +203,7 @@ CHAPTER = ChapterSpec(
         task(
             "shop-rules",
             LazyText("Patroni's file has a rule for the application, and the shop's slot"),
-            on("pg-1", f"{_REMOTE_RULES} | grep -E '^host(ssl)? (app|all) (app|all) ' | grep -v reject", _has_slot),
+            on("pg-1", _has_slot, lambda lab, _: not _rules_refusal(lab)),
             LazyText(
                 "The rules go in the list pg_hba, and the section slots at the same level as "
                 "ttl. Look at pg_replication_slots."

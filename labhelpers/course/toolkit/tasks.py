@@ -26,8 +26,6 @@ holds() { [ "$(sql "$@")" = t ]; }
 shows() { [ "$(sql "show $1")" = "$2" ]; }
 admits() { psql -w -h "$(hostname)" -U "$1" -d "$2" -c '' 2>&1 | grep 'no password supplied'; }
 installed() { for each; do [ "$(dpkg-query -W -f '${db:Status-Status}' $each)" = installed ] || return; done; }
-rules() { python3 -c 'import sys, yaml
-for rule in yaml.safe_load(sys.stdin)["bootstrap"]["dcs"]["postgresql"]["pg_hba"]: print(rule)' <"$1"; }
 active() { systemctl is-active -q "$1"; }
 ended() { [[ $(systemctl is-active "$1") =~ ^(inactive|failed)$ ]]; }
 log() { journalctl -qu "${1:-$patroni_unit}" -o cat; }

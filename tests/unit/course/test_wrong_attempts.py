@@ -38,6 +38,7 @@ def lab_where(*, fails: str = "^$", output: str = "", **parts: Any) -> Any:
         ("shop-open", "cmp|pg_isready", "", "the shop is down"),
         ("shop-open", "cmp|-U app", "", "running, but refuses app"),
         ("shop-open", "cmp", "", "running, but with other configuration files"),
+        ("shop-open", "show max_connections", "", "need a restart"),
         ("leader-verified", "verify-full", "sslmode=require", "pg-2 (sslmode=require)"),
         ("leader-verified", "^pg-1.*verify-full", "", "pg-1 would not verify"),
         ("password-rotated", "rep-pass", "", "can still log in"),
