@@ -9,7 +9,7 @@ from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableF
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.observations import listing
 from labhelpers.course.toolkit.rest_conditions import LEADS, SHOP, api, in_shop
-from labhelpers.course.toolkit.tasks import on, task
+from labhelpers.course.toolkit.tasks import on, script_output, task
 from labhelpers.lab.edition import OLD_POSTGRES_VERSION
 from labhelpers.lab.lab import Lab
 
@@ -96,12 +96,23 @@ _APP_SESSIONS = "select count(*) from pg_stat_activity where usename = 'app'"
 _SUBSCRIBER_LAG = "select pg_current_wal_lsn() - replay_lsn from pg_stat_replication where application_name = 'upgrade'"
 _NEXT_ORDER = "select last_value + is_called::int from orders_id_seq"
 _HAS_STATISTICS = "exists (select from pg_stats where tablename = 'orders')"
-_INDEX_IS_REBUILT = "exists (select from pg_class where relname = 'orders_customer_key' and relfilenode <> oid)"
-"""pg_upgrade keeps the number of an index's file, which equals its OID until the index is rebuilt."""
 _EXTENSIONS_ARE_CURRENT = "not exists (select from pg_available_extensions where installed_version <> default_version)"
 _COLLATION_IS_CURRENT = (
     "(select collversion = pg_collation_actual_version(oid) from pg_collation where collname = 'fr')"
 )
+
+
+def _outdated_objects(lab: Lab, node: str) -> list[str]:
+    """Return the names of the objects that still need an update after pg_upgrade."""
+    conditions = {"amcheck": _EXTENSIONS_ARE_CURRENT, "pg_stats": _HAS_STATISTICS, "collversion": _COLLATION_IS_CURRENT}
+    columns = ", ".join(f"case when {condition} then '{name}' end" for name, condition in conditions.items())
+    query = f"select pg_relation_filepath(to_regclass('orders_customer_key')), {columns}"
+    index_file, *current = script_output(lab, node, _shop_sql(query)).split("|")
+    # pg_upgrade keeps the names of the files. Every way to rebuild an index creates one that the old version lacks.
+    if script_output(lab, "pg-2", f"test -e /var/lib/postgresql/$old_version/shop/{index_file} || echo new"):
+        current.append("orders_customer_key")
+    return [name for name in (*conditions, "orders_customer_key") if name not in current]
+
 
 CHAPTER = ChapterSpec(
     "19",
@@ -155,26 +166,13 @@ CHAPTER = ChapterSpec(
         task(
             "shop-tuned",
             LazyText("Extension, index, collation and statistics are up to date"),
-            on(
-                "pg-1",
-                f'holds "select {_EXTENSIONS_ARE_CURRENT} and {_INDEX_IS_REBUILT} and {_COLLATION_IS_CURRENT} '
-                f'and {_HAS_STATISTICS}" -p 5433 -d app',
-            ),
+            on("pg-1", lambda lab, node: not _outdated_objects(lab, node)),
             LazyText(
                 "Work in the database app. Rebuild the indexes that use the collation fr, then record the "
                 "collation's new version."
             ),
             "update_extensions.sql; reindexdb; ALTER COLLATION; vacuumdb",
-            observe=listing(
-                LazyText("not up to date: {values}"),
-                "pg-1",
-                _shop_sql(
-                    f"select step from (values ('amcheck', {_EXTENSIONS_ARE_CURRENT}), "
-                    f"('pg_stats', {_HAS_STATISTICS}), "
-                    f"('orders_customer_key', {_INDEX_IS_REBUILT}), ('collversion', {_COLLATION_IS_CURRENT})) "
-                    "as steps (step, done) where not done"
-                ),
-            ),
+            observe=listing(LazyText("not up to date: {values}"), "pg-1", _outdated_objects),
         ),
     ),
     challenges=(

@@ -70,3 +70,13 @@ def test_card_notices_that_only_the_initialize_key_was_deleted() -> None:
 def test_replication_slot_question_refuses_a_wrong_slot_or_a_member_name(task: str, answer: str, expected: str) -> None:
     [finding] = run_check(lab_where(output="pg_3"), task, answers={task: answer}).findings
     assert expected in finding.observed
+
+
+@pytest.mark.parametrize(("file", "expected"), [("16404", ["not up to date: orders_customer_key"]), ("16445", [])])
+def test_index_counts_as_rebuilt_if_the_old_version_lacks_its_file(file: str, expected: list[str]) -> None:
+    def reply(node: str, command: str) -> scripted_lab.Reply:
+        if node == "pg-1":
+            return 0, f"base/16386/{file}|amcheck|pg_stats|collversion", ""
+        return 0, "" if "shop/base/16386/16404" in command else "new", ""
+
+    assert [finding.observed for finding in run_check(scripted_lab.lab(reply), "task.shop-tuned").findings] == expected
