@@ -17,6 +17,7 @@ from labhelpers.course.toolkit.check_helpers import on_cell
 from labhelpers.course.toolkit.observations import MEMBER_ROLES, listing
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
 from labhelpers.course.toolkit.tasks import on, task
+from labhelpers.lab.diagnosis.divergence import leader_history
 from labhelpers.lab.lab import Lab
 
 
@@ -60,6 +61,8 @@ _VERIFIES_ETCD = """\
 python3 -c 'import sys, yaml
 etcd = yaml.safe_load(sys.stdin)["etcd3"]
 sys.exit(etcd.get("protocol") != "https" or not etcd.get("cacert"))' <$patroni_config"""
+_ETCD_WITHOUT_TLS = on("e1", "etcdctl --user root:root-pass member list | grep https://")
+"""Patroni always verifies etcd's certificate, so reaching an etcd with TLS proves that its settings are right."""
 _DCS_SILENCE = listing(
     LazyText("seconds since Patroni last reached etcd: {values}"),
     "postgres",
@@ -78,6 +81,40 @@ def _leads_or_follows(lab: Lab, node: str) -> object:
     return LEADS(lab, node) or (STREAMS(lab, node) and _SEES_LEADER(lab, node))
 
 
+def _observe_etcd_members(lab: Lab) -> str:
+    listed = lab.etcd.members()
+    if any(not member.name for member in listed):
+        return tr("a member has been added, but its etcd has not joined the cluster")
+    if any(member.is_learner for member in listed):
+        return tr("the new member is a learner, which does not vote until etcdctl member promote")
+    names = ", ".join(sorted(member.name for member in listed))
+    unhealthy = ", ".join(on("etcd", "etcdctl --command-timeout 1s endpoint health")(lab))
+    return tr("etcd lists the members {names}; not healthy: {nodes}", names=names, nodes=unhealthy or "—")
+
+
+def _has_other_history(lab: Lab, node: str) -> bool:
+    """Return whether a member has a timeline with the number of the leader's, but with another origin.
+
+    An outdated member that is promoted reuses a timeline's number. The others then report that they stream, although
+    they cannot replay its WAL.
+    """
+    leader = next((name for name in lab.topology.postgres if LEADS(lab, name)), None)
+    if leader is None or not (timeline := api("patroni", lambda status: status["timeline"])(lab, leader)):
+        return False
+    own, leaders = (leader_history(lab.nodes, name, timeline, lab.topology) for name in (node, leader))
+    return bool(own and leaders) and own != leaders
+
+
+def _observe_recovery(lab: Lab) -> str:
+    if nodes := [node for node in lab.topology.postgres if _has_other_history(lab, node)]:
+        return tr(
+            "the leader lacks commits that exist on {nodes}. A member that has them cannot follow it; once its "
+            "Patroni runs, patronictl reinit rebuilds it, and discards those commits",
+            nodes=", ".join(nodes),
+        )
+    return MEMBER_ROLES(lab)
+
+
 CHAPTER = ChapterSpec(
     "22",
     requires=("start.nodes", "start.healthy"),
@@ -92,7 +129,7 @@ CHAPTER = ChapterSpec(
             ),
             LazyText("Send the commands to e1. When you add the member, etcdctl prints the settings that e3 needs."),
             "etcdctl member list, remove, add --peer-urls=…; journalctl -u etcd",
-            observe=listing(LazyText("the state of the etcd service: {values}"), "etcd", "systemctl is-active etcd"),
+            observe=_observe_etcd_members,
         ),
         task(
             "etcd-accepted",
@@ -105,10 +142,10 @@ CHAPTER = ChapterSpec(
         task(
             "cluster-back",
             LazyText("A leader and two streaming replicas"),
-            on("postgres", _leads_or_follows, _SEES_CONFIGURATION),
+            on("postgres", _leads_or_follows, _SEES_CONFIGURATION, lambda lab, node: not _has_other_history(lab, node)),
             LazyText("Compare the WAL positions, and start Patroni on the most advanced member first, alone."),
             "systemctl start $patroni_unit; curl NODE:8008/primary",
-            observe=MEMBER_ROLES,
+            observe=_observe_recovery,
         ),
         shared_tasks.PAUSED,
         task(
@@ -116,9 +153,9 @@ CHAPTER = ChapterSpec(
             LazyText("Patroni reaches etcd with TLS and a password"),
             on(
                 "postgres",
-                _VERIFIES_ETCD,
-                THREE_MEMBERS,
                 api("patroni", lambda status: _seconds_without_dcs(status) < 8),
+                lambda lab, _: not _ETCD_WITHOUT_TLS(lab),
+                THREE_MEMBERS,
             ),
             LazyText("The section etcd3 needs username, password, protocol and cacert. Then restart Patroni."),
             "systemctl restart $patroni_unit; journalctl -u $patroni_unit",

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import json
 import re
+import time
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from labhelpers.course.checks import run_check
-from labhelpers.lab.clients.etcd import patroni_key
+from labhelpers.lab.clients.etcd import EtcdMember, patroni_key
 from tests.support import scripted_lab
 
 
@@ -80,3 +81,30 @@ def test_index_counts_as_rebuilt_if_the_old_version_lacks_its_file(file: str, ex
         return 0, "" if "shop/base/16386/16404" in command else "new", ""
 
     assert [finding.observed for finding in run_check(scripted_lab.lab(reply), "task.shop-tuned").findings] == expected
+
+
+@pytest.mark.parametrize(
+    ("member", "expected"),
+    [
+        (EtcdMember("3", "", ()), "has not joined"),
+        (EtcdMember("3", "e3", (), is_learner=True), "is a learner"),
+        (EtcdMember("3", "e3", ()), "not healthy: e3"),
+    ],
+)
+def test_etcd_replacement_card_names_the_missing_step(member: EtcdMember, expected: str) -> None:
+    lab = lab_where(fails="^e3", etcd=SimpleNamespace(members=lambda: (member,)))
+    [finding] = run_check(lab, "task.etcd-member-replaced").findings
+    assert expected in finding.observed
+
+
+def test_dcs_recovery_task_refuses_replicas_that_stream_with_another_history() -> None:
+    def get(node: str, path: str) -> str:
+        role = {"role": "primary"} if node == "pg-1" else {"role": "replica", "replication_state": "streaming"}
+        return json.dumps({"state": "running", "timeline": 5, "dcs_last_seen": time.time(), **role})
+
+    forks = {"pg-1": "0/54CCAA8", "pg-2": "0/54F3BB8", "pg-3": "0/54CCAA8"}
+    lab = scripted_lab.lab(lambda node, _: (0, f"4\t{forks[node]}\tno target", ""), patroni=SimpleNamespace(get=get))
+    [finding] = run_check(lab, "task.cluster-back").findings
+    assert "lacks commits that exist on pg-2." in finding.observed
+    forks["pg-2"] = forks["pg-1"]
+    assert run_check(lab, "task.cluster-back").passed
