@@ -18,7 +18,7 @@ from labhelpers.course.toolkit.challenge import (
 )
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.observations import listing
-from labhelpers.course.toolkit.rest_conditions import STREAMS, leads_or_streams
+from labhelpers.course.toolkit.rest_conditions import STREAMS, api, leads_or_streams
 from labhelpers.course.toolkit.tasks import TOOLS, on, script_output, task
 from labhelpers.lab.clients.transport import patroni_service
 from labhelpers.lab.lab import Lab
@@ -88,54 +88,82 @@ UNREADABLE_KEY = RepairableFault(
 """A renewed key that only root can read. PostgreSQL keeps the old certificate, and would fail at its next start."""
 
 
-def _anonymous_statuses(lab: Lab, node: str) -> list[str]:
-    """Return the HTTP statuses of an empty change without a password, sent from each member and then from backup."""
+def _protection_problem(lab: Lab, node: str) -> str | None:
+    """Say what is wrong, unless the API needs the task's password, refuses backup, and accepts this machine."""
     lab.patroni.node_status(node)  # makes the client notice a change to or from HTTPS
     url = patroni_service(lab.topology, node, lab.topology.scope).endpoint.url
     request = f"curl -sk -m 3 -o /dev/null -w '%{{http_code}}' -X PATCH {url}/config"
-    return [script_output(lab, sender, request) for sender in (*lab.topology.postgres, "backup")]
-
-
-def _is_protected(lab: Lab, node: str) -> bool:
-    """Return whether the API asks the members for a password, refuses backup, and accepts this machine."""
-    return _anonymous_statuses(lab, node) == ["401", "401", "401", "403"] and not lab.patroni.refusal(node)
+    statuses = {script_output(lab, sender, request) for sender in lab.topology.postgres}
+    if "000" in statuses:
+        return tr("the REST API of {node} does not answer every member", node=node)
+    if "403" in statuses:
+        return tr("{node} refuses the address of a member", node=node)
+    if statuses != {"401"}:
+        return tr("{node} does not ask for a password", node=node)
+    if script_output(lab, "backup", request) != "403":
+        return tr("{node} accepts the address of backup", node=node)
+    if script_output(lab, node, f"{request} -u admin:api-pass") != "411":  # admitted, but the request has no body
+        return tr("{node} refuses the user admin with the password api-pass", node=node)
+    if reason := lab.patroni.refusal(node):
+        return tr("{node} refuses this notebook ({reason})", node=node, reason=reason)
+    return None
 
 
 def _observe_protection(lab: Lab) -> str:
-    for node in lab.topology.postgres:
-        statuses = _anonymous_statuses(lab, node)
-        if "403" in statuses[:-1]:
-            return tr("{node} refuses the address of a member", node=node)
-        if set(statuses[:-1]) != {"401"}:
-            return tr("{node} does not ask for a password", node=node)
-        if statuses[-1] != "403":
-            return tr("{node} accepts the address of backup", node=node)
-        if reason := lab.patroni.refusal(node):
-            return tr("{node} refuses this notebook ({reason})", node=node, reason=reason)
-    return tr("the API is protected, but a file, or the Patroni that reads it, is not yet as the task describes")
+    problems = (_protection_problem(lab, node) for node in lab.topology.postgres)
+    return next(filter(None, problems), tr("not done yet"))
+
+
+def _draft_problem(lab: Lab, node: str) -> str | None:
+    """Name the first step that is missing for a member to run with the corrected draft; None if there is none."""
+    if on(node, f"cmp {_DRAFT} {PATRONI}")(lab):
+        return tr("the file that Patroni's service reads is not a copy of {draft}", draft=_DRAFT)
+    if on(node, f"runuser -u postgres -- patroni --validate-config --ignore-listen-port {PATRONI}")(lab):
+        return tr("patroni --validate-config still rejects the file")
+    if on(node, _RESTARTED)(lab):
+        return tr("Patroni has not been restarted since its file was changed")
+    if not STREAMS(lab, node):
+        return tr("not streaming: {nodes}", nodes=node)
+    if not _publishes_own_address(lab, node):
+        return tr("patronictl list does not show {node} with the address and port of its PostgreSQL", node=node)
+    return _protection_problem(lab, node)
+
+
+def _publishes_own_address(lab: Lab, node: str) -> bool:
+    members = api("cluster", lambda cluster: cluster["members"])(lab, node) or []
+    own = [(node, host, 5432) for host in (node, lab.topology.node(node).address)]
+    return any((member["name"], member.get("host"), member.get("port")) in own for member in members)
 
 
 _IS_PRIMARY = "holds 'select not pg_is_in_recovery()'"
-_VERIFIES_LEADER = f"""\
-grep -E '^[^#]*sslmode: .?verify-full' {PATRONI} &&
-  {{ {_IS_PRIMARY} || holds "select conninfo ~ 'sslmode=verify-full' from pg_stat_wal_receiver"; }}"""
-_RUNS_DRAFT = f"""\
+_RESTARTED = f"""\
 started=$(systemctl show -P ExecMainStartTimestamp --timestamp=unix {UNIT})
-cmp {_DRAFT} {PATRONI} && [ "${{started#@}}" -ge "$(stat -c %Y {PATRONI})" ] &&
-  runuser -u postgres -- patroni --validate-config --ignore-listen-port {PATRONI}"""
+[ "${{started#@}}" -ge "$(stat -c %Y {PATRONI})" ]"""
+_RELOADED = f'! {_IS_PRIMARY} || holds "select pg_conf_load_time() >= to_timestamp($(stat -c %.6Y {PATRONI}))"'
+"""A leader does not use its replication settings. But when Patroni loads them, it reloads PostgreSQL too."""
+_EXPORT_LOGIN = f"""\
+eval "$(python3 -c 'import shlex, sys, yaml
+for key, value in yaml.safe_load(sys.stdin)["postgresql"]["authentication"]["replication"].items():
+    print("export", shlex.quote("PG%s=%s" % (key.replace("username", "user").upper(), value)))' <{PATRONI})"
+"""
+"""Exports the replication settings of Patroni's file as libpq's environment variables."""
+_LOGS_IN = _EXPORT_LOGIN + 'sql IDENTIFY_SYSTEM -w -d "host=$(hostname) replication=true"'
+_VERIFIES_LEADER = f"""\
+{_EXPORT_LOGIN}[ "$PGSSLMODE" = verify-full ] && unset PGUSER &&
+  {{ {_IS_PRIMARY} || holds "select conninfo ~ 'sslmode=verify-full' from pg_stat_wal_receiver"; }}"""
 _REFUSES_OLD_PASSWORD = """\
-login() { PGPASSWORD=$2 psql -w "host=$(hostname) user=$1 replication=true" -c IDENTIFY_SYSTEM; }
-! login replicator rep-pass"""
-_HAS_NEW_PASSWORD = f"""\
-{_REFUSES_OLD_PASSWORD} &&
-  {{ {_IS_PRIMARY} || ! grep ':rep-pass$' /var/lib/postgresql/$instance.pgpass; }} &&
-  login $(python3 -c 'import sys, yaml
-role = yaml.safe_load(sys.stdin)["postgresql"]["authentication"]["replication"]
-print(role["username"], role["password"])' <{PATRONI})"""
+login() { psql -Xw "user=replicator password=rep-pass $1" -c 'SHOW port'; }
+! login "host=$(hostname) replication=true" && ! login 'host=localhost dbname=postgres'"""
+_REPLICA_HAS_NEW_PASSWORD = f"{_IS_PRIMARY} || ! grep ':rep-pass$' /var/lib/postgresql/$instance.pgpass"
 _SSLMODE = "sql 'show primary_conninfo' | grep -o 'sslmode=[a-z-]*'"
 
 
 def _describe_broken_replication(lab: Lab) -> str | None:
+    if nodes := on("postgres", _LOGS_IN)(lab):
+        error = script_output(lab, nodes[0], f"{_LOGS_IN} 2>&1 >/dev/null | sed 's/.*port 5432 failed: //; q'")
+        return tr("a connection with the replication settings of {node} fails: {error}", node=nodes[0], error=error)
+    if nodes := on("postgres", _RELOADED)(lab):
+        return tr("Patroni on {node} has not been reloaded since its file was changed", node=nodes[0])
     nodes = on("postgres", leads_or_streams)(lab)
     return tr("not streaming: {nodes}", nodes=", ".join(nodes)) if nodes else None
 
@@ -156,7 +184,7 @@ def _observe_rotation(lab: Lab) -> str:
         return problem
     if on("postgres", _REFUSES_OLD_PASSWORD)(lab):
         return tr("replicator can still log in with the old password")
-    nodes = ", ".join(on("postgres", _HAS_NEW_PASSWORD)(lab))
+    nodes = ", ".join(on("postgres", _REPLICA_HAS_NEW_PASSWORD)(lab))
     return tr("the old password is refused, but Patroni has no valid one on {nodes}", nodes=nodes)
 
 
@@ -169,7 +197,7 @@ CHAPTER = ChapterSpec(
         task(
             "api-protected",
             LazyText("Changes need the password and an allowed address"),
-            on("postgres", _is_protected, f"grep -q api-pass {PATRONI}"),
+            on("postgres", lambda lab, node: not _protection_problem(lab, node)),
             LazyText(
                 "allowlist must be a YAML list, such as [a, b], of all three members and the gateway that ip route "
                 "shows. Patroni reads its file again only at a reload."
@@ -180,7 +208,7 @@ CHAPTER = ChapterSpec(
         task(
             "leader-verified",
             LazyText("Every member verifies the leader's certificate"),
-            on("postgres", _VERIFIES_LEADER, leads_or_streams),
+            on("postgres", _VERIFIES_LEADER, _LOGS_IN, _RELOADED, leads_or_streams),
             LazyText("Where does the user in primary_conninfo come from? The leader's file needs the change too."),
             "postgresql.authentication.replication: sslmode, sslrootcert; systemctl reload $patroni_unit",
             observe=_observe_verification,
@@ -188,15 +216,15 @@ CHAPTER = ChapterSpec(
         task(
             "own-file",
             LazyText("pg-3 runs with the corrected file, and is protected"),
-            on("pg-3", STREAMS, _is_protected, _RUNS_DRAFT),
+            on("pg-3", lambda lab, node: not _draft_problem(lab, node)),
             LazyText("For the third mistake, compare the keys under restapi with those on pg-2, letter by letter."),
             "patroni --validate-config --ignore-listen-port; cp; systemctl restart $patroni_unit",
-            observe=_observe_protection,
+            observe=lambda lab: _draft_problem(lab, "pg-3") or tr("not done yet"),
         ),
         task(
             "password-rotated",
             LazyText("The old replication password is useless, and the replicas stream"),
-            on("postgres", _HAS_NEW_PASSWORD, leads_or_streams),
+            on("postgres", _REFUSES_OLD_PASSWORD, _REPLICA_HAS_NEW_PASSWORD, _LOGS_IN, _RELOADED, leads_or_streams),
             LazyText("A role has one password, but a cluster can have two replication roles."),
             "create role replicator_2; systemctl reload $patroni_unit; alter role replicator nologin",
             observe=_observe_rotation,

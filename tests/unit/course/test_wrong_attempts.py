@@ -42,6 +42,13 @@ def lab_where(*, fails: str = "^$", output: str = "", **parts: Any) -> Any:
         ("shop-open", "show max_connections", "", "need a restart"),
         ("leader-verified", "verify-full", "sslmode=require", "pg-2 (sslmode=require)"),
         ("leader-verified", "^pg-1.*verify-full", "", "pg-1 would not verify"),
+        ("leader-verified", "^pg-1.*IDENTIFY_SYSTEM", "no ca.crt", "settings of pg-1 fails: no ca.crt"),
+        ("leader-verified", "^pg-1.*pg_conf_load_time", "", "pg-1 has not been reloaded"),
+        ("own-file", "cmp", "", "not a copy"),
+        ("own-file", "validate-config", "", "still rejects"),
+        ("own-file", "ExecMainStart", "", "not been restarted"),
+        ("password-rotated", "^pg-1.*pg_conf_load_time", "", "pg-1 has not been reloaded"),
+        ("password-rotated", "dbname=postgres", "", "can still log in"),
         ("password-rotated", "rep-pass", "", "can still log in"),
         ("password-rotated", "^pg-3.*pgpass", "", "no valid one on pg-3"),
     ],
@@ -108,3 +115,12 @@ def test_dcs_recovery_task_refuses_replicas_that_stream_with_another_history() -
     assert "lacks commits that exist on pg-2." in finding.observed
     forks["pg-2"] = forks["pg-1"]
     assert run_check(lab, "task.cluster-back").passed
+
+
+@pytest.mark.parametrize(("host", "port"), [("pg-3", 5433), ("pg-2", 5432)])
+def test_own_file_task_refuses_a_wrong_connect_address(host: str, port: int) -> None:
+    lab = lab_where()
+    answer = {"replication_state": "streaming", "members": [{"name": "pg-3", "host": host, "port": port}]}
+    lab.patroni.get = lambda node, path: json.dumps(answer)
+    [finding] = run_check(lab, "task.own-file").findings
+    assert "address and port" in finding.observed
