@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime, time
+from datetime import UTC, datetime, time, timedelta
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
@@ -12,8 +12,8 @@ from labhelpers.course.chapters.shared_faults import PAUSED, PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import postgres_cell
-from labhelpers.course.toolkit.rest_conditions import api, members_with
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
+from labhelpers.course.toolkit.rest_conditions import api, evaluate, members_with
+from labhelpers.course.toolkit.tasks import LookupTask, question, task
 from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.lab import Lab
 
@@ -133,27 +133,36 @@ def _why_not_this_timeline(lab: Lab, answer: str) -> str | None:
     return tr("timeline {timeline} had not begun yet when the row was written", timeline=answer)
 
 
-def fits_maintenance(switchover: Mapping[str, str]) -> bool:
-    """Return whether a scheduled switchover goes to pg-3 between 09:30 and 10:00 UTC.
-
-    The date is ignored, so that the answer does not change at midnight.
+def schedule_problem(switchover: Mapping[str, str] | None, now: datetime) -> str:
+    """Say why a scheduled switchover does not go to pg-3 tomorrow between 09:30 and 10:00 UTC.
 
     Args:
-        switchover: The value of ``scheduled_switchover`` in Patroni's answer to ``GET /cluster``.
+        switchover: The value of ``scheduled_switchover`` in Patroni's answer to ``GET /cluster``, if there is one.
+        now: The present time, in UTC.
+
+    Returns:
+        A translated clause, or "" if the switchover is right.
     """
-    time_of_day = datetime.fromisoformat(switchover["at"]).astimezone(UTC).time()
-    return switchover.get("to") == "pg-3" and time(9, 30) <= time_of_day < time(10)
-
-
-def _scheduled_switchover(lab: Lab) -> str:
-    switchover = api("cluster", lambda cluster: cluster["scheduled_switchover"])(lab, "pg-1")
     if not switchover:
         return tr("no change of leader is planned")
     candidate = switchover.get("to") or tr("any replica")
-    plan = tr("a switchover to {candidate} is scheduled for {time}", candidate=candidate, time=switchover["at"])
-    if switchover.get("to") != "pg-3":
+    scheduled_at = datetime.fromisoformat(switchover["at"]).astimezone(UTC)
+    utc_time = f"{scheduled_at:%Y-%m-%d %H:%M} UTC"
+    plan = tr("a switchover to {candidate} is scheduled for {time}", candidate=candidate, time=utc_time)
+    if candidate != "pg-3":
         return tr("{plan}, so the leader role may go to a node that is busy", plan=plan)
-    return tr("{plan}, but it must be at 09:30 UTC or later, and before 10:00", plan=plan)
+    if not time(9, 30) <= scheduled_at.time() < time(10):
+        return tr("{plan}, but it must be at 09:30 UTC or later, and before 10:00", plan=plan)
+    tomorrow = now + timedelta(days=1)
+    # A request made just before midnight stays right for an hour.
+    if scheduled_at.date() not in (tomorrow.date(), (tomorrow - timedelta(hours=1)).date()):
+        return tr("{plan}, but the maintenance is on {date}", plan=plan, date=tomorrow.date().isoformat())
+    return ""
+
+
+def _scheduled_switchover_problem(lab: Lab) -> str:
+    switchover = evaluate(api("cluster", lambda cluster: cluster["scheduled_switchover"]), lab, "pg-1")
+    return schedule_problem(switchover, datetime.now(UTC))
 
 
 LEADER_ELSEWHERE = RepairableFault(
@@ -195,10 +204,10 @@ CHAPTER = ChapterSpec(
         task(
             "scheduled-switchover",
             LazyText("Patroni will move the leader role to a suitable node between 09:30 and 10:00 UTC"),
-            on("pg-1", api("cluster", lambda cluster: fits_maintenance(cluster["scheduled_switchover"]))),
+            lambda lab: ["pg-1"] if _scheduled_switchover_problem(lab) else [],
             LazyText("A switchover does not have to take place at once. Give its time with a time zone."),
             "patronictl switchover --candidate … --scheduled YYYY-MM-DDTHH:MM+00:00 --force",
-            observe=_scheduled_switchover,
+            observe=_scheduled_switchover_problem,
         ),
     ),
     challenges=(

@@ -14,11 +14,12 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, all_running, on_cell, output_lines
 from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
-from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.tasks import LookupTask, describe_leader, on, question, task
+from labhelpers.course.toolkit.rest_conditions import api, evaluate
+from labhelpers.course.toolkit.tasks import LookupTask, describe_leader, question, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_membership import statuses_of
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.settings import Settings
 
 
 @check("06.etcd", title=LazyText("The three etcd members run and agree"))
@@ -126,6 +127,17 @@ def _reports_problem(lab: Lab) -> str:
     return ""
 
 
+def _why_leader_demotes(lab: Lab) -> str:
+    """Say why the leader would not stay primary without the DCS; "" if it would."""
+    config = evaluate(api("config", dict), lab, "pg-1") or {}
+    settings = Settings.from_config(config)
+    if settings.paused or settings.failsafe:
+        return ""
+    if re.search("fail.?safe", str(config), re.IGNORECASE):
+        return tr("failsafe mode is off: it needs failsafe_mode: true, at the top level of the dynamic configuration")
+    return tr("the leader demotes itself if it cannot renew its lease")
+
+
 CHAPTER = ChapterSpec(
     "06",
     requires=("start.nodes", "start.healthy"),
@@ -152,10 +164,10 @@ CHAPTER = ChapterSpec(
         task(
             "survives-without-dcs",
             LazyText("The leader would stay primary without the DCS"),
-            on("pg-1", api("config", lambda config: config.get("pause") or config.get("failsafe_mode"))),
+            lambda lab: ["pg-1"] if _why_leader_demotes(lab) else [],
             LazyText("Patroni has a maintenance mode, in which it demotes no instance. It also has a failsafe mode."),
             "patronictl pause",
-            observe=lambda lab: tr("the leader demotes itself if it cannot renew its lease"),
+            observe=_why_leader_demotes,
         ),
     ),
     challenges=(

@@ -5,6 +5,7 @@ It checks that pg-1 is the leader, pg_rewind is usable, and all nodes have the s
 
 from __future__ import annotations
 
+from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters import shared_tasks
@@ -18,9 +19,9 @@ from labhelpers.course.chapters.shared_faults import (
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
-from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe
-from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, api, has_hba_rule
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
+from labhelpers.course.toolkit.check_helpers import Facts, on_cell, output_lines, postgres_cell, probe
+from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, api, evaluate
+from labhelpers.course.toolkit.tasks import LookupTask, on, question, script_output, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import Settings
@@ -227,21 +228,25 @@ def _rescue_problem(lab: Lab) -> str:
     if leader is None:
         return tr("there is no leader")
     try:
-        rescued = _row_keys(lab, leader, "rescued")
+        rescued = _times_by_key(lab, leader, "rescued")
     except SqlError as error:
         if error.sqlstate == UNDEFINED_TABLE:
             return tr("the database app on {leader} has no table rescued", leader=leader)
         return str(error)
-    on_leader = _row_keys(lab, leader, "commits")
-    if missing := _row_keys(lab, HOME, "commits") - on_leader - rescued:
+    on_leader, on_old_primary = _times_by_key(lab, leader, "commits"), _times_by_key(lab, HOME, "commits")
+    lost = on_old_primary.keys() - on_leader.keys()
+    if missing := lost - rescued.keys():
         return tr("rows that are on one node only, and not in rescued: {count}", count=len(missing))
-    if surplus := rescued & on_leader:
+    if surplus := rescued.keys() & on_leader.keys():
         return tr("rows in rescued that the leader already has in commits: {count}", count=len(surplus))
+    if any(rescued[key] != on_old_primary[key] for key in lost):
+        return tr("rescued has the right rows, but not their original values in the column at")
     return ""
 
 
-def _row_keys(lab: Lab, node: str, table: str) -> set[tuple[object, ...]]:
-    return set(lab.postgres.query(node, f"select client::text, sequence::bigint from {table}")[1])
+def _times_by_key(lab: Lab, node: str, table: str) -> dict[tuple[str, int], object]:
+    _, rows = lab.postgres.query(node, f"select client::text, sequence::bigint, at::timestamptz from {table}")
+    return {(client, sequence): written_at for client, sequence, written_at in rows}
 
 
 def _timelines(lab: Lab) -> str:
@@ -249,14 +254,46 @@ def _timelines(lab: Lab) -> str:
     return ", ".join(f"{member.node}: {member.state}, TL {member.timeline or '?'}" for member in members)
 
 
-def _rewind_rules(lab: Lab) -> str:
-    rules = api("config", lambda config: [rule for rule in config["postgresql"]["pg_hba"] if "rewind" in rule])
-    if rewind_rules := rules(lab, HOME):
+_LOGINS_WITHOUT_PASSWORD = """\
+for host in {hosts}; do
+  [ $host = "$(hostname)" ] || echo $host "$(PGCONNECT_TIMEOUT=3 psql -Xw -h $host {options} -c '' 2>&1 | tr '\\n' ' ')"
+done"""
+_HBA_ERROR = "sql 'select error from pg_hba_file_rules where error is not null limit 1'"
+_NO_RULE = "no pg_hba.conf entry"
+
+
+def _login_errors(lab: Lab, options: str) -> list[tuple[str, str]]:
+    """Log in from each node to the others, without a password. Return each server and its error, or "" on success."""
+    script = _LOGINS_WITHOUT_PASSWORD.format(hosts=" ".join(lab.topology.postgres), options=options)
+    lines = (line.partition(" ") for _, line in output_lines(lab, lab.topology.postgres, script))
+    return [(server, error.strip()) for server, _, error in lines]
+
+
+def _rewind_rule_problem(lab: Lab) -> str:
+    """Say why pg_hba does not admit rewind with a password, besides the application; "" if it does."""
+    rewind_rules = api("config", lambda config: [rule for rule in config["postgresql"]["pg_hba"] if "rewind" in rule])
+    if not (rules := evaluate(rewind_rules, lab, HOME)):
+        return tr("no rule in the dynamic configuration names the role rewind")
+    if refusing := [node for node, error in _login_errors(lab, "-U app -d app") if _NO_RULE in error]:
+        return tr(
+            "{node} now refuses app: a new pg_hba list replaces the old one, so put the earlier rules back "
+            "(edit-config has printed them)",
+            node=refusing[0],
+        )
+    for node, error in _login_errors(lab, "-U rewind -d postgres"):
+        if "no password supplied" in error:
+            continue
+        if not error:
+            return tr("{node} admits rewind without asking for a password", node=node)
+        if _NO_RULE not in error:
+            return tr("the connection fails: {reason}", reason=quoted(error))
+        if reason := script_output(lab, node, _HBA_ERROR):
+            return tr("PostgreSQL cannot load pg_hba.conf: {reason}", reason=reason)
         return tr(
             "rewind is not yet admitted to the database postgres from all nodes; its rule reads: {rule}",
-            rule=" ".join(rewind_rules[0].split()),
+            rule=" ".join(rules[0].split()),
         )
-    return tr("no rule in the dynamic configuration names the role rewind")
+    return ""
 
 
 CHAPTER = ChapterSpec(
@@ -303,13 +340,13 @@ CHAPTER = ChapterSpec(
         task(
             "rewind-rule",
             LazyText("The rule for rewind is in effect on the three nodes"),
-            on("postgres", has_hba_rule(r"host\w*\s+\S+\s+rewind\s"), "admits rewind postgres"),
+            lambda lab: [HOME] if _rewind_rule_problem(lab) else [],
             LazyText(
                 "The rules are listed below postgresql, pg_hba. Each has five fields: host, the database, the role, "
                 "the clients' network, and the authentication method."
             ),
             "sudo -iu postgres patronictl edit-config",
-            observe=_rewind_rules,
+            observe=_rewind_rule_problem,
         ),
     ),
     challenges=(

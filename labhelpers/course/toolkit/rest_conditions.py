@@ -6,7 +6,6 @@ They use the lab's client, never ``curl``, so that they also work with TLS, auth
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -89,18 +88,6 @@ def members_with(role: str, field: str = "name") -> Callable[[Lab, str], list[An
         A function that returns the field's values.
     """
     return api("cluster", lambda cluster: [member[field] for member in cluster["members"] if member["role"] == role])
-
-
-def has_hba_rule(pattern: str) -> Condition:
-    """Build the condition that ``pg_hba`` in the dynamic configuration has a rule.
-
-    Args:
-        pattern: A regular expression for the beginning of the rule.
-
-    Returns:
-        The condition.
-    """
-    return api("config", lambda config: any(re.match(pattern, rule) for rule in config["postgresql"]["pg_hba"]))
 
 
 def in_shop(condition: Condition, instance: str = SHOP) -> Condition:
