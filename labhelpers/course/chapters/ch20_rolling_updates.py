@@ -41,6 +41,7 @@ NOT_RESTARTED = RepairableFault(
 _RUNNING_VERSION = api("patroni", lambda status: [status["patroni"]["version"]])
 _INSTALLED_AT = "to_timestamp($(stat -c %Y /var/lib/dpkg/info/patroni.list))"
 _POSTGRES_KEPT_RUNNING = f'holds "select pg_postmaster_start_time() < {_INSTALLED_AT}"'
+_PATRONI_WAS_RESTARTED = f'[ -z "$({_OUTDATED.format(unit=UNIT)})" ]'
 _VERSIONS = listing(LazyText("the running versions of Patroni: {values}"), "postgres", _RUNNING_VERSION)
 
 
@@ -63,9 +64,11 @@ def _explain_version(lab: Lab, answer: str) -> str | None:
 
 
 def _observe_restarts(lab: Lab) -> str:
-    is_restored = not on("postgres", _runs_course_patroni)(lab)
-    if is_restored and (restarted_nodes := on("postgres", _POSTGRES_KEPT_RUNNING)(lab)):
+    restored = " ".join(node for node in lab.topology.postgres if _runs_course_patroni(lab, node))
+    if restarted_nodes := on(restored, _POSTGRES_KEPT_RUNNING)(lab):
         return tr("PostgreSQL has stopped since the installation, on {nodes}", nodes=", ".join(restarted_nodes))
+    if outdated_nodes := on(restored, _PATRONI_WAS_RESTARTED)(lab):
+        return tr("Patroni has not been restarted since the installation, on {nodes}", nodes=", ".join(outdated_nodes))
     return _VERSIONS(lab)
 
 
@@ -97,7 +100,7 @@ CHAPTER = ChapterSpec(
             on(
                 "postgres",
                 _runs_course_patroni,
-                f'[ -z "$({_OUTDATED.format(unit=UNIT)})" ]',
+                _PATRONI_WAS_RESTARTED,
                 _POSTGRES_KEPT_RUNNING,
                 leads_or_streams,
             ),

@@ -48,20 +48,26 @@ SLOT_OF_A_SITE = replace(UNREAD_SLOT, draws={"slot": ("lyon", "lille", "nantes")
 _IS_STANDBY_LEADER = api("patroni", lambda status: status["role"] == "standby_leader")
 _PHYSICAL_SLOT_EXISTS = "holds \"select slot_type = 'physical' from pg_replication_slots where slot_name = 'lyon'\""
 _SLOT_IS_GONE = "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'lyon'\""
+_PARIS_HAS_PERMANENT_SLOT = on(
+    "pg-1 pg-2", api("config", lambda config: "lyon" in config["slots"]), _PHYSICAL_SLOT_EXISTS
+)
+"""The slot on the replica shows that Patroni has accepted the declaration, and that it survives a failover."""
 
 _REFUSED_ROLES = "admits app app >/dev/null || echo app; admits rewind postgres >/dev/null || echo rewind"
 
 _PARIS_WRITES = primary_among("pg-1", "pg-2")
-_SLOTS_ARE_SWAPPED = (
-    "holds \"select slot_name = 'lyon' from pg_stat_wal_receiver\" && "
-    "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'paris'\""
-)
+_USES_SLOT_LYON = "holds \"select slot_name = 'lyon' from pg_stat_wal_receiver\""
+_SLOT_PARIS_IS_GONE = "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'paris'\""
 
 
 def _observe_failback(lab: Lab) -> str:
     if on("pg-3", _IS_STANDBY_LEADER, _PARIS_WRITES)(lab):
         return MEMBER_ROLES(lab)
-    return tr("Lyon does not replicate through the slot lyon, or still has the slot paris")
+    if _PARIS_HAS_PERMANENT_SLOT(lab):
+        return tr("Paris has no permanent slot lyon")
+    if on("pg-3", STREAMS, _USES_SLOT_LYON)(lab):
+        return tr("Lyon does not replicate through the slot lyon")
+    return tr("Lyon still has the slot paris")
 
 
 CHAPTER = ChapterSpec(
@@ -73,7 +79,7 @@ CHAPTER = ChapterSpec(
         task(
             "site-slot",
             LazyText("Paris has a permanent slot for Lyon"),
-            on("pg-1", api("config", lambda config: "lyon" in config["slots"]), _PHYSICAL_SLOT_EXISTS),
+            _PARIS_HAS_PERMANENT_SLOT,
             LazyText("Permanent slots are in the section slots of the dynamic configuration, with a name and a type."),
             "patronictl edit-config -s slots.….type=…",
             observe=dynamic_setting("slots"),
@@ -89,7 +95,7 @@ CHAPTER = ChapterSpec(
         task(
             "paris-writes",
             LazyText("Paris is the primary cluster, and Lyon its standby cluster"),
-            on("pg-3", _IS_STANDBY_LEADER, STREAMS, _PARIS_WRITES, _SLOTS_ARE_SWAPPED),
+            on("pg-3", _IS_STANDBY_LEADER, STREAMS, _PARIS_WRITES, f"{_USES_SLOT_LYON} && {_SLOT_PARIS_IS_GONE}"),
             LazyText(
                 "Declare the slot lyon in Paris. Demote Lyon, wait until both sites are at the same WAL position, "
                 "promote Paris, and remove the slot paris."

@@ -34,6 +34,8 @@ def lab_where(*, fails: str = "^$", output: str = "", **parts: Any) -> Any:
     [
         ("vip-manager", "active vip", "", "vip-manager is not running on pg-1, pg-2, pg-3"),
         ("vip-manager", "^pg-1.*211", "/service/main/leader", "/service/main/leader, which is not the leader key"),
+        ("vip-manager", "^pg-2.*TRIGGER_KEY", "/service/main/leader", "which is not the leader key"),
+        ("track-haproxy", "^e2.*Tracked", "", "loaded on e2 tracks nothing"),
         ("track-haproxy", "ended haproxy", "", "HAProxy is still running on e1"),
         ("track-haproxy", "^e1.*active keepalived", "", "keepalived is not running on e1"),
         ("shop-open", "cmp|pg_isready", "", "the shop is down"),
@@ -64,6 +66,54 @@ def test_demotion_question_explains_a_wrong_time(answer: str, expected: str) -> 
     lab.nodes.run = lab.nodes.try_run
     [finding] = run_check(lab, "task.demotion-time", answers={"task.demotion-time": answer}).findings
     assert expected in finding.observed
+
+
+@pytest.mark.parametrize(
+    ("fails", "expected"),
+    [
+        ("postmaster_start", "PostgreSQL has stopped since the installation, on pg-3"),
+        ("outdated", "Patroni has not been restarted since the installation, on pg-3"),
+    ],
+)
+def test_patroni_restart_card_reports_a_mistake_on_the_first_member(fails: str, expected: str) -> None:
+    lab = lab_where(fails=fails)
+    versions = {"pg-3": f"{lab.topology.edition.patroni_version}.1"}
+    lab.patroni.get = lambda node, path: json.dumps({"patroni": {"version": versions.get(node, "9.0.0")}})
+    [finding] = run_check(lab, "task.only-patroni-restarted").findings
+    assert finding.observed == expected
+
+
+@pytest.mark.parametrize(
+    ("fails", "expected"),
+    [
+        ("lyon", "Paris has no permanent slot lyon"),
+        ("wal_receiver", "Lyon does not replicate through the slot lyon"),
+        ("paris", "Lyon still has the slot paris"),
+    ],
+)
+def test_site_switchover_card_names_the_missing_step(fails: str, expected: str) -> None:
+    lab = lab_where(fails=fails)
+    status = {"role": "standby_leader", "replication_state": "streaming"}
+    lab.patroni.get = lambda node, path: json.dumps({"slots": {"lyon": {}}} if path == "config" else status)
+    [finding] = run_check(lab, "task.paris-writes").findings
+    assert finding.observed == expected
+
+
+@pytest.mark.parametrize(
+    ("entry", "is_accepted"),
+    [
+        ({"name": "warehouse"}, True),
+        ({"type": "logical", "database": "app"}, True),
+        ({"name": "warehouse", "type": "physical"}, False),
+        ({"name": "warehouse", "database": "postgres"}, False),
+        ({"plugin": "pgoutput"}, False),
+    ],
+)
+def test_ignore_slots_entry_must_match_the_slot_in_every_key(entry: dict[str, str], is_accepted: bool) -> None:
+    lab = lab_where()
+    lab.nodes.run = lab.nodes.try_run
+    lab.patroni.get = lambda node, path: json.dumps({"ignore_slots": [entry]})
+    assert run_check(lab, "task.slots-synchronised").passed == is_accepted
 
 
 def test_card_notices_that_only_the_initialize_key_was_deleted() -> None:

@@ -87,7 +87,7 @@ def _describe_rule(lab: Lab) -> str:
     if "SUCCESS" not in script_output(lab, "backup", "promtool check rules /etc/prometheus/local.rules.yml"):
         return tr("the file is missing, or promtool check rules rejects it")
     if "count(ALERTS" in script_output(lab, "backup", f"{_RULE_TEST} 2>&1 | grep -m 1 expr:"):
-        return tr("after seven minutes of failsafe mode, there is no alert, or more than one")
+        return tr("after seven minutes of failsafe mode with one member missing, there is no alert, or more than one")
     return tr("an alert fires although failsafe mode has not been active for five minutes")
 
 

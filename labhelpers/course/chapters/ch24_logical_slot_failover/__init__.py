@@ -95,9 +95,14 @@ def _wait_for_slot_copies(lab: Lab) -> None:
 
 SLOT_COPIES: RepairTest = RepairTest(LazyText("a copy of the slot on each replica"), _wait_for_slot_copies)
 
-_IGNORES_WAREHOUSE = api(
-    "config", lambda config: any(slot.get("name") in (None, "warehouse") for slot in config["ignore_slots"])
-)
+
+def _matches_warehouse(entry: dict[str, str]) -> bool:
+    """Apply Patroni's rule for an entry of ``ignore_slots``. Patroni cannot be asked: the slot does not exist yet."""
+    slot = {"name": "warehouse", "type": "logical", "database": "app", "plugin": "test_decoding"}
+    return all(entry.get(key) in (None, value) for key, value in slot.items())
+
+
+_IGNORES_WAREHOUSE = api("config", lambda config: any(map(_matches_warehouse, config["ignore_slots"])))
 
 _ADMITS_SLOT_SYNC = "admits replicator postgres"
 
@@ -133,7 +138,10 @@ CHAPTER = ChapterSpec(
             "wal-logical",
             LazyText("wal_level is logical on all three"),
             on("postgres", "shows wal_level logical", leads_or_streams),
-            LazyText("wal_level needs a restart. Wait until patronictl list shows a pending restart for every member."),
+            LazyText(
+                "wal_level belongs in postgresql.parameters, and needs a restart. Wait until patronictl list shows a "
+                "pending restart for every member."
+            ),
             "patronictl edit-config -p; patronictl restart",
             observe=listing(LazyText("wal_level in effect: {values}"), "postgres", "sql 'show wal_level'"),
         ),

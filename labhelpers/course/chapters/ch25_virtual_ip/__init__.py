@@ -38,6 +38,11 @@ _CALLBACK_ADDRESS = f"$(hostname -i | cut -d. -f1-3).{HOST_NUMBERS['callback']}"
 _ALLOW_SCRIPT = f"echo 'postgres ALL=(root) NOPASSWD: {SCRIPT}' >{SUDOERS} && chmod 440 {SUDOERS}"
 _KNOWS_CALLBACK = f"grep -q {SCRIPT} $data_dir/patroni.dynamic.json"
 """Patroni writes this file once it has applied a change of the dynamic configuration."""
+_KEEPALIVED_TRACKS = """\
+rm -f /tmp/keepalived.data && systemctl kill --kill-whom=main -s USR1 keepalived &&
+  timeout 3 sh -c 'until grep -qs "< Interfaces >" /tmp/keepalived.data; do sleep 0.1; done' &&
+  grep -E 'Tracked (scripts|processes|files)' /tmp/keepalived.data"""
+"""On SIGUSR1, keepalived writes the configuration that it has loaded: first the VRRP instances, then the interfaces."""
 _POSTGRES_NODES = ("pg-1", "pg-2", "pg-3")
 
 
@@ -91,7 +96,7 @@ def _only_leader_has(mover: str, *conditions: str) -> Goal:
 def _address_has_left_e1(lab: Lab) -> list[str]:
     has_address = _has_address("keepalived")
     on_e1 = on("e1", "active keepalived", "ended haproxy", f"! {has_address}")
-    return on_e1(lab) + on("e2", "active haproxy", has_address)(lab)
+    return on_e1(lab) or on("e2", "active haproxy", has_address)(lab) or on("e1 e2", _KEEPALIVED_TRACKS)(lab)
 
 
 def _address_follows_each_switchover(lab: Lab) -> None:
@@ -147,6 +152,7 @@ _WATCHED_KEY = (
     "xargs -0 -n 1 </proc/$(systemctl show -P MainPID vip-manager@$instance)/environ | sed -n 's/^VIP_TRIGGER_KEY=//p'"
 )
 """Asks the process, because a corrected file takes effect only at a restart."""
+_WATCHES_LEADER_KEY = f"{_WATCHED_KEY} | grep -Fx {patroni_key('$instance', 'leader')}"
 
 
 def _observe_vip_manager(lab: Lab) -> str:
@@ -166,6 +172,8 @@ def _observe_proxies(lab: Lab) -> str:
             return tr("{service} is not running on {nodes}", service=service, nodes=", ".join(stopped))
     if on("e1", "ended haproxy")(lab):
         return tr("HAProxy is still running on e1")
+    if untracked := on("e1 e2", _KEEPALIVED_TRACKS)(lab):
+        return tr("the configuration that keepalived has loaded on {nodes} tracks nothing", nodes=", ".join(untracked))
     return listing(_ADDRESSES, "e1 e2", _VIRTUAL_ADDRESSES)(lab)
 
 
@@ -186,9 +194,10 @@ CHAPTER = ChapterSpec(
         task(
             "vip-manager",
             LazyText("vip-manager runs on each member, and the leader has its address"),
-            _only_leader_has("vip-manager", _VIP_MANAGER_RUNS),
+            _only_leader_has("vip-manager", _VIP_MANAGER_RUNS, _WATCHES_LEADER_KEY),
             LazyText("The leader key's path is made of the namespace and the scope in Patroni's configuration."),
-            "etcdctl get --prefix / --keys-only; journalctl -u vip-manager@$instance",
+            "etcdctl get --prefix / --keys-only; systemctl restart vip-manager@$instance; "
+            "journalctl -u vip-manager@$instance",
             observe=_observe_vip_manager,
         ),
         PG_1_FROZEN,
