@@ -13,7 +13,7 @@ import sys
 from collections.abc import Sequence
 
 from benchmarks.progress import say
-from tests.support.course_container import CourseContainer
+from tests.support.course_container import IMAGE, CourseContainer
 from tests.support.podman import Podman
 
 MEGABYTES = 450
@@ -28,6 +28,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     runs = parser.parse_args(arguments).runs
     times: list[tuple[float, float, float]] = []
     with Podman() as podman:
+        podman("rmi", "--ignore", IMAGE)  # with its layers, which would shorten the build
+        say("building the image")
         course = CourseContainer(podman)
         for number in range(runs):
             say(f"run {number + 1} of {runs}")
@@ -38,6 +40,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     reached = (first <= FIRST_SECONDS, later <= LATER_SECONDS, size <= MEGABYTES)
     marks = ["✓" if is_reached else "✗" for is_reached in reached]
     print("| what | measured | goal |\n|---|--:|---|")
+    print(f"| build, without cached layers | {course.build_seconds:.0f} s | |")
     print(f"| first start, with an empty volume and no network | {first:.0f} s | ≤ {FIRST_SECONDS} s {marks[0]} |")
     print(f"| later starts | {later:.0f} s | ≤ {LATER_SECONDS} s {marks[1]} |")
     print(f"| stop | {stop:.0f} s | |")

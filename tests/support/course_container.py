@@ -25,7 +25,7 @@ class CourseContainer:
 
     def __init__(self, podman: Podman) -> None:
         self.podman = podman
-        podman.build(IMAGE, clone_root())
+        self.build_seconds = podman.build(IMAGE, clone_root())
 
     def start(self, *options: str) -> float:
         """Replace the container by a new one, and return the seconds until the course is available."""

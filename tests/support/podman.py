@@ -11,6 +11,7 @@ import resource
 import shlex
 import subprocess
 import tempfile
+import time
 from pathlib import Path
 from types import TracebackType
 
@@ -81,10 +82,11 @@ class Podman:
         assert process.returncode == 0, f"{shlex.join(command)}\n{process.stdout[-3000:]}\n{process.stderr[-3000:]}"
         return process.stdout
 
-    def build(self, tag: str, context: Path) -> None:
-        """Build the image of ``Containerfile``, with the package index that this machine uses."""
+    def build(self, tag: str, context: Path) -> float:
+        """Build the image of ``Containerfile`` with this machine's package index, and return the seconds taken."""
         if not self("images", "--quiet", BASE):
             self._import_base()
+        started_at = time.monotonic()
         with tempfile.TemporaryDirectory() as directory:
             settings = Path(directory) / "pip.conf"
             settings.write_text("[global]\ncert = /run/secrets/certificates\n", encoding="ascii")
@@ -95,6 +97,7 @@ class Podman:
                 f"--tag={tag}", f"--file={context}/Containerfile", str(context), timeout=3600, with_network=True,
             )  # fmt: skip
         self("image", "prune", "--force")
+        return time.monotonic() - started_at
 
     def _import_base(self) -> None:
         sources = [f"deb {mirror} trixie main"] if (mirror := own_mirror()) else []
