@@ -7,6 +7,7 @@ from datetime import datetime
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, FROZEN_ETCD_MEMBER
@@ -112,17 +113,27 @@ def _why_not_this_time(lab: Lab, answer: str) -> str | None:
 
 
 REPORTS_NODE = "pg-3"
-_TRY_REPORTS = 'set -e; conninfo=$(cat ~postgres/reports.conninfo); psql -Xw "$conninfo" -c ""; echo "$conninfo"'
+_TRY_REPORTS = """\
+set -e; conninfo=$(sed -E "$EDIT" ~postgres/reports.conninfo)
+psql -XwAt "$conninfo" -c 'select inet_server_addr()'"""
 
 
 def _reports_problem(lab: Lab) -> str:
-    """Connect as the reports do, and say what is wrong with their connection string; "" if nothing is."""
-    environment = {"PGPASSWORD": lab.secret("app"), "PGCONNECT_TIMEOUT": "2"}
-    result = lab.nodes[REPORTS_NODE].try_run(_TRY_REPORTS, user="postgres", env=environment, timeout=PROBE_SECONDS)
-    if not result.ok:
-        return tr("the connection fails: {reason}", reason=result.stderr.strip().partition("\n")[0])
-    nodes = map(lab.topology.node, lab.topology.postgres)
-    if sum(node.name in result.stdout or node.address in result.stdout for node in nodes) < 2:
+    """Connect as the reports do, then without the node that answered. Say what fails; "" if nothing does."""
+
+    def connect(edit: str = "") -> CommandResult:
+        environment = {"PGPASSWORD": lab.secret("app"), "PGCONNECT_TIMEOUT": "2", "EDIT": edit}
+        return lab.nodes[REPORTS_NODE].try_run(_TRY_REPORTS, user="postgres", env=environment, timeout=PROBE_SECONDS)
+
+    first = connect()
+    if not first.ok:
+        return tr("the connection fails: {reason}", reason=first.stderr.strip().partition("\n")[0])
+    nodes = {node.address: node.name for node in map(lab.topology.node, lab.topology.postgres)}
+    address = first.stdout.strip()
+    names = f"{nodes[address]}|{address}" if address in nodes else f"{REPORTS_NODE}|localhost|127.0.0.1"
+    # The backup server stands for the lost node, because it has no PostgreSQL.
+    second = connect(f"s/{names}/{lab.topology.node('backup').address}/g")
+    if not second.ok or second.stdout == first.stdout:
         return tr("the connection works, but only to one node")
     return ""
 
