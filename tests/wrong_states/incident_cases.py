@@ -19,7 +19,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.recording.collectors.workload import CREATE_TABLE
 from labhelpers.recording.records import TABLE
 from tests.support.instance import CONFIG, SCOPE, UNIT
-from tests.wrong_states.case import Case, Step, container, edited, faulty, on, psql, right, stored, wrong
+from tests.wrong_states.case import Case, Step, container, edited, faulty, on, parameter, psql, right, stored, wrong
 
 HISTORY = f"/postgresql-common/{SCOPE}/history"
 
@@ -106,6 +106,15 @@ def _restarts(value: str) -> str:
 
 _BACK = f"{_restarts('always')} && systemctl daemon-reload"
 RESTART = on("pg-1 pg-2 pg-3", _BACK, _REVERT)
+SYNCHRONOUS = stored({"synchronous_mode": True}, {"synchronous_mode": None})
+STRICT = stored({"synchronous_mode_strict": True}, {"synchronous_mode_strict": None})
+
+
+def _drop_in(node: str, setting: str) -> Step:
+    path = f"/etc/systemd/system/{UNIT}.service.d/wrong.conf"
+    reload = "systemctl daemon-reload"
+    return on(node, f"printf '[Service]\\n{setting}\\n' >{path} && {reload}", f"rm -f {path} && {reload}")
+
 
 SWITCHOVERS = _where_missing("05.history", Step(_switch_over_to_every_node, lambda lab: None))
 
@@ -176,6 +185,14 @@ CASES: tuple[Case, ...] = (
     wrong("patroni is paused after a comparison", "11.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("synchronous mode was left on", "11.settings", "synchronous-left", None,
           faulty(ch11_synchronous_replication.SYNCHRONOUS, mode="true"), fast=True),
+    wrong("two synchronous standbys", "task.synchronous", "task-open", None,
+          stored({"synchronous_node_count": 2}, {"synchronous_node_count": None})).given(SYNCHRONOUS),
+    wrong("quorum mode instead of a synchronous standby", "task.synchronous", "task-open", None,
+          stored({"synchronous_mode": "quorum"}, {"synchronous_mode": True})).given(SYNCHRONOUS),
+    wrong("no commit waits for the synchronous standby", "task.synchronous", "task-open", None,
+          parameter("synchronous_commit", "local", None)).given(SYNCHRONOUS),
+    wrong("strict as the value of synchronous_mode", "task.never-alone", "task-open", None,
+          stored({"synchronous_mode": "strict"}, {"synchronous_mode": True})).given(SYNCHRONOUS, STRICT),
     wrong("commits wait for a standby that there is not", "15.commits", "commits-wait", None,
           faulty(ch15_quorum_commit.ABSENT_STANDBY, name="paris"), fast=True),
     wrong("the application's commits wait for nothing", "15.promise", "promise-waived", None,
@@ -191,6 +208,13 @@ CASES: tuple[Case, ...] = (
           on("pg-2", _REVERT, _BACK)).given(RESTART),
     wrong("systemd has not read the drop-in", "12.restart", "unit-not-read", "pg-3",
           on("pg-3", f"{_REVERT} && {_restarts('always')}", "systemctl daemon-reload")).given(RESTART),
+    wrong("the drop-in repeats ExecStart", "12.restart", "unit-rejected", "pg-2",
+          _drop_in("pg-2", f"ExecStart=/usr/bin/patroni {CONFIG}")).given(RESTART),
+    wrong("the restart delay is longer than the lease", "12.restart", "restart-late", "pg-2",
+          _drop_in("pg-2", "RestartSec=90")).given(RESTART),
+    right("a short restart delay", "12.restart", _drop_in("pg-2", "RestartSec=5s")).given(RESTART),
+    wrong("PostgreSQL is stopped, and so is its Patroni", "12.writers", "service-silent", "pg-3",
+          on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("Patroni is frozen on a replica", "12.alive", "patroni-frozen", "pg-3",
           faulty(ch12_split_brain.FROZEN_PATRONI, node="pg-3")),
     wrong("a member requires a watchdog that there is not", "12.watchdog", "watchdog-missing", "pg-2",
@@ -258,6 +282,8 @@ CASES: tuple[Case, ...] = (
           stored({"synchronous_mode": False}, {"synchronous_mode": None})),
     wrong("two etcd members are frozen and nobody can write", "14.writer", "no-writer", None,
           on("e1 e2", "systemctl kill -s STOP etcd", "systemctl kill -s CONT etcd")),
+    wrong("the only primary has a frozen Patroni", "14.writer", "writer-not-leader", "pg-1",
+          on("pg-1", f"systemctl kill --kill-whom=main -s STOP {UNIT}", f"systemctl kill -s CONT {UNIT}")),
     wrong("Patroni is stopped on a replica after etcd is back", "14.cluster", "patroni-stopped", "pg-2",
           on("pg-2", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("patroni is paused after etcd is back", "14.home", "paused", None, faulty(shared_faults.PAUSED)),

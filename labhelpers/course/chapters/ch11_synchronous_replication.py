@@ -95,6 +95,31 @@ def _commit_levels_text(lab: Lab) -> str:
     return tr("roles whose commits wait for the standby: {roles}", roles=", ".join(waiting) or "—")
 
 
+def _standby_problem(lab: Lab) -> str | None:
+    """Say why the application's commits do not wait for exactly one Sync Standby; None if they do."""
+    members = lab.patroni.cluster().members
+    patroni_settings = Settings.from_config(lab.patroni.config())
+    if patroni_settings.synchronous == "off":
+        return tr("synchronous mode is off (edit-config accepts even a name that Patroni does not know)")
+    if patroni_settings.synchronous == "quorum":
+        return tr("synchronous_mode is quorum (chapter 15), which designates no Sync Standby")
+    standby_count = sum(member.role == "sync_standby" for member in members)
+    if standby_count > 1:
+        return tr("synchronous_node_count makes commits wait for more than one replica")
+    if standby_count == 0:
+        roles = ", ".join(f"{member.node}: {member.role.replace('_', ' ')}" for member in members)
+        return tr("synchronous mode is on, but no replica is a Sync Standby yet ({roles})", roles=roles)
+    if (level := _commit_levels(lab)["app"]) in _WITHOUT_STANDBY:
+        return tr("with synchronous_commit = {level}, commits do not wait for the Sync Standby", level=level)
+    return None
+
+
+def _strict_state(lab: Lab) -> str:
+    if Settings.from_config(lab.patroni.config()).synchronous == "off":
+        return tr("synchronous_mode is no longer true, so the leader always commits alone")
+    return tr("without a standby, the leader would commit alone")
+
+
 def _is_strict(config: dict[str, Any]) -> bool:
     patroni_settings = Settings.from_config(config)
     return patroni_settings.synchronous != "off" and patroni_settings.strict
@@ -106,7 +131,14 @@ CHAPTER = ChapterSpec(
     checks=(cluster_findings.alias("11.cluster"), home.alias("11.home"), settings),
     leaves_no_trace=True,
     tasks=(
-        shared_tasks.SYNCHRONOUS,
+        task(
+            "synchronous",
+            LazyText("Commits wait for one synchronous standby"),
+            lambda lab: [HOME] if _standby_problem(lab) else [],
+            LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
+            "patronictl edit-config --force -s …=true",
+            observe=lambda lab: _standby_problem(lab) or tr("not done yet"),
+        ),
         shared_tasks.STANDBY,
         task(
             "asynchronous-role",
@@ -122,7 +154,7 @@ CHAPTER = ChapterSpec(
             on("pg-1", api("config", _is_strict)),
             LazyText("Patroni's synchronous mode has a strict variant, which is a second setting."),
             "patronictl edit-config --force -s synchronous_mode_strict=…",
-            observe=lambda _: tr("without a standby, the leader would commit alone"),
+            observe=_strict_state,
         ),
     ),
     challenges=(

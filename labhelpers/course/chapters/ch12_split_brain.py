@@ -20,18 +20,27 @@ from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
 from labhelpers.incidents.watchdog_device import REMOVE_SECTION
 from labhelpers.lab.lab import Lab
 
+_MAX_RESTART_DELAY_SECONDS = 10
+"""The chapter's lease of 20 s must also cover the time since its last renewal, and Patroni's start."""
 
-@check("12.restart", title=LazyText("systemd starts a killed Patroni again"))
+
+@check("12.restart", title=LazyText("systemd restarts a killed Patroni in time"))
 def restart(lab: Lab) -> Findings:
     """Check that systemd is configured to restart Patroni after SIGKILL on every PostgreSQL node."""
     unit = lab.topology.patroni_unit
     probes = {
         "restart": f"systemctl show --value -p Restart {unit}",
         "unread": f"systemctl show --value -p NeedDaemonReload {unit}",
+        "load_state": f"systemctl show --value -p LoadState {unit}",
+        "delay_us": f'systemd-analyze timespan "$(systemctl show --value -p RestartUSec {unit})"'
+        " | awk 'NR == 2 {print $2}'",
     }
     facts = yield from probe(lab, lab.topology.postgres, **probes)
     for node, fact in facts.items():
-        if fact.require("restart") in RESTARTED_AFTER_SIGKILL:
+        restarts = fact.require("restart") in RESTARTED_AFTER_SIGKILL
+        is_loaded = fact.require("load_state") == "loaded"
+        delay_seconds = int(fact["delay_us"] or 0) / 1e6
+        if is_loaded and restarts and delay_seconds <= _MAX_RESTART_DELAY_SECONDS:
             continue
         if fact["unread"] == "yes":
             observed = tr("the unit's files have changed, and systemd has not read them")
@@ -39,6 +48,21 @@ def restart(lab: Lab) -> Findings:
             remedy = tr("Reload systemd. Patroni keeps running meanwhile.")
             command = on_cell(node, "systemctl daemon-reload")
             yield Finding("unit-not-read", node, observed, "Restart=always", hint, remedy, command)
+            continue
+        if not is_loaded:
+            observed = tr("systemd rejects the unit ({state})", state=fact["load_state"])
+            hint = tr("Ask systemd for the reason: systemd-analyze verify {unit}.service", unit=unit)
+            remedy = tr("A drop-in adds to the unit. Keep only [Service] and the setting that you change.")
+            command = on_cell(node, f"systemctl cat {unit}")
+            yield Finding("unit-rejected", node, observed, "LoadState=loaded", hint, remedy, command)
+            continue
+        if restarts:
+            observed = tr("systemd would wait {seconds} s before the restart", seconds=round(delay_seconds))
+            hint = tr("Patroni must be running again before its lease expires.")
+            remedy = tr("Remove RestartSec from the drop-in, then reload systemd.")
+            command = on_cell(node, f"systemctl cat {unit}")
+            expected = f"RestartSec ≤ {_MAX_RESTART_DELAY_SECONDS}"
+            yield Finding("restart-late", node, observed, expected, hint, remedy, command)
             continue
         observed = tr("a killed Patroni would stay down")
         hint = tr("What does systemd do when this service dies? Look at the unit: systemctl cat {unit}", unit=unit)

@@ -12,27 +12,31 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
-from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.rest_conditions import LEADS, api
 from labhelpers.course.toolkit.tasks import LookupTask, question
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import Settings
 
 
-@check("14.writer", title=LazyText("One PostgreSQL node accepts writes"))
+@check("14.writer", title=LazyText("One PostgreSQL node accepts writes, and it is the leader"))
 def writer(lab: Lab) -> Findings:
-    """Check that exactly one PostgreSQL node accepts writes, ignoring nodes that do not answer."""
+    """Check that exactly one PostgreSQL node accepts writes, as the leader. Ignore nodes that do not answer."""
     states = lab.containers.states()
     writable = [node for node in lab.topology.postgres if states.get(node) == "running" and accepts_writes(lab, node)]
-    if len(writable) != 1:
-        observed = tr("no PostgreSQL node accepts writes")
-        if writable:
-            observed = tr("several nodes accept writes: {nodes}", nodes=", ".join(writable))
-        expected = tr("one PostgreSQL node, the leader")
-        hint = tr("What does Patroni need before it may promote a PostgreSQL?")
-        remedy = tr("Patroni needs the leader key. Does etcd have a quorum to grant it?")
-        command = command_hint("status", lab.topology.lab)
-        key = "several-writers" if writable else "no-writer"
-        yield Finding(key, " ".join(writable or lab.topology.postgres), observed, expected, hint, remedy, command)
+    if not writable:
+        key, observed = "no-writer", tr("no PostgreSQL node accepts writes")
+    elif len(writable) > 1:
+        key, observed = "several-writers", tr("several nodes accept writes: {nodes}", nodes=", ".join(writable))
+    elif not LEADS(lab, writable[0]):
+        key = "writer-not-leader"
+        observed = tr("{node} accepts writes, but its Patroni does not report it as the leader", node=writable[0])
+    else:
+        return
+    expected = tr("one PostgreSQL node, the leader")
+    hint = tr("What does Patroni need before it may promote a PostgreSQL?")
+    remedy = tr("Patroni needs the leader key. Does etcd have a quorum to grant it?")
+    command = command_hint("status", lab.topology.lab)
+    yield Finding(key, " ".join(writable or lab.topology.postgres), observed, expected, hint, remedy, command)
 
 
 @check("14.settings", title=LazyText("Failsafe mode is off, as before"))

@@ -9,7 +9,6 @@ from labhelpers.course.toolkit.observations import current_leader
 from labhelpers.course.toolkit.rest_conditions import LEADS, THREE_MEMBERS, api, members_with
 from labhelpers.course.toolkit.tasks import LookupTask, frozen, on, question, script_output, task
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.settings import Settings
 
 _PROMOTED = "promoted self to leader"
 _TIME_OF_DAY = re.compile(r"\d\d:\d\d:\d\d")
@@ -28,13 +27,6 @@ def explain_slot(lab: Lab, answer: str) -> str | None:
     if answer not in lab.topology.postgres:
         return None
     return tr("{node} is a member; the name of its slot is {slot}", node=answer, slot=answer.replace("-", "_"))
-
-
-def _synchronous_state(lab: Lab) -> str:
-    if Settings.from_config(lab.patroni.config()).synchronous == "off":
-        return tr("synchronous mode is off (edit-config accepts even a name that Patroni does not know)")
-    roles = ", ".join(f"{member.node}: {member.role.replace('_', ' ')}" for member in lab.patroni.cluster().members)
-    return tr("synchronous mode is on, but no replica is a Sync Standby yet ({roles})", roles=roles)
 
 
 def _freeze_replaced_pg_1(lab: Lab) -> bool:
@@ -106,20 +98,12 @@ PG_2_LEADS = task(
     "patronictl switchover --candidate … --force",
     observe=current_leader,
 )
-SYNCHRONOUS = task(
-    "synchronous",
-    LazyText("The cluster has a synchronous standby"),
-    on("pg-2", members_with("sync_standby")),
-    LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
-    "patronictl edit-config --force -s …=true",
-    observe=_synchronous_state,
-)
 STANDBY = question(
     "standby",
     LazyText("Find the node that would replace the leader"),
     LookupTask("pg-2", members_with("sync_standby")),
     LazyText("Any member that runs can list the cluster, as the user postgres."),
-    "sudo -iu postgres patronictl list",
+    "patronictl list",
     explain=_role_of,
 )
 PAUSED = task(

@@ -261,18 +261,25 @@ def no_answer(error: ServiceUnreachableError) -> Finding:
         remedy = rest_api_access_hint(error.reason)
         command = on_cell(error.node, "grep -A12 '^restapi:' /etc/patroni/*.yml")
         return Finding("rest-protected", error.node, observed, expected, hint, remedy, command)
-    unit = {"etcd": "etcd", "Patroni": "'patroni@*'", "PostgreSQL": "'postgresql@*' 'patroni@*'"}[error.service]
+    by_service = {"etcd": ["etcd"], "Patroni": ["'patroni@*'"], "PostgreSQL": ["'postgresql@*'", "'patroni@*'"]}
+    units = by_service[error.service]
     observed = tr("{service} does not answer ({reason})", service=error.service, reason=error.reason)
     expected = tr("{service} answers", service=error.service)
     hint = tr("Does the service run on {node}, and what does its log say?", node=error.node)
     remedy = tr("Read the last lines of its log, correct the configuration, then start the service.")
-    command = f"systemctl status {unit} ; journalctl -n 30 -u {unit}"
+    if error.service == "PostgreSQL":
+        remedy = tr("On a member, Patroni starts PostgreSQL. Start Patroni if it is stopped; otherwise read its log.")
+    command = f"systemctl status {' '.join(units)} ; journalctl -n 30 -u {' -u '.join(units)}"
     return Finding("service-silent", error.node, observed, expected, hint, remedy, command)
 
 
 def _no_ssh_finding(lab: Lab, node: str, reason: str) -> Finding:
     hint = tr("Does SSH answer on the node?")
-    remedy = tr("Look at the lab's state.")
+    remedy = tr(
+        "Look at the lab's state. If a change with ip or nft has locked you out, run {stop}, then {up}.",
+        stop=command_hint("stop", lab.topology.lab),
+        up=command_hint("up", lab.topology.lab),
+    )
     command = command_hint("status", lab.topology.lab)
     return Finding("node-silent", node, reason or tr("no answer"), tr("the node answers"), hint, remedy, command)
 

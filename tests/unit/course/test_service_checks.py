@@ -16,7 +16,8 @@ def told(node: str, **facts: str) -> Lab:
     """Three databases in order, and other answers on that one."""
 
     def reply(name: str, command: str) -> Reply:
-        node_facts = {"restart": "always", "unread": "no", "state": "Ssl"} | (facts if name == node else {})
+        node_facts = {"restart": "always", "unread": "no", "load_state": "loaded", "delay_us": "100000", "state": "Ssl"}
+        node_facts |= facts if name == node else {}
         questions = re.findall(r"echo '=====workshop:(\w+)'", command)
         return 0, "".join(f"=====workshop:{q}\n{node_facts[q]}\n=====workshop:0\n" for q in questions), ""
 
@@ -34,6 +35,9 @@ def test_each_systemd_restart_setting_for_patroni_is_accepted(restart: str) -> N
         ({"restart": "no"}, "restart-off"),
         ({"restart": "on-success"}, "restart-off"),
         ({"restart": "no", "unread": "yes"}, "unit-not-read"),
+        ({"load_state": "bad-setting"}, "unit-rejected"),
+        ({"delay_us": "30000000"}, "restart-late"),
+        ({"delay_us": "30000000", "unread": "yes"}, "unit-not-read"),
     ],
 )
 def test_unit_that_does_not_restart_patroni_is_reported(facts: dict[str, str], key: str) -> None:
