@@ -80,7 +80,7 @@ def test_table_that_an_open_transaction_has_locked_is_rescued(lab: Lab) -> None:
         leader = lab.patroni.wait_for_leader(*replicas)
         wait_for_sql(lab, leader, "not pg_is_in_recovery()")
         psql(lab, orphan, f"insert into {USERS} (name) values ('ada')")
-        paste(lab, orphan, f"{SETUP}(psql -d app -c 'truncate {USERS}; select pg_sleep(300)' &> /dev/null &)\n")
+        lab.nodes[orphan].run(f"systemd-run --uid=postgres psql -d app -c 'truncate {USERS}; select pg_sleep(300)'")
         wait_for_sql(lab, orphan, "count(*) > 0 from pg_stat_activity where wait_event = 'PgSleep'")
         psql(lab, orphan, "checkpoint")
         crash(lab, orphan)  # during the fencing, systemd may stop PostgreSQL cleanly, which releases the lock
