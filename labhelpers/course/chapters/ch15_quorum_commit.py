@@ -57,12 +57,16 @@ def commits(lab: Lab) -> Findings:
             yield Finding("commits-wait", node, observed, tr("a standby that answers, or none"), hint, remedy, command)
 
 
+def _commit_level(lab: Lab, node: str) -> str:
+    _, rows = lab.postgres.query(node, "show synchronous_commit")
+    return str(rows[0][0])
+
+
 @check("15.promise", title=LazyText("The application's sessions have the expected synchronous_commit"))
 def promise(lab: Lab) -> Findings:
     """Check that ``synchronous_commit`` is neither ``off`` nor ``local`` in the application's sessions."""
     leader = leader_or_first(lab)
-    _, rows = lab.postgres.query(leader, "show synchronous_commit")
-    value = rows[0][0]
+    value = _commit_level(lab, leader)
     if value in _WEAK:
         observed = f"synchronous_commit = {value}"
         hint = tr("This is what the application's sessions get. The cluster's configuration may say something else.")
@@ -120,6 +124,8 @@ def _explain_wait_event(lab: Lab, answer: str) -> str | None:
 
 
 def _synchronous_settings(lab: Lab) -> str:
+    if (level := _commit_level(lab, "pg-1")) in _WEAK:
+        return tr("app has synchronous_commit = {level}, so its commits would never wait for a replica", level=level)
     _, rows = lab.postgres.query("pg-1", "show synchronous_standby_names")
     if rows[0][0]:
         return tr("commits still wait for a standby (synchronous_standby_names: {names})", names=rows[0][0])
@@ -130,6 +136,8 @@ def _explain_key(lab: Lab, answer: str) -> str | None:
     name = answer.rpartition("/")[2]
     if name == "leader":
         return tr("the leader key has expired, so it prevents no promotion")
+    if name == "sync_standby":
+        return tr("sync_standby is a field in the value; give the name of the etcd key that contains it")
     if name in ("config", "status", "history", "initialize"):
         return tr("the key {name} does not say which members may be promoted", name=name)
     return None
@@ -152,7 +160,12 @@ CHAPTER = ChapterSpec(
         task(
             "leader-commits-alone",
             LazyText("The leader commits alone until a replica returns"),
-            on("pg-1", "shows synchronous_standby_names ''", _SYNCHRONOUS_MODE_IS_ON),
+            on(
+                "pg-1",
+                "shows synchronous_standby_names ''",
+                _SYNCHRONOUS_MODE_IS_ON,
+                lambda lab, node: _commit_level(lab, node) not in _WEAK,
+            ),
             LazyText("Two settings begin with synchronous_. Only one of them forbids the leader to commit alone."),
             "patronictl edit-config --force -s …=null",
             observe=_synchronous_settings,

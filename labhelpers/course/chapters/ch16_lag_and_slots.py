@@ -15,6 +15,7 @@ from labhelpers.course.chapters.shared_tasks import explain_slot
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, postgres_cell, probe, query_rows
+from labhelpers.course.toolkit.observations import misplaced_parameter
 from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import Settings
@@ -129,9 +130,12 @@ CHAPTER = ChapterSpec(
             "slots-limited",
             LazyText("On every member, a slot retains 128 MB at most"),
             on("postgres", f"holds \"select setting::int between 1 and 128 from pg_settings where name = '{KEEP}'\""),
-            LazyText("Search pg_settings for names that contain slot. Then set the parameter for the whole cluster."),
+            LazyText(
+                "Search pg_settings for names that contain slot. Then set the parameter for the whole cluster. "
+                "If a value has no effect, Patroni has rejected it (see its log), or ALTER SYSTEM overrides it."
+            ),
             "patronictl edit-config --force -p …=128MB",
-            observe=_slot_limits,
+            observe=lambda lab: misplaced_parameter(lab, KEEP) or _slot_limits(lab),
         ),
     ),
     challenges=(

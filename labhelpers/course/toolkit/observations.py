@@ -11,6 +11,7 @@ from labhelpers.course.toolkit.check_helpers import ReadFailedError
 from labhelpers.course.toolkit.rest_conditions import Lookup, api
 from labhelpers.course.toolkit.tasks import LookupTask, Observation, describe_leader
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
 
 
 def listing(text: LazyText, nodes: str, source: str | Lookup) -> Observation:
@@ -72,6 +73,23 @@ def dynamic_setting(*keys: str) -> Observation:
         return tr("the dynamic configuration has {name}: {value}", name=name, value=json.dumps(value))
 
     return observe
+
+
+def misplaced_parameter(lab: Lab, *names: str) -> str | None:
+    """Say that a PostgreSQL parameter is only in a section of the dynamic configuration where Patroni ignores it.
+
+    Args:
+        *names: The parameters to look for.
+
+    Returns:
+        A translated clause about the first such parameter, or None.
+    """
+    config = lab.patroni.config()
+    for name in names:
+        is_outside = any(name in section(config, *path) for path in ((), ("postgresql",), ("parameters",)))
+        if is_outside and name not in section(config, "postgresql", "parameters"):
+            return tr("Patroni ignores {name} outside postgresql.parameters (use -p, not -s)", name=name)
+    return None
 
 
 MEMBER_ROLES = listing(

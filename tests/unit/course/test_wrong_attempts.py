@@ -46,6 +46,12 @@ def lab_where(*, fails: str = "^$", output: str = "", **parts: Any) -> Any:
         ("leader-verified", "^pg-1.*verify-full", "", "pg-1 would not verify"),
         ("leader-verified", "^pg-1.*IDENTIFY_SYSTEM", "no ca.crt", "settings of pg-1 fails: no ca.crt"),
         ("leader-verified", "^pg-1.*pg_conf_load_time", "", "pg-1 has not been reloaded"),
+        ("old-slot-dropped", "^pg-2.*not synced", "", "a replica cannot synchronise"),
+        ("old-slot-dropped", "active and failover", "", "the consumer is not running"),
+        ("failsafe-rule", "promtool", "", "does not exist"),
+        ("failsafe-rule", "promtool", "FAILED:\n/etc/prometheus/local.rules.yml: unknown unit", "file: unknown unit"),
+        ("failsafe-rule", "promtool", "SUCCESS count(ALERTS) got: nil", "no alert fires"),
+        ("failsafe-rule", "promtool", "SUCCESS count(ALERTS) got: {} 2E+00", "several alerts"),
         ("own-file", "cmp", "", "not a copy"),
         ("own-file", "validate-config", "", "still rejects"),
         ("own-file", "ExecMainStart", "", "not been restarted"),
@@ -114,6 +120,29 @@ def test_ignore_slots_entry_must_match_the_slot_in_every_key(entry: dict[str, st
     lab.nodes.run = lab.nodes.try_run
     lab.patroni.get = lambda node, path: json.dumps({"ignore_slots": [entry]})
     assert run_check(lab, "task.slots-synchronised").passed == is_accepted
+
+
+@pytest.mark.parametrize(
+    ("task", "name"),
+    [
+        ("slots-limited", "max_slot_wal_keep_size"),
+        ("wal-logical", "wal_level"),
+        ("slots-synchronised", "hot_standby_feedback"),
+    ],
+)
+@pytest.mark.parametrize("is_corrected", [False, True])
+def test_card_names_a_parameter_in_the_wrong_section(task: str, name: str, is_corrected: bool) -> None:
+    lab = lab_where(fails=name, output=name)
+    lab.nodes.run = lab.nodes.try_run
+    lab.patroni.config = lambda: {name: 1, "postgresql": {"parameters": {name: 1} if is_corrected else None}}
+    [finding] = run_check(lab, f"task.{task}").findings
+    assert (f"ignores {name}" in finding.observed) != is_corrected
+
+
+def test_etcd_key_question_tells_a_field_from_its_key() -> None:
+    task = "task.excluding-key"
+    [finding] = run_check(lab_where(output="sync"), task, answers={task: "sync_standby"}).findings
+    assert "is a field" in finding.observed
 
 
 def test_card_notices_that_only_the_initialize_key_was_deleted() -> None:

@@ -17,6 +17,7 @@ from labhelpers.course.toolkit.tasks import LookupTask, on, question, script_out
 from labhelpers.lab.lab import Lab
 
 _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"
+_RULES = "/etc/prometheus/local.rules.yml"
 _RULE_TEST_CASES = Path(__file__).with_name("failsafe_rule_test.yml").read_text(encoding="utf-8")
 _RULE_TEST = f"promtool test rules /dev/stdin <<<{shlex.quote(_RULE_TEST_CASES)}"
 
@@ -84,11 +85,17 @@ def _explain_time(lab: Lab, answer: str) -> str | None:
 
 def _describe_rule(lab: Lab) -> str:
     """Say why the trainee's rule does not pass its test."""
-    if "SUCCESS" not in script_output(lab, "backup", "promtool check rules /etc/prometheus/local.rules.yml"):
-        return tr("the file is missing, or promtool check rules rejects it")
-    if "count(ALERTS" in script_output(lab, "backup", f"{_RULE_TEST} 2>&1 | grep -m 1 expr:"):
-        return tr("after seven minutes of failsafe mode with one member missing, there is no alert, or more than one")
-    return tr("an alert fires although failsafe mode has not been active for five minutes")
+    report = script_output(lab, "backup", f"[ -e {_RULES} ] && promtool check rules {_RULES} 2>&1")
+    if not report:
+        return tr("{path} does not exist", path=_RULES)
+    if "SUCCESS" not in report:
+        return tr("promtool rejects the file: {error}", error=" ".join(report.rpartition(f"{_RULES}:")[2].split()))
+    failure = script_output(lab, "backup", f"{_RULE_TEST} 2>&1 | grep -m 1 -A 2 expr:")
+    if "count(ALERTS" not in failure:
+        return tr("an alert fires although failsafe mode has not been active for five minutes")
+    if "got: nil" in failure:
+        return tr("no alert fires after seven minutes of failsafe mode with one member missing")
+    return tr("several alerts fire instead of one for the cluster")
 
 
 CHAPTER = ChapterSpec(
@@ -121,7 +128,7 @@ CHAPTER = ChapterSpec(
             LazyText("One alert fires after five minutes of failsafe mode"),
             on("backup", _RULE_TEST),
             LazyText("Find the metric at /metrics. patroni.rules.yml shows a file's structure, and how to aggregate."),
-            "promtool check rules /etc/prometheus/local.rules.yml",
+            f"promtool check rules {_RULES}",
             observe=_describe_rule,
         ),
     ),

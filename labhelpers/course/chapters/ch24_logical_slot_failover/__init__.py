@@ -9,7 +9,7 @@ from labhelpers.course.chapters.shared_tasks import explain_slot
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
-from labhelpers.course.toolkit.observations import dynamic_setting, listing
+from labhelpers.course.toolkit.observations import dynamic_setting, listing, misplaced_parameter
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
 from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
@@ -111,6 +111,15 @@ _MISSING_STANDBY_SLOTS = (
     "except select slot_name from pg_replication_slots"
 )
 
+_WAL_LEVELS = listing(LazyText("wal_level in effect: {values}"), "postgres", "sql 'show wal_level'")
+
+_NO_OLD_SLOT = on(
+    "pg-2 pg-3", "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'warehouse' and not synced\""
+)
+_CONSUMER_READS = on(
+    "pg-1", "holds \"select active and failover from pg_replication_slots where slot_name = 'warehouse'\""
+)
+
 _WAREHOUSE_SLOT = listing(
     LazyText("the slot warehouse on the leader: {values}"),
     "pg-2",
@@ -121,10 +130,18 @@ _WAREHOUSE_SLOT = listing(
 
 def _observe_settings(lab: Lab) -> str:
     if parameters := sorted({name for _, name in query_rows(lab, lab.topology.postgres, _OFF)}):
-        return tr("still off on at least one member: {parameters}", parameters=", ".join(parameters))
+        return misplaced_parameter(lab, *parameters) or tr(
+            "still off on at least one member: {parameters}", parameters=", ".join(parameters)
+        )
     if nodes := on("postgres", _ADMITS_SLOT_SYNC)(lab):
         return tr("replicator cannot connect to the database postgres on {nodes}", nodes=", ".join(nodes))
     return dynamic_setting("ignore_slots")(lab)
+
+
+def _observe_slots(lab: Lab) -> str:
+    if _CONSUMER_READS(lab):
+        return tr("the consumer is not running, or warehouse is no longer a failover slot on pg-1")
+    return tr("a replica cannot synchronise the slot")
 
 
 CHAPTER = ChapterSpec(
@@ -143,7 +160,7 @@ CHAPTER = ChapterSpec(
                 "pending restart for every member."
             ),
             "patronictl edit-config -p; patronictl restart",
-            observe=listing(LazyText("wal_level in effect: {values}"), "postgres", "sql 'show wal_level'"),
+            observe=lambda lab: misplaced_parameter(lab, "wal_level") or _WAL_LEVELS(lab),
         ),
         task(
             "slots-synchronised",
@@ -166,7 +183,10 @@ CHAPTER = ChapterSpec(
                 "holds \"select failover and database = 'app' and plugin = 'test_decoding' from "
                 "pg_replication_slots where slot_name = 'warehouse'\"",
             ),
-            LazyText("A logical slot belongs to the database in which you create it."),
+            LazyText(
+                "A logical slot belongs to the database in which you create it. To replace a wrong slot, "
+                "first drop it with pg_drop_replication_slot()."
+            ),
             "pg_create_logical_replication_slot(…, failover => true)",
             observe=_WAREHOUSE_SLOT,
         ),
@@ -181,15 +201,12 @@ CHAPTER = ChapterSpec(
         task(
             "old-slot-dropped",
             LazyText("Nothing prevents the replicas from synchronising the slot"),
-            on(
-                "pg-2 pg-3",
-                "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'warehouse' and not synced\"",
-            ),
+            lambda lab: _NO_OLD_SLOT(lab) or _CONSUMER_READS(lab),
             LazyText(
                 "Compare the column synced of pg_replication_slots on both replicas, and read their PostgreSQL logs."
             ),
             "pg_drop_replication_slot()",
-            observe=lambda _: tr("a replica cannot synchronise the slot"),
+            observe=_observe_slots,
         ),
     ),
     challenges=(
