@@ -36,7 +36,7 @@ CHAPTER = ChapterSpec(
             LazyText("Find the name of the nodes' Debian release"),
             LookupTask("pg-1", ". /etc/os-release; echo $VERSION_CODENAME"),
             LazyText("It is in the file /etc/os-release."),
-            "ssh pg-1 cat /etc/os-release",
+            "cat /etc/os-release",
             explain=_explain_release,
         ),
     ),

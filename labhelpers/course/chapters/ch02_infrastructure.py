@@ -5,6 +5,7 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
+from labhelpers.course.toolkit.answers import ADDRESS
 from labhelpers.course.toolkit.check_helpers import on_cell, probe
 from labhelpers.course.toolkit.tasks import LookupTask, question
 from labhelpers.lab.lab import Lab
@@ -79,7 +80,9 @@ def scratch_gone(lab: Lab) -> Findings:
 
 
 def _owner_of_address(lab: Lab, answer: str) -> str | None:
-    """Say which node has the address of a wrong answer."""
+    """Say which node has the address of a wrong answer, or that it is in another subnet, such as the second lab's."""
+    if ADDRESS.fullmatch(answer) and not answer.startswith(f"{lab.topology.network}."):
+        return tr("that address is outside the subnet of your own lab")
     owner = next((name for name in lab.topology.names if lab.topology.node(name).address == answer), None)
     return owner and tr("that is the address of {node}", node=owner)
 
@@ -100,16 +103,18 @@ CHAPTER = ChapterSpec(
         question(
             "kernel",
             LazyText("Find the version of the kernel on e1"),
-            LookupTask("e1", "uname -r"),
+            # 6.12.43+deb13-amd64, 6.12.43 and 6.12 are all right.
+            LookupTask("e1", "uname -r; uname -r | grep -o '^[0-9.]*'; uname -r | cut -d . -f 1,2"),
             LazyText("uname prints information about the kernel. Run it on e1."),
-            "ssh e1 uname -r",
+            "uname -r",
+            explain=lambda _, answer: None if "." in answer else tr("the answer is the kernel's version number"),
         ),
         question(
             "backup-address",
             LazyText("Find the address of backup"),
             LookupTask("pg-1", "getent hosts backup | cut -d ' ' -f 1"),
             LazyText("The file /etc/hosts on each node lists the names and their addresses."),
-            "ssh pg-1 cat /etc/hosts",
+            "cat /etc/hosts",
             explain=_owner_of_address,
         ),
     ),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
 import time
 from types import SimpleNamespace
 from typing import Any
@@ -64,6 +65,27 @@ def lab_where(*, fails: str = "^$", output: str = "", **parts: Any) -> Any:
 def test_task_card_describes_a_wrong_attempt(task: str, fails: str, output: str, expected: str) -> None:
     [finding] = run_check(lab_where(fails=fails, output=output), f"task.{task}").findings
     assert expected in finding.observed
+
+
+@pytest.mark.parametrize(
+    ("task", "answer", "expected"),
+    [
+        ("kernel", "6.12", None),
+        ("kernel", "6.12.43", None),
+        ("kernel", "Linux e1 6.12.43+deb13-amd64 #1 SMP Debian 6.12.43-1 (2025-08-27) x86_64 GNU/Linux", None),
+        ("kernel", "6.1", "it is not 6.1"),
+        ("kernel", "6.12.4", "it is not 6.12.4"),
+        ("kernel", "the same", "the answer is the kernel's version number"),
+        ("backup-address", "10.94.147.204", "that address is outside the subnet of your own lab"),
+    ],
+)
+def test_infrastructure_questions_judge_a_near_answer(task: str, answer: str, expected: str | None) -> None:
+    programs = "uname() { echo 6.12.43+deb13-amd64; }; getent() { echo 10.0.3.204 backup; }\n"
+    lab = scripted_lab.lab(
+        lambda _, script: (0, subprocess.check_output(["bash", "-c", programs + script], text=True), "")
+    )
+    findings = run_check(lab, f"task.{task}", answers={f"task.{task}": answer}).findings
+    assert [finding.observed for finding in findings] == ([expected] if expected else [])
 
 
 @pytest.mark.parametrize(("answer", "expected"), [("21:48", "HH:MM:SS"), ("21:47:22", "an earlier outage")])
