@@ -18,6 +18,7 @@ class Clock:
         self.now += seconds
 
     def rule(self, monkeypatch: pytest.MonkeyPatch, *modules: str) -> None:
-        """Use this clock in these modules of ``labhelpers``."""
+        """Use this clock in these modules of ``labhelpers``. Its time does not depend on the machine's speed."""
+        monkeypatch.delenv("WORKSHOP_SLOWNESS", raising=False)
         for module in modules:
             monkeypatch.setattr(f"labhelpers.{module}.time", self)

@@ -109,7 +109,10 @@ def test_a_prediction_says_who_is_leader_and_whether_clients_can_write(
         (Prediction("standby", 59, 66, ("pg-1",), old_leader="pg-1"), 69),
     ],
 )
-def test_a_partition_lasts_until_its_effect_is_certain(prediction: Prediction, seconds: float) -> None:
+def test_a_partition_lasts_until_its_effect_is_certain(
+    prediction: Prediction, seconds: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("WORKSHOP_SLOWNESS", raising=False)
     assert watch_seconds(prediction, SHORT) == seconds
 
 
