@@ -66,6 +66,7 @@ def right(name: str, check: str, *steps: Step, fast: bool = False) -> Case:
 
 def faulty(fault: RepairableFault, **values: str) -> Step:
     """A fault of the challenges, with these values, and its repair."""
+    assert values.keys() == fault.draws.keys(), f"the fault needs {list(fault.draws)}, not {list(values)}"
     return Step(
         lambda lab: run_scripts(lab, fault.injection, values), lambda lab: run_scripts(lab, fault.repair, values)
     )

@@ -122,7 +122,7 @@ CASES: tuple[Case, ...] = (
     wrong("pgBackRest is missing on the backup server", "09.config", "package-missing", "backup",
           put_aside("/usr/bin/pgbackrest", "backup")),
     wrong("the stanza has the path of the hand-out", "09.config", "stanza-path", "pg-1",
-          faulty(ch09_backups.NO_ARCHIVE, version="14"), fast=True),
+          faulty(ch09_backups.NO_ARCHIVE, wrong_version="14"), fast=True),
     _pgbackrest("the same on the backup server", "stanza-path", "backup", f"sed -i 's#{VERSION}/main#14/main#' $f"),
     _pgbackrest("the stanza has another name", "stanza-section", "pg-1", "sed -i 's/^.main./[demo]/' $f"),
     _pgbackrest("a node does not know where the repository is", "repo-host", "pg-3", "sed -i '/^repo1-host=/d' $f"),
