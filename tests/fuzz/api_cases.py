@@ -82,6 +82,8 @@ def _names(lab: Lab) -> dict[str, Any]:
         ),
         "lab_status": (lambda name: lab_status(load_topology(name)), (raw_words,)),
         "topology.node": (lab.topology.node, (raw_words,)),
+        "topology.node_at": (lab.topology.node_at, (raw_words,)),
+        "topology.fill": (lab.topology.fill, (raw_words,)),
         "topology.expand": (lab.topology.expand, (some_nodes,)),
         "topology.replicas": (lab.topology.replicas, (raw_words,)),
         "lab.cluster": (lambda scope: lab.cluster(scope).now(), (raw_words,)),
@@ -149,6 +151,10 @@ def _services(lab: Lab) -> dict[str, Any]:
         "patroni.config": (lab.patroni.config, (node,)),
         "patroni.wait_for_healthy": (
             lambda bound: lab.patroni.wait_for_healthy(timeout=bound),
+            (st.sampled_from(PAST),),
+        ),
+        "patroni.wait_for_replicas": (
+            lambda bound: lab.patroni.wait_for_replicas(1, timeout=bound),
             (st.sampled_from(PAST),),
         ),
         "etcd.members": (lab.etcd.members, (node,)),
