@@ -104,12 +104,10 @@ def start(lab: str, edition: Edition | None, language: Language | None, port: in
     argv = [f"--{name}={value}" for name, value in options.items()]
     argv += settings.course_arguments(root, directory / "workspaces")
 
-    from jupyterlab.labapp import LabApp
+    from labhelpers.jupyter.server import serve
 
     try:
-        application = LabApp.initialize_server(argv=argv)
-        application.io_loop.add_callback(starting.close)
-        application.start()
+        serve(argv, on_started=starting.close)
     except SystemExit as exit_error:
         if exit_error.code not in (None, 0):
             message = tr(

@@ -111,7 +111,7 @@ def serving(directory: Path, lab: str, *options: str) -> Iterator[JupyterLab]:
     """``workshop start`` from a copy of the course in ``directory``, so that the clone's notebooks stay as they are."""
     # The layout is stored per lab, and a first-time user would not find the layout of an earlier test run.
     shutil.rmtree(LabPaths(lab).root / "jupyter", ignore_errors=True)
-    with _serving(directory, ["labhelpers.cli", "start", "--lab", lab, *options], {}) as jupyterlab:
+    with _serving(directory, ["-m", "labhelpers.cli", "start", "--lab", lab, *options], {}) as jupyterlab:
         yield jupyterlab
 
 
@@ -123,7 +123,8 @@ def serving_without_lab(directory: Path) -> Iterator[JupyterLab]:
     workspaces = directory / "workspaces"
     ensure_workspaces(workspaces, chapter_files()[0])
     arguments = [
-        "jupyterlab",
+        "-c",
+        "import sys; from labhelpers.jupyter.server import serve; serve(sys.argv[1:])",
         "--allow-root",
         *course_arguments(directory / "course/notebooks", workspaces),
     ]
@@ -149,7 +150,7 @@ def _serving(directory: Path, arguments: list[str], variables: dict[str, str]) -
         "JUPYTERLAB_SETTINGS_DIR": str(directory / "settings"),
         "WORKSHOP_LANGUAGE": "en",
     }
-    argv = [sys.executable, "-m", *arguments, "--no-browser", "--port", str(port)]
+    argv = [sys.executable, *arguments, "--no-browser", "--port", str(port)]
     with (directory / "server.log").open("wb") as log:
         server = subprocess.Popen(argv, stdout=log, stderr=log, env=environment, cwd=course)
     jupyterlab = JupyterLab(f"http://localhost:{port}", token, course / "notebooks")
@@ -157,7 +158,15 @@ def _serving(directory: Path, arguments: list[str], variables: dict[str, str]) -
         wait_until(jupyterlab.answers, goal="JupyterLab", timeout=90, every=0.3)
         yield jupyterlab
     finally:
-        wait_until(lambda: _stop(server), goal="the end of JupyterLab", timeout=60)
+        try:
+            wait_until(
+                lambda: _stop(server),
+                goal="the end of JupyterLab",
+                timeout=60,
+                last_state=lambda: (directory / "server.log").read_text()[-3000:],
+            )
+        finally:
+            server.kill()
 
 
 def _stop(server: subprocess.Popen[bytes]) -> bool:

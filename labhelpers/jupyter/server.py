@@ -1,0 +1,47 @@
+"""Runs JupyterLab in this process, so that the process can exit when JupyterLab has stopped."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+from jupyterlab.labapp import LabApp
+
+CANCELLATION_SECONDS = 5.0
+
+
+def serve(arguments: list[str], on_started: Callable[[], object] = lambda: None) -> None:
+    """Run JupyterLab until Ctrl-C, SIGTERM or its menu stops it.
+
+    Args:
+        arguments: The command-line arguments of ``jupyter lab``.
+        on_started: Called once the server is in Jupyter's list of running servers.
+
+    Raises:
+        SystemExit: JupyterLab could not start, and has logged why.
+    """
+    application = LabApp.initialize_server(argv=arguments)
+    application.io_loop.add_callback(on_started)
+    application.start()
+    _cancel_tasks(application.io_loop.asyncio_loop)
+
+
+def _cancel_tasks(loop: asyncio.AbstractEventLoop) -> None:
+    """Cancel the requests that Jupyter has abandoned by stopping its event loop.
+
+    A request that reads a file has an AnyIO worker thread, which ends only with the request. At exit, Python would
+    wait for that thread for ever: https://github.com/jupyterlab/jupyterlab/issues/10442
+    """
+    loop.set_exception_handler(_log_unless_cancelled)
+    cancelled: set[asyncio.Task[Any]] = set()
+    while tasks := asyncio.all_tasks(loop) - cancelled:  # an open connection can start one more meanwhile
+        for task in tasks:
+            task.cancel()
+        cancelled |= tasks
+        loop.run_until_complete(asyncio.wait(tasks, timeout=CANCELLATION_SECONDS))
+
+
+def _log_unless_cancelled(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    if not isinstance(context.get("exception"), asyncio.CancelledError):
+        loop.default_exception_handler(context)
