@@ -39,8 +39,8 @@ def _secure(cluster: Cluster) -> None:
         assert _status(lab, "backup", f"http://{node}:8008/reload") == 0
         assert _status(lab, "backup", f"https://{node}:8008/reload", login) == 403
         assert _status(lab, leader, f"https://{node}:8008/reload") == 401
-        # Failsafe mode has its own access rule. With 502, a member accepts the sender, but says that the mode is off.
-        assert _status(lab, leader, f"https://{node}:8008/failsafe", login) == 502
+        # Failsafe mode has its own access rule. With 411, a member accepts the sender, and asks for a body.
+        assert _status(lab, leader, f"https://{node}:8008/failsafe", login) == 411
     assert psql(lab, leader, "select pg_postmaster_start_time()") == started
 
 
