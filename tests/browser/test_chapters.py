@@ -36,9 +36,11 @@ Begin = Callable[[str], Trainee]
 
 @pytest.fixture(scope="module", autouse=True)
 def restored_lab(lab: Lab) -> Iterator[None]:
-    snapshot = operations.keep_to_return(lab)
+    # Named, because the tests take more automatic snapshots than are kept.
+    operations.take(lab, "before-the-chapters", replace=True)
     yield
-    operations.goto(lab, snapshot.id)
+    operations.goto(lab, "before-the-chapters", keep=False)
+    operations.delete(lab.name, "before-the-chapters")
     lab.nodes.close()
 
 
