@@ -72,6 +72,16 @@ def test_visible_command_cannot_be_cut_converted_merged_or_moved(trainee: Traine
     expect(trainee.page.get_by_text("The course's cells are protected").last).to_be_visible()
 
 
+def test_notice_closes_even_if_the_end_of_its_animation_is_missed(trainee: Trainee) -> None:
+    notice = trainee.page.get_by_text("The course's cells are protected")
+    expect(notice).to_have_count(0)
+    # With its event "d", react-toastify tells itself that a notice has appeared.
+    trainee.page.evaluate("addEventListener('d', event => event.stopPropagation(), {capture: true, once: true})")
+    command(trainee.page, "notebook:cut-cell")
+    expect(notice).to_be_visible()
+    expect(notice).to_have_count(0)
+
+
 def test_command_typed_outside_the_terminal_changes_and_presses_nothing(
     trainee: Trainee, original: list[list[str]], file: Path
 ) -> None:

@@ -3,6 +3,7 @@
 // The server's side, with all texts, is labhelpers/jupyter/preparation.py. `%chapter` draws the button "Prepare the lab".
 
 import { createBanner } from "./banner.js";
+import { createNotice } from "./notice.js";
 import { originalOf } from "./reference.js";
 import { createClient, languageOf } from "./server.js";
 import { isStep } from "./steps.js";
@@ -11,6 +12,7 @@ import { isStep } from "./steps.js";
 export const PREPARE = "patroni-workshop:prepare-lab";
 const BUTTON = "button.workshop-prepare";
 const POLL_MILLISECONDS = 500;
+const NOTICE_MILLISECONDS = 15000;
 
 /** @typedef {{kind: string, title: string, text: string, chapter: string, buttons: Texts}} Status */
 
@@ -31,9 +33,10 @@ function offerIn({ content }) {
  * @returns {Promise<AppPlugin>}
  */
 export async function createPlugin(importShared) {
-  const { Dialog, Notification, showDialog, showErrorMessage } = await importShared("@jupyterlab/apputils");
+  const { Dialog, showDialog, showErrorMessage } = await importShared("@jupyterlab/apputils");
   const { INotebookTracker, NotebookActions } = await importShared("@jupyterlab/notebook");
   const request = await createClient(importShared, "preparation");
+  const showNotice = await createNotice(importShared, "success", NOTICE_MILLISECONDS);
   const showBanner = await createBanner(importShared, "workshop-preparation", () => document.createElement("progress"));
 
   /** @param {Status} status */
@@ -49,7 +52,7 @@ export async function createPlugin(importShared) {
   /** @param {Status} status */
   function announce({ kind, title, text }) {
     if (kind === "failed") void showErrorMessage(title, text);
-    if (kind === "ready") Notification.success(text, { autoClose: 8000 });
+    if (kind === "ready") showNotice(text);
   }
 
   /**

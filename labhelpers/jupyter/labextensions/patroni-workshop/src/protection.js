@@ -2,10 +2,11 @@
 //
 // JupyterLab moves any cell, and converts, merges or splits any editable one, such as a visible command.
 
+import { createNotice } from "./notice.js";
 import { languageOf } from "./server.js";
 import { isAutomatic, isOwn } from "./steps.js";
 
-const NOTICE_MILLISECONDS = 5000;
+const NOTICE_MILLISECONDS = 10000;
 
 /** @param {Notebook} notebook */
 const selection = notebook => notebook.widgets.filter(cell => notebook.isSelectedOrActive(cell));
@@ -66,11 +67,10 @@ function ignoreTyping(notebook, onTyping) {
  * @returns {Promise<AppPlugin>}
  */
 export async function createPlugin(importShared) {
-  const { Notification } = await importShared("@jupyterlab/apputils");
   const { PageConfig } = await importShared("@jupyterlab/coreutils");
   const { INotebookTracker, NotebookActions } = await importShared("@jupyterlab/notebook");
   const texts = JSON.parse(PageConfig.getOption("workshopTexts"));
-  let noticeId = "";
+  const showNotice = await createNotice(importShared, "info", NOTICE_MILLISECONDS);
 
   /**
    * @param {Notebook} notebook
@@ -78,8 +78,7 @@ export async function createPlugin(importShared) {
    */
   function notify(notebook, name) {
     const panel = /** @type {NotebookPanel} */ (notebook.parent);
-    if (noticeId) Notification.dismiss(noticeId);
-    noticeId = Notification.info((texts[languageOf(panel)] ?? texts.en)[name], { autoClose: NOTICE_MILLISECONDS });
+    showNotice((texts[languageOf(panel)] ?? texts.en)[name]);
   }
 
   /**
