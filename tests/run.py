@@ -55,13 +55,13 @@ NOTEBOOK_TOOLS = ("papermill", "nbval")
 READER_PACE = "reader_pace"
 """The longest part: it takes about eight hours, most of them waiting."""
 RELEASE_PARTS = (
-    "live",
-    "wrong_states",
     "runbooks",
     "browser",
+    "live",
+    "wrong_states",
     "production",
-    "lab",
     "smoke",
+    "lab",
     "extension",
     "simulation",
     "fuzz",
@@ -69,7 +69,7 @@ RELEASE_PARTS = (
     "unit",
     "static",
 )
-"""With nbval in English and papermill in French, the release check: at most three hours on two cores."""
+"""With nbval in English and papermill in French, the release check. The longest parts come first."""
 PARTS = (READER_PACE, *NOTEBOOK_TOOLS, *PARTS_WITH_LAB, *PARTS_WITHOUT_LAB, "fast")
 
 SIDE_BY_SIDE = max(2, min(4, os.cpu_count() or 1))
