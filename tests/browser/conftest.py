@@ -11,6 +11,7 @@ from labhelpers import incidents
 from labhelpers.course.authoring.catalogue import chapter_files
 from labhelpers.jupyter.settings import ensure_workspaces
 from labhelpers.lab.lab import Lab
+from labhelpers.lifecycle.snapshots import operations
 from tests.support.browser import browser, page, pytest_runtest_makereport
 from tests.support.cluster_lab import cluster_lab, ensure_app
 from tests.support.instance import CONFIG
@@ -32,6 +33,17 @@ def lab() -> Iterator[Lab]:
     yield lab
     incidents.heal(lab)
     lab.close()
+
+
+@pytest.fixture(scope="module")
+def restored_lab(lab: Lab) -> Iterator[None]:
+    """After the module's tests, the lab returns to the state that it had before them."""
+    snapshot = "before-the-module"  # named, because the tests take more automatic snapshots than are kept
+    operations.take(lab, snapshot, replace=True)
+    yield
+    operations.goto(lab, snapshot, keep=False)
+    operations.delete(lab.name, snapshot)
+    lab.nodes.close()
 
 
 @pytest.fixture(scope="session")

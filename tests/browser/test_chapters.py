@@ -12,13 +12,12 @@ from playwright.sync_api import Browser, Locator, expect
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.execution.start_states import goto
 from labhelpers.lab.lab import Lab
-from labhelpers.lifecycle.snapshots import operations
 from tests.support.cluster_lab import lxc_state
 from tests.support.jupyterlab import SCREENSHOTS, dark, page_of, save, serving, standing_still
 from tests.support.legibility import legibility_problems
 from tests.support.trainee import STEP_MILLISECONDS, Trainee
 
-pytestmark = [pytest.mark.browser, pytest.mark.live]
+pytestmark = [pytest.mark.browser, pytest.mark.live, pytest.mark.usefixtures("restored_lab")]
 
 AS_POSTGRES = "%%on pg-2 --user postgres\n"
 SWITCH_OVER = AS_POSTGRES + "patronictl switchover --force --candidate "
@@ -32,16 +31,6 @@ ADD_RULE = """patronictl show-config | sed '/pg_hba:/a\\  - host postgres rewind
   patronictl edit-config --replace - --force"""
 
 Begin = Callable[[str], Trainee]
-
-
-@pytest.fixture(scope="module", autouse=True)
-def restored_lab(lab: Lab) -> Iterator[None]:
-    # Named, because the tests take more automatic snapshots than are kept.
-    operations.take(lab, "before-the-chapters", replace=True)
-    yield
-    operations.goto(lab, "before-the-chapters", keep=False)
-    operations.delete(lab.name, "before-the-chapters")
-    lab.nodes.close()
 
 
 @pytest.fixture

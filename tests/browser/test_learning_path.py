@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 
 import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
 from labhelpers.course.execution.start_states import goto
 from labhelpers.lab.lab import Lab
-from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.records import read_snapshots
 from tests.support.jupyterlab import (
     NOTEBOOK,
@@ -31,16 +29,12 @@ WORK = "/root/my-work"
 
 
 @pytest.fixture(scope="module", autouse=True)
-def welcome(first_visit: None, page: Page, jupyterlab: JupyterLab, lab: Lab) -> Iterator[None]:
-    """The lab has a trainee's work. The other modules get it back as the session's fixture prepared it."""
-    operations.take(lab, "before-the-paths", replace=True)
+def welcome(first_visit: None, page: Page, jupyterlab: JupyterLab, lab: Lab, restored_lab: None) -> None:
+    """The first page is open, and the lab has a trainee's work."""
     lab.nodes["pg-1"].run(f"date > {WORK}")
     page.set_viewport_size({"width": 1440, "height": 900})
     page.goto(jupyterlab.url("lab/workspaces/workshop-en/tree/en/00_welcome.ipynb"))
     opened(page)
-    yield
-    operations.goto(lab, "before-the-paths", keep=False)
-    operations.delete(lab.name, "before-the-paths")
 
 
 def await_front(page: Page, name: str) -> None:
