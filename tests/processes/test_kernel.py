@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -79,6 +81,11 @@ def test_explicit_shell_escape_in_a_python_cell_runs_on_the_host(
 ) -> None:
     assert error_of(kernel, f"{prefix}touch {tmp_path}/made") is None
     assert (tmp_path / "made").exists()
+
+
+def test_program_in_a_host_cell_does_not_take_a_pipe_for_a_terminal(kernel: BlockingKernelClient) -> None:
+    program = "from rich.console import Console; assert not Console().is_terminal and Console().width == 120"
+    assert error_of(kernel, f"%%host\nCOLUMNS=120 {shlex.join([sys.executable, '-P', '-c', program])}") is None
 
 
 def test_file_beside_the_notebook_is_not_imported(kernel: BlockingKernelClient, folder: Path) -> None:

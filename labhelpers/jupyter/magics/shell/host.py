@@ -26,6 +26,8 @@ from labhelpers.lab.nodes.topology import load_topology
 
 GRACE_SECONDS = 2.0
 """Seconds to wait for the script to exit after each signal."""
+_FORCED_COLOURS = ("FORCE_COLOR", "CLICOLOR_FORCE")
+"""Variables that ipykernel sets. With them, programs format their output for a terminal even in a pipe."""
 
 
 def host_environment(lab: str) -> dict[str, str]:
@@ -35,7 +37,8 @@ def host_environment(lab: str) -> dict[str, str]:
         The environment variables. ``LXC_PATH`` is the directory of the lab's containers, for ``lxc-freeze -P``.
     """
     plain_output = {"PAGER": "cat", "SYSTEMD_PAGER": "cat", "TERM": "dumb", "PYTHONUNBUFFERED": "1"}
-    return {**environment(lab), **plain_output, "LXC_PATH": str(load_topology(lab).lxc_path)}
+    inherited = {name: value for name, value in environment(lab).items() if name not in _FORCED_COLOURS}
+    return {**inherited, **plain_output, "LXC_PATH": str(load_topology(lab).lxc_path)}
 
 
 def run_on_host(script: str, *, name: str, lab: str, timeout: float, on_line: OnLine | None = None) -> CommandResult:
