@@ -133,17 +133,18 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     with _recorded_displays(item) as displays:
         yield
     if is_notebook_cell(item):
-        others = [output for output in item.test_outputs if output.output_type != "display_data"]  # type: ignore[attr-defined]
-        if problem := unmet_expectations(item.cell, [*others, *displays.values()]):  # type: ignore[attr-defined]
-            pytest.fail(problem)
-    for output in getattr(item, "test_outputs", None) or [] if is_notebook_cell(item) else []:
-        text = output.get("text", "") if output.get("name") == "stderr" else ""
-        if text.startswith("UsageError:"):
-            item.raise_cell_error(text.strip())  # type: ignore[attr-defined]
-    source = item.cell.source if is_notebook_cell(item) else ""  # type: ignore[attr-defined]
-    # nbval keeps only the first version of an output, so it can't tell what a solution has shown.
-    is_card = source.startswith("%task") and course_language(item.path)
-    if is_card and (problem := complaint(item.path.name[:2], source, item.test_outputs)):  # type: ignore[attr-defined]
+        _check_outputs(item, displays)
+
+
+def _check_outputs(item: Any, displays: dict[str, Any]) -> None:
+    """Fail a cell whose outputs contradict its prose or its task, or show a usage error."""
+    outputs = [*(output for output in item.test_outputs if output.output_type != "display_data"), *displays.values()]
+    if problem := unmet_expectations(item.cell, outputs):
+        pytest.fail(problem)
+    for output in outputs:
+        if output.get("name") == "stderr" and output["text"].startswith("UsageError:"):
+            item.raise_cell_error(output["text"].strip())
+    if course_language(item.path) and (problem := complaint(item.path.name[:2], item.cell.source, outputs)):
         pytest.fail(problem)
 
 
