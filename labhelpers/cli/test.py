@@ -26,7 +26,7 @@ from labhelpers.lab.edition import EDITION_VARIABLE, Edition
     ),
     tr("A run removes only the labs that it created. The exit status is 0 only if a test passed and none failed."),
     examples={
-        "test fast": tr("two minutes, without a lab"),
+        "test fast": tr("2 to 5 minutes, without a lab"),
         "test release": tr("before a release: 5 hours"),
         "test nbval --language fr": tr("every French notebook"),
         "test tests/static/test_lock.py": tr("one file"),
