@@ -76,6 +76,8 @@ SIDE_BY_SIDE = max(2, min(4, os.cpu_count() or 1))
 """How many pytest sessions run at a time, and into how many shards the notebooks are divided."""
 NICENESS = 10
 XDIST = ("-n", "auto", "--dist", "worksteal")
+DUMP_STACKS = ("-o", "faulthandler_timeout=600")
+"""Shows where a short test hangs, even if pytest-timeout cannot interrupt it."""
 NBVAL = ("--nbval-lax", "--nbval-current-env", "--nbval-cell-timeout=1200")
 
 
@@ -92,7 +94,9 @@ class Job:
 def plan(parts: Sequence[str], everything: bool, language: str | None, shard: str | None) -> list[Job]:
     """The jobs for these parts. Without a part: the default tier, or with ``everything`` all parts."""
     if not parts and not everything:
-        remaining = Job("default", ("tests/unit", "tests/processes", "-m", "default and not fast", *XDIST))
+        remaining = Job(
+            "default", ("tests/unit", "tests/processes", "-m", "default and not fast", *XDIST, *DUMP_STACKS)
+        )
         return [*plan(["smoke", "fast"], everything, language, shard), remaining]
     if list(parts) == ["release"]:
         notebooks = [*_notebook_jobs("nbval", "en", shard), *_notebook_jobs("papermill", "fr", shard)]
@@ -102,7 +106,7 @@ def plan(parts: Sequence[str], everything: bool, language: str | None, shard: st
     jobs = []
     for part in dict.fromkeys(parts or PARTS):
         if part == "fast":
-            jobs.append(Job(part, ("-m", "fast", "--cov", "--cov-report=", *XDIST)))
+            jobs.append(Job(part, ("-m", "fast", "--cov", "--cov-report=", *XDIST, *DUMP_STACKS)))
         elif part in NOTEBOOK_TOOLS:
             jobs += [job for language in languages for job in _notebook_jobs(part, language, shard)]
         elif part == READER_PACE:
