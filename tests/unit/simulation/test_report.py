@@ -190,6 +190,7 @@ class Member(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def living() -> Iterator[str]:
+    Member.asked.clear()
     server = HTTPServer(("127.0.0.1", 0), Member)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     yield f"127.0.0.1:{server.server_port}"

@@ -7,7 +7,7 @@ from typing import cast
 
 import pytest
 from fabric import Group
-from invoke import Context, Result
+from invoke import Context, Local, Result
 from invoke.exceptions import CommandTimedOut, Failure
 from paramiko import AuthenticationException, ECDSAKey, HostKeys, SSHException
 from paramiko.ssh_exception import NoValidConnectionsError
@@ -64,8 +64,10 @@ def test_login_banner_is_not_parsed_as_status(tmp_path: Path) -> None:
 
 
 def test_endless_status_output_is_truncated() -> None:
+    runner = Local(Context())
     with pytest.raises(Failure) as error:
-        Context().run("yes", hide=True, in_stream=False, watchers=[Limit()], timeout=60)
+        runner.run("exec yes", hide=True, in_stream=False, watchers=[Limit()], timeout=60)
+    runner.kill()  # Invoke leaves the command running
     status = host_status(ADA, error.value)
     assert status.reachable and "(its answer is too long)" in status.problem
 
