@@ -11,7 +11,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.loader import all_chapters, load_chapter
 from labhelpers.course.toolkit.check import START, TASK, Check, CheckResult
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
-from labhelpers.course.toolkit.tasks import QuestionCheck
+from labhelpers.course.toolkit.questions import QuestionCheck
 from labhelpers.lab.lab import Lab
 
 

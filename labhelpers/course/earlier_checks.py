@@ -1,4 +1,4 @@
-"""Finds the cause of a failed step: the first of the chapter's earlier checks that fails now."""
+"""Finds the cause of a failed step: the chapter's earlier checks that fail now."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from labhelpers.course.authoring.source import Cell
 from labhelpers.course.chapters.start_states import ALREADY_DONE
 from labhelpers.course.checks import find_check
 from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import TASK, Check, CheckResult
-from labhelpers.course.toolkit.tasks import QuestionCheck
+from labhelpers.course.toolkit.check import Check, CheckResult
+from labhelpers.course.toolkit.tasks import TaskCheck
 from labhelpers.lab.lab import Lab
 
 _CHECK_LINE = re.compile(r"(?m)^%(?:check|task) (\S+\.\S+)")
@@ -20,7 +20,8 @@ def earlier_checks(chapter: ChapterSpec, cells: Sequence[Cell], skipped: Collect
     """Return the checks that should still hold after some cells of a chapter, from cause to consequence.
 
     The chapter's own checks come first, and its preconditions last. A task's result, such as a frozen node, need not
-    last: its check is included only if the trainee skipped the task, or if no step has changed the lab since.
+    last: its check is included only if the trainee skipped the task, if no step has changed the lab since, or if the
+    task declares that it still holds.
 
     Args:
         chapter: The chapter's declaration.
@@ -37,10 +38,10 @@ def earlier_checks(chapter: ChapterSpec, cells: Sequence[Cell], skipped: Collect
         cell_names = _CHECK_LINE.findall(cell.text)
         names += cell_names
         latest += cell_names
-    tasks = [find_check(name) for name in dict.fromkeys(names) if name in latest or name in skipped]
+    tasks = [check for check in map(find_check, dict.fromkeys(names)) if isinstance(check, TaskCheck)]
     return [
         *(check for check in chapter.checks if check.name in names),
-        *(task for task in tasks if task.chapter == TASK and not isinstance(task, QuestionCheck)),
+        *(task for task in tasks if task.name in (*latest, *skipped) or task.holds_until not in (None, *names)),
         *map(find_check, chapter.requires),
     ]
 

@@ -15,8 +15,11 @@ from labhelpers.course.chapters.loader import ChapterSpec
 from labhelpers.course.toolkit.tasks import task
 
 def noting(word):
-    goal = lambda lab: [] if word in Path("notes").read_text().split() else ["pg-1"]
-    return task(word, LazyText(word), goal, LazyText("Use note()."), "note")
+    @task(word, LazyText(word), LazyText("Use note()."), "note")
+    def is_noted(lab):
+        if word not in Path("notes").read_text().split():
+            yield "not done yet"
+    return is_noted
 
 CHAPTER = ChapterSpec("90", tasks=(noting("first"), noting("second")), needs_lab=False)
 """

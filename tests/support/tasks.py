@@ -13,7 +13,7 @@ from labhelpers.course.authoring.source import read_chapter
 from labhelpers.course.authoring.tasks import tasks_of
 from labhelpers.course.checks import find_check
 from labhelpers.course.toolkit.check import TASK, Check
-from labhelpers.course.toolkit.tasks import QuestionCheck
+from labhelpers.course.toolkit.questions import QuestionCheck
 from tests.support.instance import EDITION
 
 BY_CHANCE = "task.pg-1-follows"

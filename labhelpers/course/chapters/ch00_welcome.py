@@ -5,7 +5,7 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit import ChapterSpec, Findings, check
 from labhelpers.course.toolkit.check_helpers import all_running, run_probes
-from labhelpers.course.toolkit.tasks import LookupTask, question
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.lab.lab import Lab
 
 

@@ -7,7 +7,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.answers import ADDRESS
 from labhelpers.course.toolkit.check_helpers import on_cell, probe
-from labhelpers.course.toolkit.tasks import LookupTask, question
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up

@@ -12,8 +12,9 @@ from labhelpers.course.chapters.shared_faults import PAUSED, PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import postgres_cell
+from labhelpers.course.toolkit.legacy import task
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.rest_conditions import api, evaluate, members_with
-from labhelpers.course.toolkit.tasks import LookupTask, question, task
 from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.lab import Lab
 
@@ -193,7 +194,7 @@ CHAPTER = ChapterSpec(
             "patronictl list",
             explain=_whose_address,
         ),
-        shared_tasks.PG_2_LEADS,
+        shared_tasks.pg_2_leads,
         question(
             "row-timeline",
             LazyText("Find the timeline on which the oldest row of tick was written"),

@@ -15,8 +15,9 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, all_running, on_cell, output_lines
 from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
+from labhelpers.course.toolkit.legacy import describe_leader, task
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.rest_conditions import api, evaluate
-from labhelpers.course.toolkit.tasks import LookupTask, describe_leader, question, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_membership import statuses_of
 from labhelpers.lab.lab import Lab
@@ -156,7 +157,7 @@ CHAPTER = ChapterSpec(
     checks=(etcd_members, cluster_findings.alias("06.cluster"), writers),
     leaves_no_trace=True,
     tasks=(
-        shared_tasks.DCS_FROZEN,
+        shared_tasks.dcs_frozen,
         question(
             "demotion-time",
             LazyText("Find the time at which Patroni stopped the writes"),

@@ -20,8 +20,10 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, output_lines, postgres_cell, probe
+from labhelpers.course.toolkit.legacy import on, task
+from labhelpers.course.toolkit.probes import script_output
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, api, evaluate
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, script_output, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import Settings
@@ -309,7 +311,7 @@ CHAPTER = ChapterSpec(
             LazyText("One command of patronictl shows the dynamic configuration. Look for lag in its output."),
             "patronictl show-config",
         ),
-        shared_tasks.PG_1_FROZEN,
+        shared_tasks.pg_1_frozen,
         shared_tasks.PROMOTION_LINE,
         task(
             "pg-1-thawed",

@@ -15,8 +15,9 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, output_lines, postgres_cell, probe
+from labhelpers.course.toolkit.legacy import on, task
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import TIMES, dynamic_configuration
 

@@ -26,9 +26,10 @@ from labhelpers.course.toolkit.check_helpers import (
     probe,
     run_probes,
 )
+from labhelpers.course.toolkit.legacy import on, task
+from labhelpers.course.toolkit.probes import script_output
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
 from labhelpers.course.toolkit.rest_conditions import api, evaluate
-from labhelpers.course.toolkit.tasks import on, script_output, task
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
 from labhelpers.lab.lab import Lab

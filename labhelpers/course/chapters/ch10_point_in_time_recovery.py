@@ -19,9 +19,10 @@ from labhelpers.course.toolkit.check_helpers import (
     postgres_cell,
     probe,
 )
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import dynamic_setting
+from labhelpers.course.toolkit.probes import script_output
 from labhelpers.course.toolkit.rest_conditions import api, evaluate
-from labhelpers.course.toolkit.tasks import on, script_output, task
 from labhelpers.lab.clients.pgbackrest import STANZA
 from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab

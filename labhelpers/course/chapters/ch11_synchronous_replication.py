@@ -25,8 +25,8 @@ from labhelpers.course.toolkit.challenge import (
     edit_config,
 )
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.tasks import on, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import Settings
 

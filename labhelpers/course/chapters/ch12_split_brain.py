@@ -15,7 +15,7 @@ from labhelpers.course.chapters.shared_faults import UNIT, change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, probe, query_rows
-from labhelpers.course.toolkit.tasks import LookupTask, question
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
 from labhelpers.incidents.watchdog_device import REMOVE_SECTION
 from labhelpers.lab.lab import Lab

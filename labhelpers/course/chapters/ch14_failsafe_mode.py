@@ -12,8 +12,8 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.rest_conditions import LEADS, api
-from labhelpers.course.toolkit.tasks import LookupTask, question
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import Settings
 
@@ -82,7 +82,7 @@ CHAPTER = ChapterSpec(
     checks=(writer, cluster_findings.alias("14.cluster"), home.alias("14.home"), settings),
     leaves_no_trace=True,
     tasks=(
-        shared_tasks.DCS_FROZEN,
+        shared_tasks.dcs_frozen,
         question(
             "failsafe-timeout",
             LazyText("Find how many seconds the leader waits for a member"),

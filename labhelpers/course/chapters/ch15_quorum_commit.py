@@ -15,9 +15,10 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import current_leader, dynamic_setting
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.rest_conditions import api, primary_among
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import Settings
 
@@ -171,7 +172,7 @@ CHAPTER = ChapterSpec(
             "patronictl edit-config --force -s …=null",
             observe=_synchronous_settings,
         ),
-        shared_tasks.PG_1_FROZEN,
+        shared_tasks.pg_1_frozen,
         question(
             "excluding-key",
             LazyText("Find the key in etcd that excludes pg-3"),

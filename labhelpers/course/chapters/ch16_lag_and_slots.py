@@ -15,8 +15,9 @@ from labhelpers.course.chapters.shared_tasks import explain_slot
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, postgres_cell, probe, query_rows
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import misplaced_parameter
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import Settings
 

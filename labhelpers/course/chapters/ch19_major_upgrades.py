@@ -7,9 +7,10 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findi
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import listing
+from labhelpers.course.toolkit.probes import script_output
 from labhelpers.course.toolkit.rest_conditions import LEADS, SHOP, api, in_shop
-from labhelpers.course.toolkit.tasks import on, script_output, task
 from labhelpers.lab.edition import OLD_POSTGRES_VERSION
 from labhelpers.lab.lab import Lab
 

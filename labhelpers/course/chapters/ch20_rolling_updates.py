@@ -9,9 +9,10 @@ from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import listing
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
 _OUTDATED = """\

@@ -13,9 +13,9 @@ from labhelpers.course.chapters.shared_faults import UNREAD_SLOT, UNREAD_SLOT_GU
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import MEMBER_ROLES, dynamic_setting, listing
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api, primary_among
-from labhelpers.course.toolkit.tasks import on, task
 from labhelpers.lab.lab import Lab
 
 

@@ -14,9 +14,9 @@ from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_f
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import MEMBER_ROLES, listing
 from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
-from labhelpers.course.toolkit.tasks import on, task
 from labhelpers.lab.diagnosis.divergence import leader_history
 from labhelpers.lab.lab import Lab
 
@@ -147,7 +147,7 @@ CHAPTER = ChapterSpec(
             "systemctl start $patroni_unit; curl NODE:8008/primary",
             observe=_observe_recovery,
         ),
-        shared_tasks.PAUSED,
+        shared_tasks.paused,
         task(
             "dcs-secured",
             LazyText("Patroni reaches etcd with TLS and a password"),

@@ -17,9 +17,10 @@ from labhelpers.course.toolkit.challenge import (
     edit_config,
 )
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import listing
+from labhelpers.course.toolkit.probes import TOOLS, script_output
 from labhelpers.course.toolkit.rest_conditions import STREAMS, api, leads_or_streams
-from labhelpers.course.toolkit.tasks import TOOLS, on, script_output, task
 from labhelpers.lab.clients.transport import patroni_service
 from labhelpers.lab.lab import Lab
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import listing
 from labhelpers.course.toolkit.rest_conditions import api
-from labhelpers.course.toolkit.tasks import on, task
 from labhelpers.lab.lab import Lab
 
 TAG = "nofailover"

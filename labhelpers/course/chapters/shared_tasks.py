@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.toolkit.observations import current_leader
-from labhelpers.course.toolkit.rest_conditions import LEADS, THREE_MEMBERS, api, members_with
-from labhelpers.course.toolkit.tasks import LookupTask, frozen, on, question, script_output, task
+from labhelpers.course.toolkit.conditions import expect_frozen, expect_leader, expect_members
+from labhelpers.course.toolkit.probes import failing_nodes, rest_api, script_output
+from labhelpers.course.toolkit.questions import LookupTask, members_with, question
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.lab import Lab
 
 _PROMOTED = "promoted self to leader"
@@ -68,20 +69,6 @@ def _other_log_line(lab: Lab, answer: str) -> str | None:
 
 FREEZE_HINT = LazyText("Work on the host, not on a node. lxc-freeze takes the name of one node, and needs sudo.")
 
-PG_1_FROZEN = task(
-    "pg-1-frozen",
-    LazyText("pg-1 is frozen"),
-    frozen("pg-1", unless=_freeze_replaced_pg_1),
-    FREEZE_HINT,
-    "sudo lxc-freeze -n …",
-)
-DCS_FROZEN = task(
-    "dcs-frozen",
-    LazyText("All three etcd members are frozen"),
-    frozen("etcd"),
-    FREEZE_HINT,
-    "for node in …; do sudo lxc-freeze -n $node; done",
-)
 PROMOTION_LINE = question(
     "promotion-line",
     LazyText("Find the log line in which the new leader takes over"),
@@ -89,14 +76,6 @@ PROMOTION_LINE = question(
     LazyText("Read the new leader's log, and look for its latest promotion."),
     "journalctl -u $patroni_unit | grep promoted",
     objection=_other_log_line,
-)
-PG_2_LEADS = task(
-    "pg-2-leads",
-    LazyText("pg-2 is the leader"),
-    on("pg-2", LEADS),
-    LazyText("A planned change of leader is a switchover. A cell cannot answer prompts, and --force skips them."),
-    "patronictl switchover --candidate … --force",
-    observe=current_leader,
 )
 STANDBY = question(
     "standby",
@@ -106,11 +85,44 @@ STANDBY = question(
     "patronictl list",
     explain=_role_of,
 )
-PAUSED = task(
+
+
+@task("pg-1-frozen", LazyText("pg-1 is frozen"), FREEZE_HINT, "sudo lxc-freeze -n …")
+def pg_1_frozen(lab: Lab) -> Problems:
+    is_over = set(lab.containers.states().values()) == {"running"} and _freeze_replaced_pg_1(lab)
+    if not is_over:
+        yield from expect_frozen(lab, "pg-1")
+
+
+@task(
+    "dcs-frozen",
+    LazyText("All three etcd members are frozen"),
+    FREEZE_HINT,
+    "for node in …; do sudo lxc-freeze -n $node; done",
+)
+def dcs_frozen(lab: Lab) -> Problems:
+    yield from expect_frozen(lab, "etcd")
+
+
+@task(
+    "pg-2-leads",
+    LazyText("pg-2 is the leader"),
+    LazyText("A planned change of leader is a switchover. A cell cannot answer prompts, and --force skips them."),
+    "patronictl switchover --candidate … --force",
+)
+def pg_2_leads(lab: Lab) -> Problems:
+    yield from expect_leader(lab, "pg-2")
+
+
+@task(
     "paused",
     LazyText("PostgreSQL would be unaffected if Patroni stopped or lost etcd"),
-    on("postgres", api("patroni", lambda status: status["pause"]), THREE_MEMBERS, "log | tail -n 5 | grep PAUSE"),
     LazyText("Patroni has a maintenance mode, which patronictl calls a pause."),
     "patronictl pause --wait",
-    observe=lambda _: tr("at least one Patroni would still stop or demote its PostgreSQL"),
 )
+def paused(lab: Lab) -> Problems:
+    if nodes := ", ".join(node for node in lab.topology.postgres if not rest_api(lab, node).get("pause")):
+        yield tr("Patroni on {nodes} would still stop or demote its PostgreSQL", nodes=nodes)
+    yield from expect_members(lab)
+    if nodes := failing_nodes(lab, "postgres", "log | tail -n 5 | grep PAUSE"):
+        yield tr("Patroni on {nodes} has not logged the change yet", nodes=nodes)

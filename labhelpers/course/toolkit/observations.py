@@ -8,8 +8,9 @@ from functools import reduce
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit.check_helpers import ReadFailedError
+from labhelpers.course.toolkit.legacy import Observation, describe_leader
+from labhelpers.course.toolkit.questions import LookupTask
 from labhelpers.course.toolkit.rest_conditions import Lookup, api
-from labhelpers.course.toolkit.tasks import LookupTask, Observation, describe_leader
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.allowlist import section
 

@@ -1,306 +1,75 @@
-"""Builders for questions, and for tasks whose result does not last until the chapter's end, such as a frozen node.
+"""Declares the tasks in which the trainee changes the lab.
 
-Their names begin with ``task.``, and any chapter may use them. They judge the result, never the method. Each has two
-hints: where to look, and the ``tool`` to use. Scripts and hints may have the variables of ``Topology.fill``.
+A task is one function that yields what is wrong::
+
+    @task("proxy", LazyText("HAProxy is running"), LazyText("It is a systemd service."), "systemctl start …")
+    def proxy(lab: Lab) -> Problems:
+        if nodes := failing_nodes(lab, "backup", "active haproxy"):
+            yield tr("HAProxy is not running on {nodes}", nodes=nodes)
+
+The function is not resumed after its first problem, so each condition may rely on those above it. It judges the result,
+never the method, and changes nothing in the lab. Its near misses are in ``tests/lab/tasks/attempts``.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 
-from labhelpers.common.errors import LabError, failure_reason
+from labhelpers.common.errors import ServiceUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.common.output_buffer import shortened
-from labhelpers.course.toolkit.answers import match_answer
 from labhelpers.course.toolkit.check import TASK, Check
-from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, ReadFailedError, lxc_option, run_probes
-from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.rest_conditions import LEADS, Condition, Lookup, evaluate
+from labhelpers.course.toolkit.check_helpers import ReadFailedError, lxc_option, no_answer, node_finding
+from labhelpers.course.toolkit.finding import Finding, Findings
 from labhelpers.lab.lab import Lab
 
-TOOLS = """\
-sql() { timeout 5 runuser -u postgres -- psql -XAtc "$@"; }
-holds() { [ "$(sql "$@")" = t ]; }
-shows() { [ "$(sql "show $1")" = "$2" ]; }
-admits() { psql -w -h "$(hostname)" -U "$1" -d "$2" -c '' 2>&1 | grep 'no password supplied'; }
-installed() { for each; do [ "$(dpkg-query -W -f '${db:Status-Status}' $each)" = installed ] || return; done; }
-active() { systemctl is-active -q "$1"; }
-ended() { [[ $(systemctl is-active "$1") =~ ^(inactive|failed)$ ]]; }
-log() { journalctl -qu "${1:-$patroni_unit}" -o cat; }
-"""
-"""Shell functions that the scripts of tasks may call. The scripts run as root."""
+Problems = Iterator[str]
+"""Translated clauses, from cause to consequence. Each says what was found and why that is wrong, but not the remedy."""
 
-Goal = Callable[["Lab"], list[str]]
-"""A function that returns the nodes on which a task's goal is not reached yet."""
-Observation = Callable[["Lab"], str]
-"""A function that describes the lab's present state in a translated clause, such as "pg-3 is the leader"."""
-
-_CONNECTION_ERROR = "psql: error:"
-LONGEST_QUOTED_ANSWER = 60
-WRONG_ANSWER = "wrong-answer"
-"""The key of the finding for an answer that is not accepted."""
+END = "end"
+"""For ``holds_until``: the end of the chapter."""
 
 
 @dataclass(frozen=True, slots=True)
-class _DescribedGoal:
-    """A goal that can describe the lab from its failing nodes, for a task that has no observation of its own."""
+class TaskCheck(Check):
+    """The check that :func:`task` declares."""
 
-    failing_nodes: Callable[[Lab], dict[str, str]]
-    describe: Callable[[Lab, dict[str, str]], str]
-
-    def __call__(self, lab: Lab) -> list[str]:
-        return list(self.failing_nodes(lab))
-
-
-def on(nodes: str, *conditions: str | Condition) -> Goal:
-    """Build the goal that conditions hold on several nodes.
-
-    Args:
-        nodes: The names of nodes or groups, separated by spaces.
-        *conditions: Shell commands, which may call the functions of ``TOOLS``, or functions that use the lab's clients.
-            They are tested in order, up to the first that fails.
-
-    Returns:
-        A function that returns the nodes on which a condition fails or that do not answer.
-    """
-
-    def failing_nodes(lab: Lab) -> dict[str, str]:
-        names, failing = lab.topology.expand(nodes.split()), dict[str, str]()
-        for condition in conditions:
-            if passing := [node for node in names if node not in failing]:
-                failing.update(_failures(lab, passing, condition))
-        return {node: failing[node] for node in names if node in failing}
-
-    def describe(lab: Lab, failing: dict[str, str]) -> str:
-        if absent := [node for node in failing if lab.containers.state(node) != "running"]:
-            return _describe_states(lab, absent)
-        if LEADS in conditions and (leader := lab.patroni.leader()) not in failing:
-            return describe_leader(leader)
-        if unread := next((node for node, error in failing.items() if error), None):
-            return f"{unread}: {failing[unread]}"
-        if passing := [node for node in lab.topology.expand(nodes.split()) if node not in failing]:
-            return tr("done on {done}, not yet on {open}", done=", ".join(passing), open=", ".join(failing))
-        return tr("not done yet (checked on {nodes})", nodes=", ".join(failing))
-
-    return _DescribedGoal(failing_nodes, describe)
-
-
-def frozen(nodes: str, *, unless: Callable[[Lab], bool] = lambda lab: False) -> Goal:
-    """Build the goal that some nodes are frozen, and no others.
-
-    Args:
-        nodes: The names of nodes or groups, separated by spaces.
-        unless: Returns whether the freeze has had its effect, so that the nodes may already be thawed.
-
-    Returns:
-        A function that returns the nodes that have yet to be frozen or thawed.
-    """
-
-    def failing_nodes(lab: Lab) -> dict[str, str]:
-        targets = lab.topology.expand(nodes.split())
-        states = {node: lab.containers.state(node) for node in lab.topology.names}
-        failing = {node: str(state) for node, state in states.items() if (state == "frozen") != (node in targets)}
-        return {} if set(failing.values()) == {"running"} and unless(lab) else failing
-
-    def describe(lab: Lab, failing: dict[str, str]) -> str:
-        clauses = {
-            "running": LazyText("{node} is still running"),
-            "frozen": LazyText("{node} is frozen but should keep running (lxc-unfreeze thaws it)"),
-        }
-        other = LazyText("{node} is stopped instead of frozen (lxc-start starts it)")
-        return ", ".join(clauses.get(state, other).translate(node=node) for node, state in failing.items())
-
-    return _DescribedGoal(failing_nodes, describe)
-
-
-def describe_leader(leader: str | None) -> str:
-    """Return the translated clause that says which member is the leader.
-
-    Args:
-        leader: The leader's node, or None if there is no leader.
-    """
-    return tr("{found} is the leader", found=leader) if leader else tr("there is no leader")
-
-
-def script_output(lab: Lab, node: str, script: str) -> str:
-    """Run a task's script as root, and return its output without surrounding white space, even if it fails.
-
-    Args:
-        node: The node that runs the script.
-        script: Shell commands, which may call the functions of ``TOOLS``.
-
-    Raises:
-        ReadFailedError: The node does not answer, or ``psql`` could not connect and nothing was printed.
-    """
-    result = lab.nodes[node].try_run(lab.topology.fill(TOOLS + script), timeout=PROBE_SECONDS)
-    if result.exited is None or (not result.stdout and _CONNECTION_ERROR in result.stderr):
-        raise ReadFailedError(node, failure_reason(result))
-    return result.stdout.strip()
-
-
-def _describe_states(lab: Lab, nodes: list[str]) -> str:
-    clauses = {"frozen": LazyText("{node} is frozen"), "stopped": LazyText("{node} is stopped")}
-    other = LazyText("{node} is not running")
-    return ", ".join(clauses.get(lab.containers.state(node), other).translate(node=node) for node in nodes)
-
-
-def _failures(lab: Lab, nodes: list[str], condition: str | Condition) -> Iterator[tuple[str, str]]:
-    """Yield each node on which a condition does not hold, with the error if it could not be tested."""
-    if isinstance(condition, str):
-        facts, findings = run_probes(lab, nodes, {"test": lab.topology.fill(TOOLS + condition)})
-        yield from ((finding.node, finding.observed) for finding in findings)
-        for node, fact in facts.items():
-            if not fact.ok("test"):
-                error = fact.errors.get("test", "")
-                yield node, error if _CONNECTION_ERROR in error else ""
-        return
-    for node in nodes:
-        try:
-            if not evaluate(condition, lab, node):
-                yield node, ""
-        except ReadFailedError as failure:
-            yield node, str(failure)
+    holds_until: str | None
 
 
 def task(
-    name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str, *, observe: Observation | None = None
-) -> Check:
-    """Declare a task in which the trainee changes the lab.
+    name: str, title: LazyText, hint: LazyText, tool: str, *, holds_until: str | None = None
+) -> Callable[[Callable[[Lab], Problems]], TaskCheck]:
+    """Return a decorator that turns a function into the check ``task.<name>``, which any chapter may use.
 
     Args:
-        name: The check's name without ``task.``.
+        name: The task's identity, also in a trainee's notebook.
         title: What holds when the task is done.
-        goal: Returns the nodes on which it does not hold yet.
-        hint: The first hint: where to look.
+        hint: The first hint: where to look. Both hints may have the variables of ``Topology.fill``.
         tool: The second hint: the command to use.
-        observe: Describes what the lab shows now, for the card of the unfinished task. By default, a goal from
-            :func:`on` names the leader, the nodes' states, or the nodes on which it does not hold.
-
-    Returns:
-        The check ``task.<name>``.
+        holds_until: The name of a later ``%task`` or ``%check`` of the chapter, or :data:`END`. Up to there, a step
+            that fails has this task checked again. By default the result, such as a frozen node, need not last.
     """
 
-    def body(lab: Lab) -> Iterator[Finding]:
-        tool_for_lab = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), tool)
-        failing = goal.failing_nodes(lab) if isinstance(goal, _DescribedGoal) else dict.fromkeys(goal(lab), "")
-        if not failing:
-            return
-        if observe:
-            observed = observe(lab)
-        else:
-            observed = goal.describe(lab, failing) if isinstance(goal, _DescribedGoal) else tr("not done yet")
-        yield _unfinished_finding(lab, observed, title, hint, tool_for_lab)
+    def declare(find_problems: Callable[[Lab], Problems]) -> TaskCheck:
+        def body(lab: Lab) -> Findings:
+            # Many tasks begin with a node or a service that is down, so the task's own hints still apply then.
+            try:
+                problem = next(find_problems(lab), None)
+            except ServiceUnreachableError as error:
+                problem = (node_finding(lab, error.node) or no_answer(error)).summary
+            except ReadFailedError as error:
+                problem = finding.summary if (finding := node_finding(lab, error.node)) else f"{error.node}: {error}"
+            if problem is not None:
+                yield unfinished_finding(lab, problem, title, hint, tool)
 
-    return Check(f"{TASK}.{name}", title, body)
+        return TaskCheck(f"{TASK}.{name}", title, body, holds_until)
 
-
-@dataclass(frozen=True, slots=True)
-class LookupTask:
-    """The source of the right answers to a task in which the trainee looks something up.
-
-    Attributes:
-        node: The node that is asked.
-        source: A shell script that prints each right answer on a line, or a function that uses the lab's clients.
-    """
-
-    node: str
-    source: str | Lookup
-
-    def answers(self, lab: Lab) -> list[str]:
-        """Ask the node for the right answers.
-
-        Returns:
-            The answers, at least one.
-
-        Raises:
-            LabError: The lab has no answer at present.
-        """
-        values: Iterable[object] = ()
-        if isinstance(self.source, str):
-            output = script_output(lab, self.node, self.source)
-            values = () if output == "null" else output.splitlines()
-        else:
-            values = evaluate(self.source, lab, self.node) or ()
-        answers = [str(value) for value in values if value is not None]
-        if not answers:
-            raise LabError(
-                tr("This question can't be answered in the lab's current state. Do the steps above it first.")
-            )
-        return answers
+    return declare
 
 
-@dataclass(frozen=True, slots=True)
-class QuestionCheck(Check):
-    """The check of a question. It fails unless it is given the trainee's answer with :meth:`with_answer`.
-
-    Attributes:
-        lookup: Finds the right answers.
-        judge: Yields the findings for a lab and an answer.
-    """
-
-    lookup: LookupTask
-    judge: Callable[[Lab, str], Iterator[Finding]]
-
-    def with_answer(self, answer: str) -> QuestionCheck:
-        """Bind the trainee's answer to the check.
-
-        Args:
-            answer: The text that the trainee typed.
-
-        Returns:
-            A copy of the check that judges this answer.
-        """
-        return replace(self, body=lambda lab: self.judge(lab, answer))
-
-
-def question(
-    name: str,
-    title: LazyText,
-    lookup: LookupTask,
-    hint: LazyText,
-    tool: str,
-    *,
-    explain: Callable[[Lab, str], str | None] | None = None,
-    objection: Callable[[Lab, str], str | None] | None = None,
-) -> QuestionCheck:
-    """Declare a task in which the trainee looks something up.
-
-    Args:
-        name: The check's name without ``task.``.
-        title: What to find.
-        lookup: Finds the right answers.
-        hint: The first hint: where to look.
-        tool: The second hint: the command to use.
-        explain: Given the lab and a wrong answer, returns why it is wrong, or None if it has no explanation. The
-            answer is in lower case. Of a pasted line, it is the one node, address or number that the line contains.
-        objection: For a question whose right answers cannot be listed: given the lab and the answer as typed, returns
-            why it is wrong, or None to accept it. ``lookup`` then only supplies the answer that the solution shows.
-
-    Returns:
-        The check ``task.<name>``.
-    """
-
-    def judge(lab: Lab, answer: str = "") -> Iterator[Finding]:
-        if not answer:
-            yield _unfinished_finding(lab, tr("no answer yet"), title, hint, tool)
-            return
-        if objection:
-            if reason := objection(lab, answer):
-                yield replace(_unfinished_finding(lab, reason, title, hint, tool), key=WRONG_ANSWER)
-            return
-        match = match_answer(answer, lookup.answers(lab), {node.name: node.address for node in lab.topology.nodes})
-        if not match.is_right:
-            reason = explain(lab, match.value) if explain and not match.is_ambiguous else None
-            refusal = tr("it is not {answer}", answer=shortened(match.value, LONGEST_QUOTED_ANSWER))
-            yield replace(
-                _unfinished_finding(lab, reason or match.problem or refusal, title, hint, tool), key=WRONG_ANSWER
-            )
-
-    return QuestionCheck(f"{TASK}.{name}", title, judge, lookup, judge)
-
-
-def _unfinished_finding(lab: Lab, observed: str, title: LazyText, hint: LazyText, tool: str) -> Finding:
-    fill = lab.topology.fill
-    return Finding("task-open", "", observed, str(title), fill(str(hint)), tr("Use: {tool}", tool=fill(tool)))
+def unfinished_finding(lab: Lab, problem: str, title: LazyText, hint: LazyText, tool: str) -> Finding:
+    """Return the finding of an unfinished task, with the lab's values in its two hints."""
+    tool = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), lab.topology.fill(tool))
+    return Finding("task-open", "", problem, str(title), lab.topology.fill(str(hint)), tr("Use: {tool}", tool=tool))

@@ -19,7 +19,7 @@ from labhelpers.course.authoring.catalogue import chapter_files, choose
 from labhelpers.course.authoring.source import read_chapter
 from labhelpers.course.authoring.tasks import ChapterTask, tasks_of
 from labhelpers.course.checks import PROPAGATION_TIMEOUT_SECONDS, Check, CheckFailedError, find_check, run_check
-from labhelpers.course.toolkit.tasks import QuestionCheck
+from labhelpers.course.toolkit.questions import QuestionCheck
 from labhelpers.jupyter.flow import Action, current_cell_id, current_step
 from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_comment
 from labhelpers.jupyter.magics.base import NotebookSession, WorkshopMagics

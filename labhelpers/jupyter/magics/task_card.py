@@ -16,7 +16,7 @@ from labhelpers.course.authoring.tasks import ChapterTask
 from labhelpers.course.checks import run_check
 from labhelpers.course.earlier_checks import first_failure
 from labhelpers.course.toolkit.check import Check, CheckResult
-from labhelpers.course.toolkit.tasks import WRONG_ANSWER, QuestionCheck
+from labhelpers.course.toolkit.questions import WRONG_ANSWER, QuestionCheck
 from labhelpers.jupyter.flow import Action, Step
 from labhelpers.jupyter.magics.check_results import merged
 from labhelpers.jupyter.widgets.display import (

@@ -17,9 +17,10 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, probe
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import listing
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
 from labhelpers.lab.diagnosis.etcd import LAST_RUN, OUTSIDE, peer_url

@@ -24,7 +24,7 @@ from labhelpers.course.toolkit.check_helpers import (
     probe,
     run_probes,
 )
-from labhelpers.course.toolkit.tasks import LookupTask, question
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.lab.lab import Lab
 
 

@@ -27,7 +27,9 @@ from labhelpers.course.toolkit.challenge import (
     change_file,
 )
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, leader_or_first, on_cell, postgres_cell, probe
-from labhelpers.course.toolkit.tasks import LookupTask, frozen, question, script_output, task
+from labhelpers.course.toolkit.legacy import frozen, task
+from labhelpers.course.toolkit.probes import script_output
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 

@@ -13,7 +13,9 @@ from labhelpers.course.chapters.shared_faults import UNIT, change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, query_rows
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, script_output, task
+from labhelpers.course.toolkit.legacy import on, task
+from labhelpers.course.toolkit.probes import script_output
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.lab.lab import Lab
 
 _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"

@@ -9,10 +9,11 @@ from labhelpers.course.chapters.shared_tasks import explain_slot
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import dynamic_setting, listing, misplaced_parameter
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
 _ENABLE_FAILOVER = "psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT {slot} (failover)'"

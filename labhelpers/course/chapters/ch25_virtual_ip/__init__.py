@@ -9,7 +9,7 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.shared_tasks import PG_1_FROZEN
+from labhelpers.course.chapters.shared_tasks import pg_1_frozen
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import (
     A_REPLICA,
@@ -20,9 +20,10 @@ from labhelpers.course.toolkit.challenge import (
     edit_config,
 )
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, probe
+from labhelpers.course.toolkit.legacy import Goal, on, task
 from labhelpers.course.toolkit.observations import listing
+from labhelpers.course.toolkit.probes import script_output
 from labhelpers.course.toolkit.repair_tests import RepairTest, switch_over_to_each_node
-from labhelpers.course.toolkit.tasks import Goal, on, script_output, task
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
 
@@ -201,7 +202,7 @@ CHAPTER = ChapterSpec(
             "journalctl -u vip-manager@$instance",
             observe=_observe_vip_manager,
         ),
-        PG_1_FROZEN,
+        pg_1_frozen,
         task(
             "track-haproxy",
             LazyText("HAProxy is stopped on e1, and keepalived has moved the address to e2"),

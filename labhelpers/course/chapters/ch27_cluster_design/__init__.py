@@ -10,7 +10,7 @@ import yaml
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit import ChapterSpec
-from labhelpers.course.toolkit.tasks import LookupTask, QuestionCheck, question
+from labhelpers.course.toolkit.questions import LookupTask, QuestionCheck, question
 from labhelpers.simulation.settings import TIMES, Timing
 
 if TYPE_CHECKING:

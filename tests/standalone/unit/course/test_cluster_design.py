@@ -8,7 +8,7 @@ import pytest
 
 from labhelpers.common.errors import LabNotFoundError
 from labhelpers.course.checks import chapters, find_check, run_check
-from labhelpers.course.toolkit.tasks import QuestionCheck
+from labhelpers.course.toolkit.questions import QuestionCheck
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.chapter import CourseMagics
 from labhelpers.jupyter.magics.task import ExerciseMagics

@@ -16,7 +16,7 @@ from labhelpers.course.authoring.source import Chapter, read_chapter
 from labhelpers.course.authoring.tasks import notebook_cells, tasks_of
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import checks_of, find_check, run_check
-from labhelpers.course.toolkit.tasks import LookupTask, QuestionCheck
+from labhelpers.course.toolkit.questions import LookupTask, QuestionCheck
 from tests.support import scripted_lab
 from tests.support.tasks import complaint
 

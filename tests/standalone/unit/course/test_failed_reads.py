@@ -9,9 +9,9 @@ import pytest
 from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.checks import run_check
+from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.observations import MEMBER_ROLES
 from labhelpers.course.toolkit.rest_conditions import STREAMS
-from labhelpers.course.toolkit.tasks import on, task
 from tests.support import scripted_lab
 
 ERROR = "psql: error: FATAL: sorry, too many clients already"

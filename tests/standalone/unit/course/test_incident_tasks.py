@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from labhelpers.common.output_buffer import CommandResult
-from labhelpers.course.chapters.shared_tasks import DCS_FROZEN, PG_1_FROZEN, PROMOTION_LINE
+from labhelpers.course.chapters.shared_tasks import PROMOTION_LINE, dcs_frozen, pg_1_frozen
 from labhelpers.course.toolkit.check import Check
 from labhelpers.recording import session
 from labhelpers.recording.records import NodeChange
@@ -30,12 +30,12 @@ def observed(check: Check, states: dict[str, str], leader: str | None = "pg-1") 
 @pytest.mark.parametrize(
     ("check", "states", "expected"),
     [
-        (PG_1_FROZEN, {"pg-1": "frozen"}, "done"),
-        (PG_1_FROZEN, {}, "pg-1 is still running"),
-        (PG_1_FROZEN, {"pg-1": "stopped"}, "pg-1 is stopped instead of frozen"),
-        (PG_1_FROZEN, {"pg-1": "frozen", "pg-2": "frozen"}, "pg-2 is frozen but should keep running"),
-        (DCS_FROZEN, {"e1": "frozen", "e3": "frozen"}, "e2 is still running"),
-        (DCS_FROZEN, {"e1": "frozen", "e2": "frozen", "e3": "frozen"}, "done"),
+        (pg_1_frozen, {"pg-1": "frozen"}, "done"),
+        (pg_1_frozen, {}, "pg-1 is still running"),
+        (pg_1_frozen, {"pg-1": "stopped"}, "pg-1 is stopped instead of frozen"),
+        (pg_1_frozen, {"pg-1": "frozen", "pg-2": "frozen"}, "pg-2 is frozen but should keep running"),
+        (dcs_frozen, {"e1": "frozen", "e3": "frozen"}, "e2 is still running"),
+        (dcs_frozen, {"e1": "frozen", "e2": "frozen", "e3": "frozen"}, "done"),
     ],
 )
 def test_freeze_task_requires_exactly_the_named_nodes_to_be_frozen(
@@ -47,10 +47,10 @@ def test_freeze_task_requires_exactly_the_named_nodes_to_be_frozen(
 def test_a_thawed_leader_counts_only_if_its_freeze_caused_a_failover(monkeypatch: pytest.MonkeyPatch) -> None:
     recording = Recording()
     monkeypatch.setattr(session, "latest_session", lambda lab: SimpleNamespace(recording=recording, stopped=False))
-    assert observed(PG_1_FROZEN, {}, "pg-2") == "pg-1 is still running"
+    assert observed(pg_1_frozen, {}, "pg-2") == "pg-1 is still running"
     recording.add(NodeChange(1.0, "pg-1", "frozen"))
-    assert observed(PG_1_FROZEN, {}, "pg-1") == "pg-1 is still running"
-    assert observed(PG_1_FROZEN, {}, "pg-2") == "done"
+    assert observed(pg_1_frozen, {}, "pg-1") == "pg-1 is still running"
+    assert observed(pg_1_frozen, {}, "pg-2") == "done"
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ from labhelpers.course.chapters.ch04_patroni import dcs
 from labhelpers.course.chapters.ch04_patroni.config import dcs_faults
 from labhelpers.course.toolkit.check import CheckResult
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.tasks import Goal, on, task
+from labhelpers.course.toolkit.legacy import Goal, on, task
 from labhelpers.jupyter.magics import task as magics_task
 from labhelpers.jupyter.magics import task_card
 from labhelpers.jupyter.magics.base import NotebookSession
