@@ -9,6 +9,7 @@ import configparser
 import re
 import shlex
 from collections.abc import Mapping
+from pathlib import PurePosixPath
 from typing import Any
 
 from labhelpers.common.errors import quoted
@@ -18,6 +19,7 @@ from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, change_file, run_sql
 from labhelpers.course.toolkit.check_helpers import (
+    PROBE_SECONDS,
     Facts,
     leader_or_first,
     node_finding,
@@ -26,10 +28,10 @@ from labhelpers.course.toolkit.check_helpers import (
     probe,
     run_probes,
 )
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.probes import script_output
+from labhelpers.course.toolkit.conditions import expect_not_misplaced
+from labhelpers.course.toolkit.probes import run_script, script_output
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
-from labhelpers.course.toolkit.rest_conditions import api, evaluate
+from labhelpers.course.toolkit.tasks import END, Problems, task
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
 from labhelpers.lab.lab import Lab
@@ -48,10 +50,28 @@ EXCHANGE_KEYS = """\
 cd "$PLAYBOOK"
 sudo "$(command -v ansible-playbook)" -i inventory.yml exchange_ssh_keys.yml -f 7 \\
   -e lab="$WORKSHOP_LAB" -e network="$NETWORK\""""
+TAKE_BACKUP = postgres_cell(
+    "backup", f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full --log-level-console=info"
+)
 REFUSED = re.compile("WAL file '([0-9A-F]{24})' already exists")
 """pgBackRest's error 045, ``ArchiveDuplicateError``."""
-_CALL = re.compile(r"([\w./-]*pgbackrest)\s(.*?)(?:\s\d>|[<>|;&]|$)")
-"""The program and its arguments in a shell command that calls pgBackRest."""
+# A former leader still reports its last failure, because it archives nothing that would clear it.
+_ARCHIVER_FAILS = """select not pg_is_in_recovery() and current_setting('archive_mode') <> 'off'
+    and last_failed_time > coalesce(last_archived_time, '-infinity') from pg_stat_archiver"""
+_SIMULATED_SWITCHOVER = r"""scratch=$(mktemp -d) && trap 'rm -r $scratch' EXIT || exit
+install /dev/stdin $scratch/curl <<'END'
+#!/bin/bash
+set -o pipefail
+echo "$*" >>$0.calls
+/usr/bin/curl {redirections} "$@" | sed -E -e 's/"{old}"/\n/g; s/"{new}"/"{old}"/g; s/\n/"{new}"/g' \
+  -e "s/$(printf {old} | base64)/$(printf {new} | base64)/" -e 's/\[(."name".*), (."name".*)\]/[\2, \1]/'
+END
+cd; PATH=$scratch:$PATH timeout 8 bash -c {script}
+[ -s $scratch/curl.calls ] && ! grep -qP 'https:|(-\w*o|--output) (?!/dev/null)' $scratch/curl.calls"""
+"""Runs a script with a curl that swaps two members in its requests and responses, and reorders the list of members.
+
+It fails if the output proves nothing: the script does not use curl, uses TLS, or has curl write to a file.
+"""
 
 
 @check("09.config", title=LazyText("pgBackRest knows the instance and the repository"))
@@ -87,14 +107,7 @@ def config(lab: Lab) -> Findings:
 
 
 def read_ini(text: str) -> dict[str, dict[str, str]]:
-    """Parse a configuration file in INI format, such as pgBackRest's or PgBouncer's.
-
-    Args:
-        text: The file's content.
-
-    Returns:
-        The options of each section, by section name. The result is empty if the text cannot be parsed.
-    """
+    """Return the options of each section of an INI file, such as pgBackRest's; nothing if it cannot be parsed."""
     parser = configparser.ConfigParser(delimiters=("=",), comment_prefixes=("#", ";"), interpolation=None, strict=False)
     try:
         parser.read_string(text)
@@ -243,14 +256,9 @@ def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
             "it was run as root before: as root on that node, run chown -R postgres: /tmp/pgbackrest"
         )
         return None, [Finding("stanza-missing", backup, observed, STANZA, hint, remedy, create)]
-    control = f"{lab.topology.bin_directory}/pg_controldata"
-    datadir = lab.topology.data_directory
     leader = leader_or_first(lab)
-    facts, failures = run_probes(
-        lab,
-        [leader],
-        {"system": f"set -o pipefail; {control} {datadir} | sed -n 's/^Database system identifier: *//p'"},
-    )
+    script = "set -o pipefail; $bin_dir/pg_controldata $data_dir | sed -n 's/^Database system identifier: *//p'"
+    facts, failures = run_probes(lab, [leader], {"system": lab.topology.fill(script)})
     if failures:
         return repository, failures
     if facts[leader].require("system") != str(repository.system_id):
@@ -277,10 +285,7 @@ def archiving(lab: Lab) -> Findings:
     probes = {
         "mode": psql + "show archive_mode'",
         "command": psql + "show archive_command'",
-        # A former leader still reports its last failure, because it archives nothing that would clear it.
-        "failing": psql + "select not pg_is_in_recovery() and "
-        "coalesce(last_failed_time > last_archived_time, last_failed_time is not null) "
-        "from pg_stat_archiver'",
+        "failing": f'{AS_POSTGRES} psql -XAtc "{_ARCHIVER_FAILS}"',
         "timeline": psql + "select timeline_id from pg_control_checkpoint()'",
         "refused": f"tail -n {LINES} {log_path(lab.topology)} | grep -F 'with a different checksum'",
     }
@@ -291,11 +296,7 @@ def archiving(lab: Lab) -> Findings:
 
 
 def stores_archiving(config: Mapping[str, Any]) -> bool:
-    """Return whether a dynamic configuration enables WAL archiving.
-
-    Args:
-        config: The dynamic configuration, as Patroni's ``/config`` returns it.
-    """
+    """Return whether a dynamic configuration enables WAL archiving."""
     mode = parameters_of(config).get("archive_mode")
     return is_on(mode) or str(mode).lower() == "always"
 
@@ -306,18 +307,15 @@ def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Fi
     if fact.require("mode") not in ("on", "always"):
         observed = f"archive_mode: {fact['mode'] or '—'}"
         if is_stored:
-            hint, remedy = (
-                tr("Is the setting in effect, or is a restart pending? See patronictl list."),
-                tr("It needs a restart."),
-            )
+            hint = tr("Is the setting in effect, or is a restart pending? See patronictl list.")
+            remedy = tr("It needs a restart.")
             command = postgres_cell("leader", f"patronictl restart {lab.topology.scope} --force")
             yield Finding("archive-pending", node, observed, "archive_mode: on", hint, remedy, command)
         else:
             hint = tr("Error 087. Where is this parameter set for all nodes at once?")
             remedy = tr("Set it in the dynamic configuration, together with archive_command, then restart PostgreSQL.")
             yield Finding("archive-off", node, observed, "archive_mode: on", hint, remedy, edit)
-    elif not _pushes_to_stanza(fact.require("command")):
-        observed = f"archive_command: {fact['command'] or '—'}"
+    elif observed := next(_expect_archive_push(lab, node, fact.require("command")), ""):
         hint = tr("What does PostgreSQL run for each finished segment?")
         remedy = tr("Use pgBackRest's archive-push, with %p for the segment's path.")
         yield Finding("archive-command", node, observed, "pgbackrest --stanza=main archive-push %p", hint, remedy, edit)
@@ -356,8 +354,8 @@ def leader_script(lab: Lab) -> Findings:
     probes = {
         "there": f"test -e {SCRIPT}",
         "executable": f"{AS_POSTGRES} test -x {SCRIPT}",
-        "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 {SCRIPT}",
-        "offline": f"cd /var/lib/postgresql; unshare --net {AS_POSTGRES} timeout 2 {SCRIPT}",
+        "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 bash -c {SCRIPT}",
+        "offline": f"cd /var/lib/postgresql; unshare --net {AS_POSTGRES} timeout 2 bash -c {SCRIPT}",
     }
     facts = yield from probe(lab, [backup], **probes)
     for node, fact in facts.items():
@@ -377,7 +375,10 @@ def leader_script(lab: Lab) -> Findings:
             command = on_cell(node, f"chown postgres: {SCRIPT}\nchmod 755 {SCRIPT}")
             yield Finding("script-not-executable", node, observed, "755", hint, remedy, command)
         elif fact["says"] != leader:
-            observed = tr("the script prints {says} instead of the leader's name", says=fact["says"] or tr("nothing"))
+            output = quoted(fact["says"]) or fact.errors.get("says") or tr("nothing")
+            observed = tr("the script prints {says} instead of the leader's name", says=output)
+            if output == f'"{leader}"':
+                observed = tr("the script prints {says}: the quotes would become part of the host name", says=output)
             hint = tr("Does the script select the leader, and print only its name, without quotes (jq -r)?")
             remedy = tr(
                 "In Patroni's /cluster, select the member whose role is leader. In etcd, the scope is {scope}; the v3 "
@@ -385,14 +386,25 @@ def leader_script(lab: Lab) -> Findings:
                 scope=lab.topology.scope,
             )
             yield Finding("script-wrong", node, observed, leader or "—", hint, remedy, repair)
-        elif fact["offline"] == leader:
-            observed = tr(
-                "the script prints {leader} even without a network, so it queries neither etcd nor Patroni",
-                leader=leader,
-            )
+        elif observed := next(_expect_any_leader(lab, fact), ""):
             hint = tr("What would it print after a failover?")
             remedy = tr("Ask etcd or Patroni for the leader each time.")
             yield Finding("script-constant", node, observed, tr("the present leader"), hint, remedy, repair)
+
+
+def _expect_any_leader(lab: Lab, fact: Facts) -> Problems:
+    """Expect that ``leader.sh``, which names the present leader, would also name another."""
+    old = fact["says"]
+    if fact["offline"] == old:
+        yield tr("the script prints {old} even without a network, so it queries neither etcd nor Patroni", old=old)
+    new = next(node for node in lab.topology.postgres if node != old)
+    swaps = {old: new, new: old, lab.topology.node(old).address: new, lab.topology.node(new).address: old}
+    redirections = " ".join(f"--connect-to {host}::{other}:" for host, other in swaps.items())
+    script = _SIMULATED_SWITCHOVER.format(script=SCRIPT, old=old, new=new, redirections=redirections)
+    result = lab.nodes[fact.node].try_run(script, user="postgres", timeout=PROBE_SECONDS)
+    output = quoted(result.stdout) or tr("nothing")
+    if result.ok and output != new and lab.patroni.node_status(new):
+        yield tr("after a simulated switchover to {new}, the script prints {output}", new=new, output=output)
 
 
 @check("09.backup", title=LazyText("There is a full backup, and it has no errors"))
@@ -403,9 +415,6 @@ def backup(lab: Lab) -> Findings:
     yield from stanza_findings
     if repository is None:
         return
-    take_backup = postgres_cell(
-        node, f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full --log-level-console=info"
-    )
     full_backups = repository.of_kind("full")
     if not full_backups:
         observed = tr("the stanza has no full backup")
@@ -414,14 +423,14 @@ def backup(lab: Lab) -> Findings:
             "Take a full backup as postgres, and name the leader with --pg1-host. If pgBackRest may not use its lock "
             "file (error 050), it was run as root before: as root on that node, run chown -R postgres: /tmp/pgbackrest"
         )
-        yield Finding("no-backup", node, observed, tr("a full backup"), hint, remedy, take_backup)
+        yield Finding("no-backup", node, observed, tr("a full backup"), hint, remedy, TAKE_BACKUP)
     elif (
         any(entry.failed for entry in repository.backups[repository.backups.index(full_backups[-1]) :])
         or not repository.is_ok
     ):
         hint = tr("pgbackrest info tells which backup has an error.")
         remedy = tr("Find the damaged page, and take a new full backup.")
-        yield Finding("backup-error", node, f"status: {repository.status}", "status: ok", hint, remedy, take_backup)
+        yield Finding("backup-error", node, f"status: {repository.status}", "status: ok", hint, remedy, TAKE_BACKUP)
 
 
 def _set_pg1_path(version: str) -> Script:
@@ -451,67 +460,63 @@ def _each_node_archives(lab: Lab) -> None:
 ARCHIVE = RepairTest(LazyText("each node becomes leader once, and archives"), _each_node_archives)
 
 
-def command_error(lab: Lab, node: str, command: str) -> str:
-    """Let pgBackRest validate the options of a command, without executing the command.
-
-    Args:
-        node: The node on which the command would run.
-        command: A shell command that calls pgBackRest. Arguments with ``%p`` or ``%f`` are left out.
-
-    Returns:
-        Why the command cannot work on the lab's stanza, or an empty string if pgBackRest accepts it.
-
-    Raises:
-        ReadFailedError: The node does not answer.
-    """
-    other_stanza = tr("it does not call pgBackRest with the stanza {stanza}", stanza=STANZA)
-    call = _CALL.search(command)
-    if not call:
-        return other_stanza
+def expect_valid_call(lab: Lab, node: str, setting: str, command: str) -> Problems:
+    """Expect that a setting is one call of pgBackRest on the stanza. pgBackRest validates it without executing it."""
     try:
-        arguments = [word for word in shlex.split(call[2]) if not re.search("%[pf]", word)]
-    except ValueError as error:
-        return str(error)
-    show_stanza = shlex.join([call[1], "help", *arguments, "stanza"])
-    output, _, status = script_output(lab, node, f"{AS_POSTGRES} {show_stanza} 2>&1; echo $?").rpartition("\n")
-    if status != "0":
-        return quoted(output) or tr("exit status {status}", status=status)
-    return "" if _current_value(output) == STANZA else other_stanza
+        program, *arguments = shlex.split(command)
+    except ValueError:
+        yield tr("{setting} is empty, or has an unclosed quote", setting=setting)
+        return
+    if PurePosixPath(program).name != "pgbackrest":
+        yield tr("{setting} runs {program} instead of pgBackRest itself", setting=setting, program=quoted(program))
+    if operator := re.search("[<>|;&]+", command):
+        yield tr("{setting} is more than a call of pgBackRest: it has {sign}", setting=setting, sign=operator[0])
+    show_stanza = shlex.join([program, "help", *(word for word in arguments if "%" not in word), "stanza"])
+    [result] = run_script(lab, node, f"{AS_POSTGRES} {show_stanza} 2>&1")
+    if result.failed:
+        yield tr("{setting} would fail: {reason}", setting=setting, reason=quoted(result.stdout))
+    if _current_value(result.stdout) != STANZA:
+        yield tr("{setting} does not name the stanza {stanza}", setting=setting, stanza=STANZA)
 
 
-def _pushes_to_stanza(command: str) -> bool:
-    names_stanza = re.search(rf"\bpgbackrest\s.*--stanza[= ]+['\"]?{STANZA}(?![\w-])", command)
-    return bool(names_stanza and re.search(r"\sarchive-push\s.*%p", command))
+def _expect_archive_push(lab: Lab, node: str, command: str) -> Problems:
+    if command and "archive-push" not in command.split():
+        yield tr("archive_command lacks pgBackRest's command for sending a segment: {found}", found=quoted(command))
+    yield from expect_valid_call(lab, node, "archive_command", command)
+    paths = [word for word in shlex.split(command) if "%" in word]
+    if [path.removeprefix(f"{lab.topology.data_directory}/") for path in paths] not in (["%p"], ["pg_wal/%f"]):
+        yield tr(
+            "archive-push takes one argument, the segment's path, but gets {found} (%p stands for pg_wal/%f)",
+            found=quoted(" ".join(paths)) or tr("nothing"),
+        )
+    if command.index("%") < command.index("archive-push"):
+        yield tr("the segment's path comes before archive-push, so pgBackRest takes it for a command")
 
 
-def _archiving_problem(lab: Lab) -> str:
-    """Return why the dynamic configuration would not archive to the stanza, or an empty string."""
-    config = evaluate(api("config", dict), lab, "pg-1") or {}
-    parameters = parameters_of(config)
-    command = str(parameters.get("archive_command", ""))
-    if not stores_archiving(config) or not _pushes_to_stanza(command):
-        settings = ", ".join(f"{name}: {parameters.get(name, '—')}" for name in ("archive_mode", "archive_command"))
-        return tr("the stored settings would not send segments to the stanza main ({settings})", settings=settings)
-    error = command_error(lab, "pg-1", command)
-    return error and tr("{setting} would fail: {reason}", setting="archive_command", reason=error)
+@task(
+    "archiving-stored",
+    LazyText("Archiving is in the dynamic configuration"),
+    LazyText("Set archive_mode and archive_command. The command needs the stanza's name and the segment's path."),
+    "patronictl edit-config --force -p archive_mode=… -p 'archive_command=pgbackrest … archive-push …'",
+    holds_until=END,
+)
+def archiving_stored(lab: Lab) -> Problems:
+    yield from expect_not_misplaced(lab, "archive_mode", "archive_command")
+    config, leader = lab.patroni.config(), leader_or_first(lab)
+    if not stores_archiving(config):
+        yield tr("archive_mode is not on in the dynamic configuration")
+    if not (command := parameters_of(config).get("archive_command")):
+        yield tr("the dynamic configuration has no {name}", name="archive_command")
+    yield from _expect_archive_push(lab, leader, str(command))
+    if script_output(lab, leader, f'sql "{_ARCHIVER_FAILS}"') == "t":
+        yield tr("pg_stat_archiver on {node} shows that archiving fails; PostgreSQL's log says why", node=leader)
 
 
 CHAPTER = ChapterSpec(
     "09",
     requires=("start.nodes", "start.healthy", "start.no-archiving"),
     checks=(config, keys, stanza, archiving, leader_script, backup),
-    tasks=(
-        task(
-            "archiving-stored",
-            LazyText("Archiving is in the dynamic configuration"),
-            on("pg-1", lambda lab, _: not _archiving_problem(lab)),
-            LazyText(
-                "Set archive_mode and archive_command. The command needs the stanza's name and the segment's path."
-            ),
-            "patronictl edit-config --force -p archive_mode=… -p 'archive_command=pgbackrest … archive-push …'",
-            observe=_archiving_problem,
-        ),
-    ),
+    tasks=(archiving_stored,),
     challenges=(
         Challenge(
             "growing-disk",

@@ -3,29 +3,26 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+import shlex
+from collections.abc import Generator, Mapping
+from datetime import datetime
 from typing import Any
 
+from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml
-from labhelpers.course.chapters.ch09_backups import command_error, read_stanza, stores_archiving
+from labhelpers.course.chapters.ch09_backups import TAKE_BACKUP, expect_valid_call, read_stanza, stores_archiving
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config, run_sql
-from labhelpers.course.toolkit.check_helpers import (
-    leader_or_first,
-    on_cell,
-    postgres_cell,
-    probe,
-)
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import dynamic_setting
-from labhelpers.course.toolkit.probes import script_output
-from labhelpers.course.toolkit.rest_conditions import api, evaluate
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
+from labhelpers.course.toolkit.probes import failing_nodes, run_script, script_output
+from labhelpers.course.toolkit.tasks import END, Problems, task
 from labhelpers.lab.clients.pgbackrest import STANZA
 from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import flattened
 
 CUSTOMERS = 1000
 TARGETS = ("recovery_target", *(f"recovery_target_{kind}" for kind in ("time", "xid", "lsn", "name")))
@@ -42,6 +39,12 @@ _COUNT = (
     f"(where id between 1 and {CUSTOMERS}) from customers'"
 )
 """A command that prints the number of rows, and how many of the thousand original customers exist."""
+_FETCH_SEGMENT = """scratch=$(mktemp -d) && trap 'rm -r $scratch' EXIT && chown postgres $scratch || exit
+cd $data_dir; command={command}
+runuser -u postgres -- timeout -v 10 sh -c "${{command//%p/$scratch/segment}}" </dev/null &>$scratch/output &&
+  [ -s $scratch/segment ] || {{ grep -hIvE 'INFO:|DETAIL:' $scratch/* | sed 's/.* P00 *//'; false; }}"""
+"""Runs a ``restore_command`` into a scratch path, and prints its errors, also those that it has redirected there."""
+_TARGET = "pg_read_file('/var/lib/postgresql/before_the_mistake')::timestamptz"
 
 
 cluster = cluster_findings.alias("10.cluster", LazyText("All members are running, on one timeline"))
@@ -118,12 +121,8 @@ def backup_after(lab: Lab) -> Findings:
         observed = tr("the newest full backup is from timeline {newest}", newest=newest or "—")
         hint = tr("Which backup would the next restore start from, and on which timeline was it taken?")
         remedy = tr("Take a full backup now.")
-        command = postgres_cell(
-            node, f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full --log-level-console=info"
-        )
-        yield Finding(
-            "backup-before-restore", node, observed, tr("a full backup of the restored cluster"), hint, remedy, command
-        )
+        expected = tr("a full backup of the restored cluster")
+        yield Finding("backup-before-restore", node, observed, expected, hint, remedy, TAKE_BACKUP)
 
 
 def _last_restore_timeline(lab: Lab, leader: str) -> int:
@@ -134,7 +133,7 @@ def _last_restore_timeline(lab: Lab, leader: str) -> int:
 
 
 def restored_onto(text: str) -> int:
-    r"""Return the timeline created by the last point-in-time recovery in a timeline history file.
+    r"""Return the timeline created by the last point-in-time recovery in a timeline history file, or 0.
 
     Each line of the file has the timeline that ended, the position, and the reason. After a restore, the reason is
     "before" with a time, a transaction or a position, "at restore point", or "reached consistency". After the promotion
@@ -142,9 +141,6 @@ def restored_onto(text: str) -> int:
 
     Args:
         text: A line with the file's hexadecimal timeline number, followed by the file's content.
-
-    Returns:
-        The timeline number, or 0 if the history shows no restore.
 
     Examples:
         >>> restored_onto("00000008\n6\t0/11\tbefore 2026-11-23 17:54:30+00\n7\t0/12\tno recovery target specified")
@@ -161,10 +157,9 @@ def restored_onto(text: str) -> int:
 
 @check("10.method", title=LazyText("A replica can be built from the backup"))
 def method(lab: Lab) -> Findings:
-    """Check that at least one node creates its replica from the backup, and that ``restore_command`` is valid.
+    """Check that at least one node creates its replica from the backup, and that ``restore_command`` works.
 
-    Patroni does not publish its local configuration, so the method is read from the file. pgBackRest validates both
-    commands.
+    Patroni does not publish its local configuration, so the method is read from the file.
     """
     path, nodes = lab.topology.patroni_config, lab.topology.postgres
     facts = yield from probe(lab, nodes, config=f"cat {path}")
@@ -175,7 +170,7 @@ def method(lab: Lab) -> Findings:
         finding = findings.get(nodes[-1]) or next(iter(findings.values()))
         if finding is not None:
             yield finding
-    elif findings and (observed := _restore_command_problem(lab)):
+    elif findings and (problems := restore_command.run(lab).findings):
         node = next(node for node, finding in findings.items() if finding is None)
         expected = 'restore_command: pgbackrest --stanza=main archive-get %f "%p"'
         hint = tr("The backup is a few hours old. Where does the WAL written since then come from?")
@@ -185,19 +180,7 @@ def method(lab: Lab) -> Findings:
         )
         setting = 'postgresql.recovery_conf.restore_command=pgbackrest --stanza=main archive-get %f "%p"'
         command = postgres_cell("leader", f"patronictl edit-config -s '{setting}'", "--input y")
-        yield Finding("method-no-archive", node, observed, expected, hint, remedy, command)
-
-
-def _restore_command_problem(lab: Lab) -> str:
-    """Return why the dynamic configuration would not let a replica read the archive, or an empty string."""
-    node = leader_or_first(lab)
-    stored_command = api("config", lambda config: config["postgresql"]["recovery_conf"]["restore_command"])
-    command = str(evaluate(stored_command, lab, node) or "")
-    if not re.search("archive-get.*%f.*%p", command):
-        setting = dynamic_setting("postgresql", "recovery_conf", "restore_command")(lab)
-        return tr("a replica would not fetch WAL from the stanza main, because {setting}", setting=setting)
-    error = command_error(lab, node, command)
-    return error and tr("{setting} would fail: {reason}", setting="restore_command", reason=error)
+        yield Finding("method-no-archive", node, problems[0].observed, expected, hint, remedy, command)
 
 
 def _method_finding(lab: Lab, node: str, path: str, parse_result: tuple[dict[str, Any] | None, str]) -> Finding | None:
@@ -220,8 +203,8 @@ def _method_finding(lab: Lab, node: str, path: str, parse_result: tuple[dict[str
         remedy = tr("Without no_params, Patroni adds --scope and others, which pgBackRest refuses.")
         return Finding(key, node, observed, expected, hint, remedy, _write_method(lab, node, path))
     name = _method_names(document["postgresql"])[0]
-    if error := command_error(lab, node, str(document["postgresql"][name]["command"])):
-        observed = tr("{setting} would fail: {reason}", setting=f"{name}.command", reason=error)
+    command = str(document["postgresql"][name]["command"])
+    if observed := next(expect_valid_call(lab, node, f"{name}.command", command), ""):
         expected = f"pgbackrest --stanza={STANZA} --delta restore"
         hint = tr("Which command does Patroni run, with which arguments?")
         remedy = tr("Correct the command, then reload Patroni. When a method fails, Patroni uses the next one.")
@@ -235,13 +218,7 @@ def _method_names(options: Mapping[str, Any]) -> list[str]:
 
 
 def judge_methods(section: Any) -> tuple[str, str]:
-    """Validate that the first method in ``create_replica_methods`` restores from pgBackRest.
-
-    Args:
-        section: The section ``postgresql`` of a node's Patroni configuration.
-
-    Returns:
-        The key of the finding and the wrong setting, or two empty strings if the first method is correct.
+    """Return the finding's key and the wrong setting, unless the section ``postgresql`` restores from pgBackRest first.
 
     Examples:
         >>> judge_methods({"create_replica_methods": ["basebackup"]})
@@ -297,96 +274,130 @@ DELETED_ROW = RepairableFault(
 )
 
 
-_SAVED = (
-    "select field[1]::bigint, field[2]::timestamptz from regexp_matches("
-    "pg_read_file('/var/lib/postgresql/late_orders.csv', 0, 1000000, true), "
-    r"'^\"?(\d+)\"?,\"?(\d{4}-[^\"\r]+)', 'gn') field"
+def _parse_order(line: str) -> tuple[int, datetime] | None:
+    number, _, time = line.replace('"', "").partition(",")
+    try:
+        return int(number), datetime.fromisoformat(time.strip())
+    except ValueError:
+        return None
+
+
+def _orders(lab: Lab, condition: str) -> dict[int, datetime]:
+    lines = script_output(lab, "pg-1", f'sql "select id, at from orders where {condition}" -F , -d app').splitlines()
+    return dict(filter(None, map(_parse_order, lines)))
+
+
+def _saved_orders(lab: Lab) -> Generator[str, None, dict[int, datetime]]:
+    """Yield what is wrong with ``late_orders.csv``, and return the time of each order in it, by id."""
+    lines = script_output(lab, "pg-1", "sed '1{/^id,at/d}' ~postgres/late_orders.csv").splitlines()
+    if not lines:
+        yield tr("~postgres/late_orders.csv on pg-1 is missing or empty")
+    orders: dict[int, datetime] = {}
+    for line in lines:
+        if not (order := _parse_order(line)):
+            yield tr("the file's line {line!r} is not an id and a time, separated by a comma", line=line[:60])
+        elif order[0] in orders:
+            yield tr("order {id} is in the file twice", id=order[0])
+        else:
+            orders[order[0]] = order[1]
+    if early_ids := orders.keys() & _orders(lab, f"at <= {_TARGET}"):
+        yield tr("the file has orders that the recovery itself brings back, such as order {id}", id=max(early_ids))
+    return orders
+
+
+@task(
+    "late-orders-saved",
+    LazyText("The orders that the recovery may lose are saved in late_orders.csv"),
+    LazyText("The recovery replays the archived WAL up to the target. Compare the column at with that time."),
+    'psql -d app -c "copy (select … where …) to stdout (format csv)" > late_orders.csv',
 )
-"""A query, escaped for the shell's double quotes, for the id and time of each saved order. It skips a header."""
-_LATE = "select id, at from orders where at > pg_read_file('/var/lib/postgresql/before_the_mistake')::timestamptz"
-_LATE_ORDERS_SAVED = (
-    f'holds "select (select array_agg(saved order by saved) from ({_SAVED}) saved) = '
-    f'(select array_agg(late order by late) from ({_LATE}) late)" -d app'
+def late_orders_saved(lab: Lab) -> Problems:
+    saved_orders = yield from _saved_orders(lab)
+    late_orders = _orders(lab, f"at > {_TARGET}")
+    if missing_ids := late_orders.keys() - saved_orders.keys():
+        yield tr("order {id} would be lost, and is not in the file", id=min(missing_ids))
+    if differences := saved_orders.items() - late_orders.items():
+        yield tr("order {id} does not have exactly the same time in the file and in the table", id=min(differences)[0])
+
+
+@task(
+    "restored",
+    LazyText("pg-1 is restored, with the saved time as its target"),
+    LazyText("pgBackRest needs the type of the target and its value. The time contains a space, so quote it."),
+    "pgbackrest --stanza main --delta --type=time --target=… --target-action=promote restore",
 )
-_MISSING_ORDERS = f'sql "select count(*) from ({_SAVED} except select id, at from orders) missing" -d app'
-_TARGET_IS_SAVED_TIME = """\
-target=$(grep ^recovery_target_time $data_dir/postgresql.auto.conf | tail -n 1 | cut -d "'" -f 2)
-[ -n "$target" ] && [ "$(date -d "$target" +%s.%N)" = "$(date -f ~postgres/before_the_mistake +%s.%N)" ]"""
-_SEQUENCE_IS_AHEAD = (
-    "holds 'select last_value + is_called::int > (select max(id) from orders) from orders_id_seq' -d app"
+def restored(lab: Lab) -> Problems:
+    if failing_nodes(lab, "pg-1", "[ -e $data_dir/global/pg_control ]"):  # pgBackRest restores this file last
+        yield tr("the data directory of pg-1 is incomplete: no restore has finished")
+    text = script_output(lab, "pg-1", "cat $data_dir/postgresql.auto.conf")
+    settings = dict(re.findall(r"(?m)^recovery_target_(\w+) *= *'?([^'\n]*)", text))
+    if not (target := quoted(settings.get("time", ""))):
+        yield tr("pg-1 has not been restored with a time as its recovery target")
+    is_saved_time = f'[ "$(date -d {shlex.quote(target)} -Ins)" = "$(date -f ~postgres/before_the_mistake -Ins)" ]'
+    if failing_nodes(lab, "pg-1", is_saved_time):
+        yield tr("the recovery target is {target}, which is not exactly the time in before_the_mistake", target=target)
+    if (action := settings.get("action", "pause")) != "promote":
+        yield tr("pg-1 would not accept writes, because its action at the target is {action}", action=quoted(action))
+    if failing_nodes(lab, "pg-1", "[ -e $data_dir/recovery.signal ] || [ ! -e $data_dir/backup_label ]"):
+        yield tr("pg-1 would not recover from the archive, because recovery.signal is missing")
+
+
+@task(
+    "late-orders-back",
+    LazyText("The saved orders are back, and the sequence is past their numbers"),
+    LazyText("COPY keeps the numbers in the file. Then compare the sequence orders_id_seq with the highest id."),
+    "psql -d app -c '\\copy orders from … (format csv)' -c \"select setval(…)\"",
+    holds_until=END,
 )
+def late_orders_back(lab: Lab) -> Problems:
+    saved_orders = yield from _saved_orders(lab)
+    orders = _orders(lab, "true")
+    if copies := [number for number, time in orders.items() - saved_orders.items() if time in saved_orders.values()]:
+        yield tr("a saved order is in the table under a new number, {id}", id=min(copies))
+    if missing_ids := saved_orders.keys() - orders.keys():
+        yield tr("order {id} is in the file, but not in the table", id=min(missing_ids))
+    if differences := saved_orders.items() - orders.items():
+        yield tr("order {id} does not have exactly the same time in the file and in the table", id=min(differences)[0])
+    if min(orders) in saved_orders:
+        yield tr("the orders from before the recovery target are no longer in the table")
+    sequence_is_ahead = f"holds 'select last_value + is_called::int > {max(orders)} from orders_id_seq' -d app"
+    if failing_nodes(lab, "pg-1", sequence_is_ahead):
+        yield tr("the saved orders are back, but the sequence would give the number {id} again", id=max(orders))
 
 
-def _saved_orders(lab: Lab) -> str:
-    return tr(
-        "late_orders.csv is missing, or does not have the right orders with their exact times "
-        "(lines of the form id,at: {count})",
-        count=script_output(lab, "pg-1", f'sql "select count(*) from ({_SAVED}) saved"') or "?",
-    )
-
-
-def _recovery_target(lab: Lab) -> str:
-    settings = script_output(lab, "pg-1", f"grep ^recovery_target {lab.topology.data_directory}/postgresql.auto.conf")
-    if not settings:
-        return tr("the data directory of pg-1 has no recovery target")
-    return tr(
-        "pg-1 would not recover to the time in before_the_mistake and then accept writes ({settings})",
-        settings=", ".join(settings.splitlines()),
-    )
-
-
-def _missing_orders(lab: Lab) -> str:
-    count = script_output(lab, "pg-1", _MISSING_ORDERS)
-    if count == "0":
-        return tr("the saved orders are back, but the sequence is behind the highest id")
-    return tr("saved orders that are missing from the table, or have another time: {count}", count=count or "?")
+@task(
+    "restore-command",
+    LazyText("All members have a restore_command that works"),
+    LazyText("The command needs the stanza's name, archive-get, and then the segment's name and path."),
+    "patronictl edit-config --force -s 'postgresql.recovery_conf.restore_command=pgbackrest …'",
+    holds_until=END,
+)
+def restore_command(lab: Lab) -> Problems:
+    settings = flattened(lab.patroni.config())
+    if not (command := str(settings.get("postgresql.recovery_conf.restore_command") or "")):
+        if paths := [path for path, value in settings.items() if path.endswith("restore_command") and value]:
+            yield tr("{path} is outside the section postgresql.recovery_conf", path=quoted(paths[0]))
+        yield tr("the dynamic configuration has no {name}", name="postgresql.recovery_conf.restore_command")
+    # Any other command is not run, because it might write to the repository or the data directory.
+    if "archive-get" not in command:
+        yield tr("restore_command lacks pgBackRest's command for fetching a segment: {found}", found=quoted(command))
+    if not re.search("%f.*%p", command):
+        yield tr("archive-get needs the segment's name, and then its destination: {found}", found=quoted(command))
+    info = f"runuser -u postgres -- pgbackrest --stanza={STANZA} --output=json info"
+    if not (segment := script_output(lab, "backup", f"{info} | jq -r '.[0].archive[-1].max // empty'")):
+        yield tr("pgbackrest info lists no archived segment with which to try restore_command")
+    command = command.replace("%f", segment).replace(f"{lab.topology.data_directory}/%p", "%p")
+    for result in run_script(lab, "postgres", _FETCH_SEGMENT.format(command=shlex.quote(command))):
+        if result.failed:
+            reason = quoted(result.stdout) or tr("no segment arrives at %p")
+            yield tr("restore_command fails as postgres on {node}: {reason}", node=result.node, reason=reason)
 
 
 CHAPTER = ChapterSpec(
     "10",
     requires=("start.nodes", "start.healthy", "start.backup"),
     checks=(cluster, rows, config_kept, backup_after, method),
-    tasks=(
-        task(
-            "late-orders-saved",
-            LazyText("The orders that the recovery may lose are saved in late_orders.csv"),
-            on("pg-1", _LATE_ORDERS_SAVED),
-            LazyText("The recovery replays the archived WAL up to the target. Compare the column at with that time."),
-            'psql -d app -c "copy (select … where …) to stdout (format csv)" > late_orders.csv',
-            observe=_saved_orders,
-        ),
-        task(
-            "restored",
-            LazyText("pg-1 is restored, with the saved time as its target"),
-            on(
-                "pg-1",
-                "cd $data_dir && [ -e recovery.signal ] && [ -e global/pg_control ] && "
-                "grep '^recovery_target_action.*promote' postgresql.auto.conf",
-                _TARGET_IS_SAVED_TIME,
-            ),
-            LazyText("pgBackRest needs the type of the target and its value. The time contains a space, so quote it."),
-            "pgbackrest --stanza main --delta --type=time --target=… --target-action=promote restore",
-            observe=_recovery_target,
-        ),
-        task(
-            "late-orders-back",
-            LazyText("The saved orders are back, and the sequence is past their numbers"),
-            on("pg-1", f'[ "$({_MISSING_ORDERS})" = 0 ]', _SEQUENCE_IS_AHEAD),
-            LazyText(
-                "COPY keeps the numbers in the file. Then compare the sequence orders_id_seq with the highest id."
-            ),
-            "psql -d app -c '\\copy orders from … (format csv)' -c \"select setval(…)\"",
-            observe=_missing_orders,
-        ),
-        task(
-            "restore-command",
-            LazyText("All members have a restore_command"),
-            on("pg-1", lambda lab, _: not _restore_command_problem(lab)),
-            LazyText("The command needs the stanza's name, archive-get, and then the segment's name and path."),
-            "patronictl edit-config --force -s 'postgresql.recovery_conf.restore_command=pgbackrest …'",
-            observe=_restore_command_problem,
-        ),
-    ),
+    tasks=(late_orders_saved, restored, late_orders_back, restore_command),
     challenges=(
         Challenge(
             "date-with-the-past",

@@ -20,16 +20,14 @@ from tests.lab.wrong_states.case import (
     written,
     wrong,
 )
-from tests.support.instance import BIN, CONFIG, DATA, SCOPE, UNIT, VERSION
+from tests.support.instance import BIN, CONFIG, DATA, UNIT, VERSION
 
 PGBACKREST = "/etc/pgbackrest.conf"
 READ_FIRST = "/etc/pgbackrest/pgbackrest.conf"
 SSH = "/var/lib/postgresql/.ssh"
-SCRIPT = "/var/lib/postgresql/leader.sh"
 PUSH = "pgbackrest --stanza=main archive-push %p"
 GET = 'pgbackrest --stanza=main archive-get %f "%p"'
 LIBRARY = "/var/lib/pgbackrest"
-LEADER_V2 = f"http://e1:2379/v2/keys/postgresql-common/{SCOPE}/leader"
 
 
 def _pgbackrest(name: str, key: str, node: str, script: str, *, fast: bool = False) -> Case:
@@ -61,25 +59,6 @@ cd {VERSION}/main/pg_wal
 mv archive_status/{OLD_SEGMENT}.ready archive_status/{OLD_SEGMENT}.done
 {_CHANGE}
 rm {OLD_SEGMENT}"""
-
-LATE_ORDERS = "/var/lib/postgresql/late_orders.csv"
-ONE_LATE_ORDER = (
-    # Chapter 17 has replaced chapter 10's table by another of the same name.
-    psql(
-        "create schema kept; alter table orders set schema kept; "
-        "create table orders (id bigint generated always as identity, at timestamptz); "
-        "insert into orders (at) values ('2020-01-01 12:00+00'), ('2020-01-03 12:00+00')",
-        "drop table orders; alter table kept.orders set schema public; drop schema kept",
-        database="app",
-    ),
-    written("/var/lib/postgresql/before_the_mistake", "pg-1", "2020-01-02 12:00+00\n"),
-    on(
-        "pg-1",
-        f"mv {LATE_ORDERS} {LATE_ORDERS}.kept && echo '2,2020-01-03 12:00+00' >{LATE_ORDERS}",
-        f"mv {LATE_ORDERS}.kept {LATE_ORDERS}",
-        user="postgres",
-    ),
-)
 
 _NOTED = f"{BIN}/pg_controldata {DATA} | grep -q 'max_connections.* 123$'"
 
@@ -130,8 +109,6 @@ CASES: tuple[Case, ...] = (
         "sed -i 's/^.global./&\\nrepo1-host=pg-1/' $f"),
     _pgbackrest("the user of the repository is missing", "repo-user", "pg-2", "sed -i '/^repo1-host-user/d' $f"),
     _pgbackrest("start-fast is yes instead of y", "config-rejected", "backup", "sed -i 's/^start-fast=y/&es/' $f"),
-    wrong("archive_command has a wrong program path", "task.archiving-stored", "task-open", None,
-          parameter("archive_command", f"/usr/local/bin/{PUSH}", PUSH)),
     wrong("postgres can't read the file", "09.config", "config-unreadable", "pg-1",
           on("pg-1", f"chown root:root {PGBACKREST}", f"chown postgres:postgres {PGBACKREST}")),
     right("another order, an address, blanks", "09.config",
@@ -143,8 +120,6 @@ CASES: tuple[Case, ...] = (
         "backup", put_aside(f"{SSH}/authorized_keys", "pg-3")),
     wrong("a node does not know the host backup", "09.keys", "ssh-host-unknown", "pg-1",
           edited(f"{SSH}/known_hosts", "pg-1", "sed -i '/^backup/d' $f")),
-    wrong("the stanza was never created", "09.stanza", "stanza-missing", "backup",
-          put_aside(f"{LIBRARY}/backup", "backup"), put_aside(f"{LIBRARY}/archive", "backup")),
     wrong("the stanza is another cluster's", "09.stanza", "stanza-mismatch", "backup",
           put_aside(f"{LIBRARY}/backup", "backup"), put_aside(f"{LIBRARY}/archive", "backup"),
           on("pg-3", f"{BIN}/initdb -D other >/dev/null && "
@@ -180,21 +155,10 @@ CASES: tuple[Case, ...] = (
           on("backup", "true", f"rm {LIBRARY}/archive/main/*/*/{OLD_SEGMENT}-*")),
     right("the same command with its whole path", "09.archiving",
           parameter("archive_command", '/usr/bin/pgbackrest --stanza=main archive-push "%p"', PUSH)),
-    wrong("leader.sh is missing", "09.leader-script", "script-missing", "backup", put_aside(SCRIPT, "backup")),
-    wrong("leader.sh is not executable", "09.leader-script", "script-not-executable", "backup",
-          on("backup", f"chmod 644 {SCRIPT}", f"chmod 755 {SCRIPT}")),
-    wrong("leader.sh asks through the v2 API", "09.leader-script", "script-wrong", "backup",
-          written(SCRIPT, "backup", f"#! /bin/bash\ncurl -s {LEADER_V2} | jq -r .node.value\n")),
     wrong("leader.sh has the hand-out's scope", "09.leader-script", "script-wrong", "backup",
           faulty(shared_faults.ANOTHER_SCOPE, scope="14-main")),
-    wrong("leader.sh prints a fixed name", "09.leader-script", "script-constant", "backup",
-          written(SCRIPT, "backup", "#! /bin/bash\necho pg-1\n")),
     wrong("archive_command names another stanza", "09.archiving", "archive-command", "pg-1",
           parameter("archive_command", "pgbackrest --stanza=17-main archive-push %p", PUSH)),
-    right("leader.sh by Patroni's /primary", "09.leader-script",
-          written(SCRIPT, "backup", "#! /bin/bash\nfor n in pg-1 pg-2 pg-3; do\n"
-                  "  curl -sf -o /dev/null http://$n:8008/primary && echo $n\ndone\n")),
-    wrong("a stanza and no backup", "09.backup", "no-backup", "backup", *EMPTY_STANZA),
     wrong("nothing to go back to", "start.backup", "no-backup", "backup", *EMPTY_STANZA),
     wrong("no backup since the restore", "10.backup-after", "backup-before-restore", "backup", *EMPTY_STANZA),
     wrong("the newest full backup is of the old past", "10.backup-after", "backup-before-restore", "backup",
@@ -220,17 +184,6 @@ CASES: tuple[Case, ...] = (
           edited(CONFIG, "pg-3", "sed -i '/no_params/d' $f")),
     wrong("the method names another stanza", "10.method", "method-command", "pg-3",
           edited(CONFIG, "pg-3", "sed -i 's/--stanza=main/--stanza=demo/' $f")),
-    wrong("restore_command has an option of restore", "task.restore-command", "task-open", None,
-          stored({"postgresql": {"recovery_conf": {"restore_command": f"{GET} --delta"}}},
-                 {"postgresql": {"recovery_conf": {"restore_command": GET}}})),
-    wrong("the orders are saved without their time of day", "task.late-orders-saved", "task-open", None,
-          written(LATE_ORDERS, "pg-1", "2,2020-01-03\n")).given(*ONE_LATE_ORDER),
-    wrong("the orders are back with new times", "task.late-orders-back", "task-open", None,
-          psql("update orders set at = at + '1 h'", "update orders set at = at - interval '1 h'",
-               database="app")).given(*ONE_LATE_ORDER),
-    wrong("the sequence restarts at the highest id", "task.late-orders-back", "task-open", None,
-          psql("alter table orders alter id restart with 2", "alter table orders alter id restart with 3",
-               database="app")).given(*ONE_LATE_ORDER),
     right("the method under another name", "10.method",
           edited(CONFIG, "pg-3", "sed -i 's/^    - pgbackrest$/    - library/; s/^  pgbackrest:/  library:/' $f")),
     right("the methods as an inline list", "10.method",

@@ -8,9 +8,10 @@ The check of the routing reads HAProxy's statistics page, so it does not depend 
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from string import ascii_lowercase
 
-from labhelpers.common.errors import PatroniUnreachableError, failure_reason
+from labhelpers.common.errors import failure_reason
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
@@ -18,18 +19,12 @@ from labhelpers.course.chapters.ch09_backups import read_ini
 from labhelpers.course.chapters.shared_tasks import FREEZE_HINT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge import (
-    A_REPLICA,
-    Challenge,
-    Guidance,
-    RepairableFault,
-    Script,
-    change_file,
-)
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, leader_or_first, on_cell, postgres_cell, probe
-from labhelpers.course.toolkit.legacy import frozen, task
+from labhelpers.course.toolkit.conditions import expect_frozen
 from labhelpers.course.toolkit.probes import script_output
 from labhelpers.course.toolkit.questions import LookupTask, question
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 
@@ -40,30 +35,41 @@ TAKES_CONNECTIONS = ("UP", "no check")
 """The states in which a server receives connections. A server without a health check always receives them."""
 _THROUGH_POOLER = "timeout 10 psql -Xw -h $(hostname) -p 6432 -U app -d app -Atc 'select pg_is_in_recovery()'"
 QUICK_SECONDS = 2.0
+SHORTEST_INTERVAL_SECONDS = 0.1
 DEFAULT_CHECK_OPTIONS = {"inter": "2s", "rise": "2"}
 """HAProxy's defaults (https://docs.haproxy.org/3.0/configuration.html#5.2)."""
 
 _LOADED = f"test $(($(date +%s) - $(ps -o etimes= -C haproxy | sort -n | head -n 1))) -ge $(stat -c %Y {HAPROXY})"
 """A command that fails if HAProxy's newest process is older than its file. A reload starts a new process."""
+_UNIQUE_INDEXES = """select key, item from orders limit 0;
+select (select string_agg(pg_get_indexdef(indexrelid, n, true), ', ') from generate_series(1, indnkeyatts) n),
+       indisvalid and indimmediate and indpred is null
+from pg_index where indrelid = 'orders'::regclass and indisunique"""
+"""The columns of each unique index, and whether ``ON CONFLICT`` can use it. It fails on another chapter's table."""
+
+
+def _own_proxies(names: Collection[str]) -> list[str]:
+    """Leave out the proxies that a trainee has added beside the chapter's, such as one for the replicas."""
+    return [name for name in ("leader", "leader-closes") if name in names] or sorted(names)
 
 
 @check("17.haproxy", title=LazyText("HAProxy routes to the leader, and to no other node"))
 def haproxy(lab: Lab) -> Findings:
-    """Check that each proxy of HAProxy routes to the leader and to no other PostgreSQL node."""
+    """Check that each of the chapter's proxies routes to the leader and to no other PostgreSQL node."""
     leader = leader_or_first(lab)
     facts = yield from probe(lab, lab.topology.backup, status=STATUS)
     for node, fact in facts.items():
         rows = [line.split(",") for line in fact["status"].splitlines()]
         servers = [row for row in rows if len(row) == 3 and row[1] in lab.topology.postgres]
         if not servers:
-            observed = tr("HAProxy lists no PostgreSQL node")
+            observed = tr("HAProxy is not running, or its statistics list no PostgreSQL node")
             expected = tr("its statistics page answers on port 7000")
             hint = tr("Does the service run, and is its file as in the chapter?")
             remedy = tr("Let HAProxy check its file, then start it.")
             command = on_cell(node, f"haproxy -c -f {HAPROXY}\nsystemctl restart haproxy\nsystemctl status haproxy")
             yield Finding("haproxy-silent", node, observed, expected, hint, remedy, command)
             continue
-        for proxy in dict.fromkeys(proxy for proxy, _, _ in servers):
+        for proxy in _own_proxies({proxy for proxy, _, _ in servers}):
             up = [server for name, server, state in servers if name == proxy and state.startswith(TAKES_CONNECTIONS)]
             if up != [leader]:
                 observed = tr("{proxy} passes connections on to: {up}", proxy=proxy, up=", ".join(up) or tr("nobody"))
@@ -118,6 +124,10 @@ def quick(lab: Lab) -> Findings:
     facts = yield from probe(lab, lab.topology.backup, file=f"cat {HAPROXY}", valid=validation, loaded=_LOADED)
     for node, fact in facts.items():
         delay_seconds = seconds_until_up(fact["file"])
+        servers = _check_options(fact["file"])
+        interval = min(_seconds(value) for options in servers for name, value in options.items() if name != "rise")
+        edit = f"sed -i 's/default-server inter .*/default-server inter 1s fall 2 rise 1/' {HAPROXY}"
+        command = on_cell(node, f"{edit}\nsystemctl reload haproxy")
         if not fact.ok("valid"):
             observed = tr("HAProxy rejects its file: {reason}", reason=fact.errors.get("valid", ""))
             hint = tr("After a failed reload, HAProxy continues with its former configuration.")
@@ -128,9 +138,14 @@ def quick(lab: Lab) -> Findings:
             observed = tr("a new leader counts as up after {needed} s", needed=f"{delay_seconds:g}")
             hint = tr("How often does HAProxy run its health check, and how many successes does it require?")
             remedy = tr("Lower inter or rise: HAProxy needs inter × rise to notice a new leader.")
-            edit = f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}"
-            command = on_cell(node, f"{edit}\nsystemctl reload haproxy")
             yield Finding("slow-checks", node, observed, tr("after two seconds at most"), hint, remedy, command)
+        elif interval < SHORTEST_INTERVAL_SECONDS:
+            observed = tr("the health checks are only {interval} ms apart", interval=f"{interval * 1000:g}")
+            hint = tr("Which unit does HAProxy assume for a time that has none?")
+            remedy = tr("Write the interval with its unit. Each health check makes Patroni query PostgreSQL.")
+            yield Finding("frequent-checks", node, observed, "≥ 100 ms", hint, remedy, command)
+        elif findings := list(haproxy.body(lab)):
+            yield from findings
         elif not fact.ok("loaded"):
             observed = tr("HAProxy has not read its file since it was changed")
             hint = tr("When does HAProxy read its configuration file?")
@@ -140,28 +155,25 @@ def quick(lab: Lab) -> Findings:
 
 
 def seconds_until_up(config: str) -> float:
-    """Return the longest time that HAProxy needs to mark a server as up.
+    """Return the longest time that HAProxy needs to mark a server as up, given the content of ``haproxy.cfg``."""
+    return max(map(_rise_seconds, _check_options(config)))
 
-    Args:
-        config: The content of ``haproxy.cfg``.
 
-    Returns:
-        The seconds for the slowest server: ``downinter`` until the first successful check, and ``fastinter`` for each
-        further one up to ``rise``. Both default to ``inter``.
-    """
+def _check_options(config: str) -> list[dict[str, str]]:
+    """Return the intervals and ``rise`` of each server."""
     defaults = section = dict(DEFAULT_CHECK_OPTIONS)
-    servers = []
+    proxy, servers = "", dict[str, list[dict[str, str]]]()
     for keyword, rest in re.findall(r"^\s*([\w-]+)([^#\n]*)", config, re.MULTILINE):
         options = dict(re.findall(r"\s(inter|downinter|fastinter|rise)\s+(\d+(?:us|ms|[smhd])?)", rest))
         if keyword == "defaults":
             defaults = section = dict(DEFAULT_CHECK_OPTIONS)
         elif keyword in ("listen", "backend"):
-            section = dict(defaults)
+            proxy, section = rest.strip(), dict(defaults)
         elif keyword == "default-server":
             section.update(options)
         elif keyword == "server":
-            servers.append(section | options)
-    return max(map(_rise_seconds, servers or [defaults]))
+            servers.setdefault(proxy, []).append(section | options)
+    return [options for proxy in _own_proxies(servers) for options in servers[proxy]] or [defaults]
 
 
 def _rise_seconds(options: dict[str, str]) -> float:
@@ -176,44 +188,34 @@ def _seconds(time: str) -> float:
     return int(number) * {"us": 1e-6, "ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}[unit]
 
 
-@check("17.orders", title=LazyText("An order that is sent twice is stored once"))
+@check("17.orders", title=LazyText("The table orders refuses a second order with the same key"))
 def orders(lab: Lab) -> Findings:
-    """Check that the table ``orders`` has exactly one row, and a unique index on ``key``."""
+    """Check that the table ``orders`` has a unique index on ``key``, and none on ``item``."""
     leader = leader_or_first(lab)
+    create = "drop table if exists orders; set role app; create table orders (key text primary key, item text)"
+    command = postgres_cell("leader", f"psql -d app -c '{create}'")
     try:
-        _, [(rows, keys, unique)] = lab.postgres.query(
-            leader,
-            "select count(*), count(distinct key), exists (select from pg_index i join pg_attribute a "
-            "on a.attrelid = i.indrelid and a.attnum = i.indkey[0] where i.indrelid = 'orders'::regclass "
-            "and i.indisunique and i.indnkeyatts = 1 and a.attname = 'key') from orders",
-        )
+        _, indexes = lab.postgres.query(leader, _UNIQUE_INDEXES)
     except SqlError as error:
         if error.sqlstate not in ("42P01", "42703"):
             raise
         hint = tr("Which cell creates it?")
         remedy = tr("Run the cell that orders a lamp twice.")
-        command = postgres_cell(
-            "leader",
-            "psql -d app -c 'set role app' -c 'drop table if exists orders' \\\n"
-            "  -c 'create table orders (key text primary key, item text)' \\\n"
-            "  -c \"insert into orders values ('order-1', 'lamp')\"",
-        )
         yield Finding("orders-missing", leader, error.args[0], tr("the chapter's table orders"), hint, remedy, command)
         return
-    if rows != 1 or keys != 1 or not unique:
+    if ("item", True) in indexes:
+        observed = tr("item is unique, so nobody else could order a lamp")
+    elif ("key", False) in indexes and ("key", True) not in indexes:
+        observed = tr("the unique index on key is partial, deferrable or invalid")
+    elif not indexes:
         observed = tr("the table orders would accept the same order twice")
-        if rows != 1:
-            observed = tr("the number of rows in the table orders is {rows}, not 1", rows=rows)
-        expected = tr("one row, and a table that refuses another with the same key")
-        hint = tr("What could PostgreSQL compare to see that the second attempt is the same order?")
-        remedy = tr("Empty the table, give it a primary key, and insert with on conflict do nothing.")
-        command = postgres_cell(
-            "leader",
-            "psql -d app -c 'truncate orders' -c 'alter table orders add primary key (key)' \\\n"
-            "  -c \"insert into orders values ('order-1', 'lamp') on conflict do nothing\"",
-        )
-        key = "ordered-twice" if unique or rows != keys else "key-not-unique"
-        yield Finding(key, leader, observed, expected, hint, remedy, command)
+    elif ("key", True) not in indexes:
+        observed = tr("({columns}) is unique, but two orders can still have the same key", columns=indexes[0][0])
+    else:
+        return
+    hint = tr("What could PostgreSQL compare to see that the second attempt is the same order?")
+    remedy = tr("Remove the duplicate rows, then make key the primary key.")
+    yield Finding("key-not-unique", leader, observed, "primary key (key)", hint, remedy, command)
 
 
 def _set_health_check(path: str) -> Script:
@@ -243,22 +245,16 @@ POOLER_BYPASSES_HAPROXY = RepairableFault(
 """PgBouncer connects directly to a replica, as if that node had been the leader earlier."""
 
 
-def _status_at_primary(lab: Lab, node: str) -> list[int | None]:
-    """Return the HTTP status of a node's answer to ``GET /primary``; None if there is no answer."""
-    try:
-        lab.patroni.get(node, "primary")
-    except PatroniUnreachableError as error:
-        return [error.status]
-    return [200]
+@task("pg-2-frozen", LazyText("pg-2 is frozen"), FREEZE_HINT, "sudo lxc-freeze -n …", holds_until="task.check-status")
+def pg_2_frozen(lab: Lab) -> Problems:
+    yield from expect_frozen(lab, "pg-2")
 
 
 def _check_statuses(lab: Lab, node: str) -> list[str]:
-    """Return the code of HAProxy's last health check of pg-2, and the code that a trainee may have read before."""
-    # HAProxy puts "* " before the code while the next check is running.
-    status = script_output(lab, node, "curl -s -m 3 'localhost:7000/;csv' | grep ^leader,pg-2, | cut -d, -f37")
-    codes = status.lstrip("* ").split()
+    """Return both results of a frozen node's health check, even after a thaw. The solution shows the first."""
+    row = script_output(lab, node, "curl -s -m 3 'localhost:7000/;csv' | grep ^leader,pg-2,")
     # L7TOUT becomes L4TOUT once the frozen node's queue of pending connections is full.
-    return [*codes, "L7TOUT"] if "L4TOUT" in codes else codes
+    return ["L7TOUT", "L4TOUT"] if "L7TOUT" in row else ["L4TOUT", "L7TOUT"]
 
 
 def _explain_status(_: Lab, answer: str) -> str | None:
@@ -266,7 +262,9 @@ def _explain_status(_: Lab, answer: str) -> str | None:
 
 
 def _explain_check_status(_: Lab, answer: str) -> str | None:
-    return tr("that code belongs to a server that answers") if answer in ("l7ok", "l7sts") else None
+    if answer in ("l7ok", "l7sts", "200", "503"):
+        return tr("that result belongs to a server that answers; if pg-2 has been thawed, freeze it again")
+    return tr("DOWN is the server's status; check_status gives the reason for it") if answer == "down" else None
 
 
 CHAPTER = ChapterSpec(
@@ -278,12 +276,12 @@ CHAPTER = ChapterSpec(
         question(
             "replica-status",
             LazyText("Find the status that a replica gives at /primary"),
-            LookupTask("pg-2", _status_at_primary),
+            LookupTask("pg-2", lambda lab, node: [503]),
             LazyText("Send the request yourself. The HTTP status is in the first line of the response."),
             "curl -i pg-2:8008/primary",
             explain=_explain_status,
         ),
-        task("pg-2-frozen", LazyText("pg-2 is frozen"), frozen("pg-2"), FREEZE_HINT, "sudo lxc-freeze -n …"),
+        pg_2_frozen,
         question(
             "check-status",
             LazyText("Find the result of HAProxy's last health check of pg-2"),

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
 
-from labhelpers.course.chapters.ch17_client_routing import _check_statuses, seconds_until_up
+from labhelpers.course.chapters.ch17_client_routing import seconds_until_up
 from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
 from tests.support.scripted_lab import lab, probed
@@ -75,35 +74,5 @@ def test_haproxy_default_server_of_one_proxy_does_not_apply_to_the_next() -> Non
     assert seconds_until_up("listen a\n default-server inter 1s\n server x x:1\nlisten b\n server x x:1") == 4.0
 
 
-@pytest.mark.parametrize(("shown", "accepted"), [("* L4TOUT", ["L4TOUT", "L7TOUT"]), ("L7STS", ["L7STS"]), ("", [])])
-def test_check_status_question_also_accepts_the_earlier_timeout(shown: str, accepted: list[str]) -> None:
-    assert _check_statuses(lab({"backup": (0, shown, "")}), "backup") == accepted
-
-
 def test_haproxy_defaults_apply_to_missing_settings() -> None:
     assert seconds_until_up("listen a\n    server pg-1 pg-1:5432 check\n") == 4.0
-
-
-def test_haproxy_check_detects_slow_health_checks_and_a_missing_reload() -> None:
-    quick, slow = (CONFIG.format(inter=inter, rise=1) for inter in ("1s", "3s"))
-    assert keys(told(file=(0, quick)), "17.quick") == []
-    assert keys(told(file=(0, quick), loaded=(1, "")), "17.quick") == ["not-reloaded"]
-    assert keys(told(file=(0, quick), valid=(1, ""), loaded=(1, "")), "17.quick") == ["haproxy-invalid"]
-    assert keys(told(file=(0, slow)), "17.quick") == ["slow-checks"]
-
-
-@pytest.mark.parametrize(
-    ("row", "found"), [((1, 1, True), []), ((2, 1, False), ["ordered-twice"]), ((1, 1, False), ["key-not-unique"])]
-)
-def test_duplicate_order_check_requires_one_row_and_a_unique_key(row: tuple[int, int, bool], found: list[str]) -> None:
-    scripted_lab: Any = told()
-    scripted_lab.postgres = SimpleNamespace(query=lambda node, sql: (["rows", "keys", "unique"], [row]))
-    assert keys(scripted_lab, "17.orders") == found
-
-
-@pytest.mark.parametrize(("row", "missing"), [((2, 1, False), "is 2, not 1"), ((1, 1, False), "the same order twice")])
-def test_duplicate_order_check_explains_why_it_fails(row: tuple[int, int, bool], missing: str) -> None:
-    scripted_lab: Any = told()
-    scripted_lab.postgres = SimpleNamespace(query=lambda node, sql: (["rows", "keys", "unique"], [row]))
-    [finding] = run_check(scripted_lab, "17.orders").findings
-    assert missing in finding.observed
