@@ -39,19 +39,11 @@ _HISTORY = re.compile(r"^history (?:.*/)?([0-9A-F]{8})\.history (\d+\.\d+)$")
 _JOURNAL = re.compile(r"^(\d+\.\d+) \S+ \S+: (.*)$")
 
 
-def script(version: str, since_wall: float) -> str:
-    """Build the read-only shell script that prints a node's history files and Patroni's relevant log lines.
-
-    Args:
-        version: PostgreSQL's major version.
-        since_wall: The earliest log time to print, in seconds since 1970.
-
-    Returns:
-        The script, whose output ``parse`` reads.
-    """
+def script(data_directory: str, since_wall: float) -> str:
+    """Build the read-only script that prints the history files, and Patroni's relevant log lines since a Unix time."""
     patterns = "|".join(re.escape(message) for _, message in _PATRONI_MESSAGES)
     return (
-        f"stat -c 'history %n %.6Y' /var/lib/postgresql/{version}/main/pg_wal/*.history 2>/dev/null\n"
+        f"stat -c 'history %n %.6Y' {data_directory}/pg_wal/*.history 2>/dev/null\n"
         f"journalctl -q --no-pager -o short-unix -u 'patroni*' --since '@{int(since_wall)}' 2>/dev/null "
         f"| grep -E '{patterns}' | tail -200\n"
         "true\n"
@@ -97,7 +89,7 @@ def read_events(lab: Lab, nodes: Iterable[str], header: Header, since: float) ->
         The events in time order.
     """
     running = [node for node in nodes if lab.containers.state(node) == "running"]
-    text = script(lab.topology.postgres_version, header.wall_of(since))
+    text = script(lab.topology.data_directory, header.wall_of(since))
     results = lab.nodes.try_run(running, text, timeout=TIMEOUT_SECONDS) if running else ()
     events = [event for result in results for event in parse(result.node, result.stdout, header, since)]
     return sorted(_only_origins(events), key=lambda event: event.at)

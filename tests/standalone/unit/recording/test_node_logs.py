@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+from pathlib import Path
+
 import pytest
 
-from labhelpers.recording.collectors.node_logs import _only_origins, parse, script
-from tests.support import scenes
+from labhelpers.recording.collectors.node_logs import _only_origins, parse, read_events, script
+from tests.support import scenes, scripted_lab
 
 OUTPUT = """\
 history /var/lib/postgresql/17/main/pg_wal/00000003.history 1699999000.000000
@@ -37,7 +41,22 @@ def test_replicas_copy_of_a_history_file_is_not_a_promotion() -> None:
     assert [event.node for event in promotions] == ["pg-2"]
 
 
+def test_promotions_are_those_of_the_recorded_instance(tmp_path: Path) -> None:
+    header = scenes.header()
+    for instance, timeline in (("main", 7), ("shop", 2)):
+        history = tmp_path / "15" / instance / "pg_wal" / f"{timeline:08X}.history"
+        history.parent.mkdir(parents=True)
+        history.touch()
+
+    def run_locally(node: str, command: str) -> scripted_lab.Reply:
+        command = "journalctl() { :; }\n" + command.replace("/var/lib/postgresql", str(tmp_path))
+        return 0, subprocess.check_output(["bash", "-c", command], text=True, env={**os.environ, "LC_ALL": "C"}), ""
+
+    shop = scripted_lab.lab(run_locally, topology=scripted_lab.topology().for_instance("15-shop", 5433))
+    assert [event.timeline for event in read_events(shop, ["pg-2"], header, since=header.at)] == [2]
+
+
 def test_log_collection_script_is_read_only() -> None:
-    text = script("17", 1700000000.5).replace("2>/dev/null", "")
+    text = script("/var/lib/postgresql/17/main", 1700000000.5).replace("2>/dev/null", "")
     assert "--since '@1700000000'" in text
     assert not any(word in text for word in ("rm ", ">/", "systemctl", "tee "))
