@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 import shlex
-
-import yaml
+from collections.abc import Generator, Mapping
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.common.logs import suppress_and_log
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, run_sql
 from labhelpers.course.toolkit.check_helpers import ReadFailedError
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.probes import script_output
+from labhelpers.course.toolkit.probes import failing_nodes, script_output
 from labhelpers.course.toolkit.questions import LookupTask, question
-from labhelpers.course.toolkit.rest_conditions import SHOP
+from labhelpers.course.toolkit.tasks import END, Problems, task
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
+from labhelpers.simulation.settings import is_on
+
+SHOP = "$version-shop"
 
 FOREIGN_DATA = RepairableFault(
     cause="postgresql",
@@ -44,16 +45,8 @@ STARTS_AT_BOOT = RepairableFault(
 )
 
 _SHOP_IDENTIFIER = f"{BIN}/pg_controldata /var/lib/postgresql/$version/shop | awk '/system identifier/ {{print $NF}}'"
-_ADMITS_APP = "psql -w -h pg-1 -p 5433 -U app -c '' 2>&1 | grep 'no password supplied'"
-_ORIGINAL_FILES = " && ".join(
-    f"cmp /root/shop-configuration/{name} /etc/postgresql/$version/shop/{name}"
-    for name in ("postgresql.conf", "pg_hba.conf")
-)
 _SHOP_PARAMETERS = {"max_connections": "200", "max_locks_per_transaction": "256", "wal_level": "logical"}
 _SHOP_SLOT = {"type": "logical", "database": "app", "plugin": "pgoutput"}
-_ORIGINAL_SETTINGS = " && ".join(
-    f'[ "$(sql "show {name}" -p 5433)" = {value} ]' for name, value in _SHOP_PARAMETERS.items()
-)
 _TRY_RULES = f"""\
 cd "$(mktemp -d)" || exit
 trap '{BIN}/pg_ctl stop -D data -m immediate &>/dev/null; rm -rf "$PWD"' EXIT
@@ -63,60 +56,44 @@ cat >data/pg_hba.conf
   -c ssl_cert_file=/etc/ssl/certs/ssl-cert-snakeoil.pem \
   -c ssl_key_file=/etc/ssl/private/ssl-cert-snakeoil.key" &>/dev/null ||
   {{ grep -m 1 -B 1 ^CONTEXT log | sed -n '1s/^LOG: */verdict: /p' | grep . || grep -m 1 FATAL log; exit; }}
-psql -Xw -h "$(hostname)" -p 5439 -U app -c '' 2>&1 | sed -E 's/.*(FATAL|fe_sendauth): */verdict: /; q'
+for login in user=app 'user=replicator replication=true' 'user=rewind dbname=postgres'; do
+  psql -Xw -h "$(hostname)" -p 5439 -d "$login" -c '' 2>&1 | sed -E 's/.*(FATAL|fe_sendauth): */verdict: /; q'
+done
 """
-"""Connects as app to a temporary instance whose ``pg_hba.conf`` is the standard input, and prints the server's verdict.
+"""Prints the verdict on each of the shop's roles of a temporary instance whose ``pg_hba.conf`` is the standard input.
 
 No server has these rules before Patroni starts, and the shop's own must stay as they are.
 """
-_verdicts: dict[tuple[str, str], str] = {}
+_verdicts: dict[tuple[str, str], list[str]] = {}
 """The results of ``_TRY_RULES`` by lab and rules. The card polls, and each trial needs an ``initdb``."""
 
 
-def _bootstrap_mapping(lab: Lab, *keys: str) -> dict[str, object]:
-    """Return a mapping below ``bootstrap.dcs`` in the shop's file; empty if it is missing or the file is invalid."""
-    with suppress_and_log(yaml.YAMLError, LookupError, TypeError, ValueError):
-        value = yaml.safe_load(script_output(lab, "pg-1", "cat /etc/patroni/$version-shop.yml"))
-        for key in ("bootstrap", "dcs", *keys):
-            value = value[key]
-        return dict(value)
-    return {}
+def shop_query(lab: Lab, node: str, query: str) -> str:
+    """Return the result of a query in the shop's database, as ``psql -At`` prints it."""
+    return script_output(lab, node, f"sql {shlex.quote(query)} -p 5433 -d app")
 
 
-def _wrong_parameters(lab: Lab) -> list[str]:
-    """Return the parameters that the first restart would lower, or leave unfit for ``pg_rewind``."""
-    parameters = _bootstrap_mapping(lab, "postgresql", "parameters")
-    wrong = [name for name, value in _SHOP_PARAMETERS.items() if str(parameters.get(name)) != value]
-    if str(parameters.get("wal_log_hints", "on")).lower() not in ("on", "true"):
-        wrong.append("wal_log_hints")
-    return wrong
+def _read_bootstrap(lab: Lab) -> Generator[str, None, object]:
+    """Return ``bootstrap.dcs`` of the shop's file, or yield how an edit has damaged the file."""
+    document, reason = read_yaml(script_output(lab, "pg-1", f"runuser -u postgres cat /etc/patroni/{SHOP}.yml"))
+    if document is None:
+        yield tr("Patroni could not read its file as YAML: {reason}", reason=reason)
+    for path in ("etcd3", "postgresql.data_dir", "bootstrap.dcs.postgresql.pg_hba"):
+        *parents, key = path.split(".")
+        if not section(document, *parents).get(key):
+            yield tr("Patroni's file has lost {key}; if a section appears twice, only the last one counts", key=path)
+    if section(document, "postgresql").get("pg_hba"):
+        yield tr("the local setting postgresql.pg_hba would replace all the rules in bootstrap.dcs")
+    return section(document, "bootstrap", "dcs")
 
 
-def _has_shop_parameters(lab: Lab, _: str) -> bool:
-    return not _wrong_parameters(lab)
+def _expect_values(values: Mapping[str, object], expected: Mapping[str, str]) -> Problems:
+    for name in expected:
+        if str(values[name]) != expected[name]:
+            yield tr("Patroni's file has {name}: {value}, unlike the running shop", name=name, value=values[name])
 
 
-def _yaml_problem(lab: Lab) -> str | None:
-    document, reason = read_yaml(script_output(lab, "pg-1", "cat /etc/patroni/$version-shop.yml"))
-    return tr("not YAML: {why}", why=reason) if document is None else None
-
-
-def _describe_parameters(lab: Lab) -> str:
-    if problem := _yaml_problem(lab):
-        return problem
-    return tr(
-        "missing or wrong in bootstrap.dcs.postgresql.parameters: {names}", names=", ".join(_wrong_parameters(lab))
-    )
-
-
-def _has_slot(lab: Lab, _: str) -> bool:
-    return _SHOP_SLOT.items() <= _bootstrap_mapping(lab, "slots", "cdc").items()
-
-
-def _rules_refusal(lab: Lab) -> str | None:
-    """Return PostgreSQL's reason to reject the rules in the shop's file, or to refuse app; None if it admits app."""
-    lines = _bootstrap_mapping(lab, "postgresql").get("pg_hba")
-    rules = "\n".join(map(str, lines)) if isinstance(lines, list) else ""
+def _rule_verdicts(lab: Lab, rules: str) -> list[str]:
     if (lab.name, rules) not in _verdicts:
         # The trial connects from the server's own node, which the application does not.
         remote_rules = shlex.quote(rules.replace("samehost", "::1/128"))
@@ -124,17 +101,8 @@ def _rules_refusal(lab: Lab) -> str | None:
         output = script_output(lab, "pg-3", f"cd / && {script} 2>&1 <<<{remote_rules}")
         if "verdict: " not in output:
             raise ReadFailedError("pg-3", output)
-        _verdicts[lab.name, rules] = output.partition("verdict: ")[2]
-    verdict = _verdicts[lab.name, rules]
-    return None if verdict in ("no password supplied", 'role "app" does not exist') else verdict
-
-
-def _describe_rule_and_slot(lab: Lab) -> str:
-    if problem := _yaml_problem(lab):
-        return problem
-    if not _has_slot(lab, "pg-1"):
-        return tr("bootstrap.dcs does not declare the slot cdc with its type, database and plugin")
-    return tr("with the rules in Patroni's file, PostgreSQL would not admit app: {reason}", reason=_rules_refusal(lab))
+        _verdicts[lab.name, rules] = [verdict.strip() for verdict in output.split("verdict: ")[1:]]
+    return _verdicts[lab.name, rules]
 
 
 def _explain_identifier(lab: Lab, answer: str) -> str | None:
@@ -143,25 +111,87 @@ def _explain_identifier(lab: Lab, answer: str) -> str | None:
     return None
 
 
-def _has_forgotten_shop(lab: Lab, node: str) -> bool:
-    scope = lab.topology.fill(SHOP)
-    return lab.etcd.contents(node).keys().isdisjoint(patroni_key(scope, name) for name in ("initialize", "config"))
+@task(
+    "shop-open",
+    LazyText("The shop runs with its original configuration"),
+    LazyText("Compare /etc/postgresql/$version/shop with the copy in /root/shop-configuration."),
+    "diff -r; cp -a; systemctl restart postgresql@$version-shop",
+    holds_until="task.shop-rules",
+)
+def shop_open(lab: Lab) -> Problems:
+    if failing_nodes(lab, "pg-1", "pg_isready -p 5433"):
+        yield tr("the shop is down")
+    for name in ("postgresql.conf", "pg_hba.conf"):
+        copies = (f"/root/shop-configuration/{name}", f"/etc/postgresql/$version/shop/{name}")
+        original, current = (script_output(lab, "pg-1", f"sed 's/#.*//' {path}").split() for path in copies)
+        if current != original:
+            yield tr("the shop is running, but its {file} differs from the original", file=name)
+    if failing_nodes(lab, "pg-1", "PGPORT=5433 admits app app"):
+        yield tr("the files are restored, but the running server still applies other rules to app")
+    for name, expected in _SHOP_PARAMETERS.items():
+        if (value := shop_query(lab, "pg-1", f"show {name}")) != expected:
+            yield tr("the files are restored, but the server was started with {name} = {value}", name=name, value=value)
+    if shop_query(lab, "pg-1", "select database from pg_replication_slots where slot_name = 'cdc'") != "app":
+        yield tr("the database app has lost its logical slot cdc")
 
 
-def _describe_shop(lab: Lab) -> str:
-    if on("pg-1", "pg_isready -p 5433")(lab):
-        return tr("the shop is down")
-    if on("pg-1", _ADMITS_APP)(lab):
-        return tr("the shop is running, but refuses app")
-    if on("pg-1", _ORIGINAL_FILES)(lab):
-        return tr("the shop is running, but with other configuration files than before")
-    return tr("the files are restored, but the shop still runs with other settings, some of which need a restart")
+@task(
+    "shop-forgotten",
+    LazyText("Nothing prevents a new bootstrap of the shop's cluster"),
+    LazyText("A cluster is more than its data directories. Look at what the DCS holds about $version-shop."),
+    "patronictl remove",
+    holds_until="task.shop-rules",
+)
+def shop_forgotten(lab: Lab) -> Problems:
+    if nodes := failing_nodes(lab, "pg-1 pg-2", f"ended patroni@{SHOP}"):
+        yield tr("the shop's Patroni is running on {nodes}, which is too early", nodes=nodes)
+    if failing_nodes(lab, "pg-2", "! test -e /var/lib/postgresql/$version/shop/PG_VERSION"):
+        yield tr("pg-2 has an instance shop again, which could not join the new cluster")
+    if lab.etcd.get(patroni_key(lab.topology.fill(SHOP), "initialize")) is not None:
+        yield tr("Patroni would still wait for a leader of the shop's cluster")
+    if lab.etcd.get(patroni_key(lab.topology.fill(SHOP), "config")) is not None:
+        yield tr("the DCS still holds the dynamic configuration of the failed attempt")
 
 
-def _describe_shop_keys(lab: Lab) -> str:
-    if patroni_key(lab.topology.fill(SHOP), "initialize") in lab.etcd.contents("e1"):
-        return tr("Patroni would still wait for a leader of the shop's cluster")
-    return tr("the DCS still holds the dynamic configuration of the failed attempt")
+@task(
+    "shop-limits",
+    LazyText("Patroni's file has the shop's parameters"),
+    LazyText("They belong in bootstrap.dcs.postgresql.parameters. pg_rewind needs checksums or wal_log_hints."),
+    "max_connections: 200; …",
+    holds_until=END,
+)
+def shop_limits(lab: Lab) -> Problems:
+    bootstrap = yield from _read_bootstrap(lab)
+    parameters = section(bootstrap, "postgresql", "parameters")
+    if names := ", ".join(name for name in _SHOP_PARAMETERS if name not in parameters):
+        yield tr("on pg-1, bootstrap.dcs.postgresql.parameters lacks {names}", names=names)
+    yield from _expect_values(parameters, _SHOP_PARAMETERS)
+    if not is_on(parameters.get("wal_log_hints", "on")):
+        yield tr("with this value of wal_log_hints, pg_rewind would not work")
+
+
+@task(
+    "shop-rules",
+    LazyText("Patroni's file has a rule for the application, and the shop's slot"),
+    LazyText(
+        "The rules go in the list pg_hba, and the section slots at the same level as ttl. Look at pg_replication_slots."
+    ),
+    "- host app app samenet scram-sha-256; slots: {cdc: …}",
+    holds_until=END,
+)
+def shop_rules(lab: Lab) -> Problems:
+    bootstrap = yield from _read_bootstrap(lab)
+    slot, rules = section(bootstrap, "slots", "cdc"), section(bootstrap, "postgresql")["pg_hba"]
+    if not slot.keys() >= _SHOP_SLOT.keys():
+        yield tr("bootstrap.dcs.slots does not declare the slot cdc with its type, database and plugin")
+    yield from _expect_values(slot, _SHOP_SLOT)
+    if not isinstance(rules, list):
+        yield tr("pg_hba is not a YAML list")
+    for verdict in _rule_verdicts(lab, "\n".join(map(str, rules))):
+        if verdict.startswith('role "'):  # authentication has succeeded, but the temporary instance has no roles
+            yield tr("the rules would admit {role} without a password", role=verdict.split('"')[1])
+        if verdict != "no password supplied":
+            yield tr("with the rules in Patroni's file, PostgreSQL reports: {reason}", reason=verdict)
 
 
 CHAPTER = ChapterSpec(
@@ -179,41 +209,10 @@ CHAPTER = ChapterSpec(
             "pg_controldata",
             explain=_explain_identifier,
         ),
-        task(
-            "shop-open",
-            LazyText("The shop runs with its original configuration"),
-            on("pg-1", _ORIGINAL_FILES, _ADMITS_APP, _ORIGINAL_SETTINGS),
-            LazyText("Compare /etc/postgresql/$version/shop with the copy in /root/shop-configuration."),
-            "diff -r; cp -a; systemctl restart postgresql@$version-shop",
-            observe=_describe_shop,
-        ),
-        task(
-            "shop-forgotten",
-            LazyText("Nothing prevents a new bootstrap of the shop's cluster"),
-            on("e1", _has_forgotten_shop),
-            LazyText("A cluster is more than its data directories. Look at what the DCS holds about $version-shop."),
-            "patronictl remove",
-            observe=_describe_shop_keys,
-        ),
-        task(
-            "shop-limits",
-            LazyText("Patroni's file has the shop's parameters"),
-            on("pg-1", _has_shop_parameters),
-            LazyText("They belong in bootstrap.dcs.postgresql.parameters. pg_rewind needs checksums or wal_log_hints."),
-            "max_connections: 200; …",
-            observe=_describe_parameters,
-        ),
-        task(
-            "shop-rules",
-            LazyText("Patroni's file has a rule for the application, and the shop's slot"),
-            on("pg-1", _has_slot, lambda lab, _: not _rules_refusal(lab)),
-            LazyText(
-                "The rules go in the list pg_hba, and the section slots at the same level as "
-                "ttl. Look at pg_replication_slots."
-            ),
-            "- host app app samenet scram-sha-256; slots: {cdc: …}",
-            observe=_describe_rule_and_slot,
-        ),
+        shop_open,
+        shop_forgotten,
+        shop_limits,
+        shop_rules,
     ),
     challenges=(
         Challenge(

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.chapters.ch18_standalone_conversion import SHOP, shop_query
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import listing
-from labhelpers.course.toolkit.probes import script_output
-from labhelpers.course.toolkit.rest_conditions import LEADS, SHOP, api, in_shop
+from labhelpers.course.toolkit.conditions import expect_leader
+from labhelpers.course.toolkit.probes import failing_nodes
+from labhelpers.course.toolkit.tasks import END, Problems, task
 from labhelpers.lab.edition import OLD_POSTGRES_VERSION
 from labhelpers.lab.lab import Lab
 
@@ -77,42 +77,99 @@ NO_STATISTICS = RepairableFault(
     repair=(run_sql("analyze", database="app"),),
 )  # fmt: skip
 
-_IS_UPGRADED = api("patroni", lambda status: status["server_version"] // 10000 > OLD_POSTGRES_VERSION)
+_OLD_DATA = f"/var/lib/postgresql/{OLD_POSTGRES_VERSION}/shop"
+_SUBSCRIBER_LAG = """select max(pg_current_wal_lsn() - replay_lsn) from pg_stat_replication
+where application_name = 'upgrade'"""
+_CHANGED_ORDERS = "select count(*) from (select n, n::text from generate_series(1, 20000) n except table orders) t"
+_AMCHECK_VERSIONS = "select installed_version, default_version from pg_available_extensions where name = 'amcheck'"
+_INDEX_FILE = """select min(pg_relation_filepath(indexrelid)) from pg_index
+where indrelid = 'orders'::regclass and indisunique and 'fr'::regcollation = any(indcollation)"""
+_COLLATION_IS_CURRENT = "select collversion = pg_collation_actual_version(oid) from pg_collation where collname = 'fr'"
 
 
-def _second_node_is_not_primary(lab: Lab, _: str) -> bool:
-    return not any(in_shop(api("primary"), shop)(lab, "pg-2") for shop in ("$old_version-shop", SHOP))
-
-
-def _second_node_keeps_old_data(lab: Lab, _: str) -> bool:
-    return not on("pg-2", "test -f /var/lib/postgresql/$old_version/shop/global/pg_control")(lab)
-
-
-def _shop_sql(query: str) -> str:
-    """Return the script that runs a query in the shop's database."""
-    return f'sql "{query}" -p 5433 -d app'
-
-
-_APP_SESSIONS = "select count(*) from pg_stat_activity where usename = 'app'"
-_SUBSCRIBER_LAG = "select pg_current_wal_lsn() - replay_lsn from pg_stat_replication where application_name = 'upgrade'"
-_NEXT_ORDER = "select last_value + is_called::int from orders_id_seq"
-_HAS_STATISTICS = "exists (select from pg_stats where tablename = 'orders')"
-_EXTENSIONS_ARE_CURRENT = "not exists (select from pg_available_extensions where installed_version <> default_version)"
-_COLLATION_IS_CURRENT = (
-    "(select collversion = pg_collation_actual_version(oid) from pg_collation where collname = 'fr')"
+@task(
+    "shop-cut-off",
+    LazyText("The application is locked out of the old version, and the subscriber has caught up"),
+    LazyText("Changing a role does not end its open sessions. pg_stat_replication lists the subscriber too."),
+    "ALTER ROLE; pg_terminate_backend(); pg_current_wal_lsn()",
+    holds_until="task.shop-sequence",
 )
+def shop_cut_off(lab: Lab) -> Problems:
+    if shop_query(lab, "pg-1", "select rolcanlogin from pg_roles where rolname = 'app'") != "f":
+        yield tr("on pg-1, port 5433, the role app still has the right to log in")
+    if shop_query(lab, "pg-1", "select pid from pg_stat_activity where usename = 'app'"):
+        yield tr("app can no longer log in, but it still has an open session")
+    if not (lag := shop_query(lab, "pg-1", _SUBSCRIBER_LAG)):
+        yield tr("the subscriber is not connected to pg-1, so it may lack commits")
+    if int(lag) > 0:
+        yield tr("the subscriber is {lag} bytes behind", lag=lag)
 
 
-def _outdated_objects(lab: Lab, node: str) -> list[str]:
-    """Return the names of the objects that still need an update after pg_upgrade."""
-    conditions = {"amcheck": _EXTENSIONS_ARE_CURRENT, "pg_stats": _HAS_STATISTICS, "collversion": _COLLATION_IS_CURRENT}
-    columns = ", ".join(f"case when {condition} then '{name}' end" for name, condition in conditions.items())
-    query = f"select pg_relation_filepath(to_regclass('orders_customer_key')), {columns}"
-    index_file, *current = script_output(lab, node, _shop_sql(query)).split("|")
+@task(
+    "shop-sequence",
+    LazyText("The next order gets a new number"),
+    LazyText("Compare the sequence orders_id_seq with the highest id in the table orders."),
+    "setval()",
+)
+def shop_sequence(lab: Lab) -> Problems:
+    if (count := shop_query(lab, "pg-3", _CHANGED_ORDERS)) != "0":
+        yield tr("existing orders were changed or deleted on pg-3 ({count}); pg-1 has the originals", count=count)
+    number = shop_query(lab, "pg-3", "select last_value + is_called::int from orders_id_seq")
+    if int(number) <= int(last := shop_query(lab, "pg-3", "select max(id) from orders")):
+        yield tr("on pg-3, the next order would get the number {number}; the last has {last}", number=number, last=last)
+
+
+@task(
+    "shop-upgraded",
+    LazyText("The shop's only leader runs the new version, and pg-2 keeps the old one"),
+    LazyText("A member that is stopped cannot take over."),
+    "systemctl disable --now patroni@$old_version-shop; upgrade; shop join $version",
+    holds_until=END,
+)
+def shop_upgraded(lab: Lab) -> Problems:
+    if failing_nodes(lab, "pg-2", f"test -f {_OLD_DATA}/global/pg_control"):
+        yield tr("pg-2 has lost its data in {path}; only the backup on pg-3 still has it", path=_OLD_DATA)
+    if failing_nodes(lab, "pg-2", f"test -f {_OLD_DATA}/standby.signal"):
+        # Once pg-1 is upgraded, there is no leader to switch back to.
+        yield tr(
+            "pg-2 was promoted, and only the blocking of app has prevented a loss of commits. In the lab, you can "
+            "stop the shop's Patroni on pg-2, create {path}/standby.signal there, and continue",
+            path=_OLD_DATA,
+        )
+    is_stopped = "ended patroni@$old_version-shop && ! pg_ctlcluster $old_version shop status"
+    if nodes := failing_nodes(lab, "pg-1 pg-2", is_stopped):
+        yield tr("the old version's Patroni or PostgreSQL is still running on {nodes}", nodes=nodes)
+    if failing_nodes(lab, "pg-1", f"active patroni@{SHOP}"):
+        yield tr("the new version's Patroni is not running on pg-1")
+    yield from expect_leader(lab.for_instance(lab.topology.fill(SHOP), 5433), "pg-1")
+    if failing_nodes(lab, "pg-1", "holds \"select true from pg_database where datname = 'app'\" -p 5433"):
+        yield tr("the new instance on pg-1 has no database app: pg_upgrade has not transferred the data")
+
+
+@task(
+    "shop-tuned",
+    LazyText("Extension, index, collation and statistics are up to date"),
+    LazyText(
+        "Work in the database app. Rebuild the indexes that use the collation fr, then record the "
+        "collation's new version."
+    ),
+    "update_extensions.sql; reindexdb; ALTER COLLATION; vacuumdb",
+)
+def shop_tuned(lab: Lab) -> Problems:
+    installed, _, available = shop_query(lab, "pg-1", _AMCHECK_VERSIONS).partition("|")
+    if not installed:
+        yield tr("the database app has lost the extension amcheck")
+    if installed != available:
+        yield tr("in the database app, amcheck still has version {version}", version=installed)
+    if not (index_file := shop_query(lab, "pg-1", _INDEX_FILE)):
+        yield tr("orders.customer has lost its unique index with the collation fr")
     # pg_upgrade keeps the names of the files. Every way to rebuild an index creates one that the old version lacks.
-    if script_output(lab, "pg-2", f"test -e /var/lib/postgresql/$old_version/shop/{index_file} || echo new"):
-        current.append("orders_customer_key")
-    return [name for name in (*conditions, "orders_customer_key") if name not in current]
+    if failing_nodes(lab, "pg-2", f"! test -e {_OLD_DATA}/{index_file}"):
+        yield tr("the index on orders.customer is still the one that was built in the old sort order")
+    if shop_query(lab, "pg-1", _COLLATION_IS_CURRENT) != "t":
+        yield tr("the recorded version of the collation fr is still the old one")
+    if int(shop_query(lab, "pg-1", "select count(*) from pg_stats where tablename = 'orders'")) < 2:
+        yield tr("the planner lacks statistics on the table orders")
 
 
 CHAPTER = ChapterSpec(
@@ -122,61 +179,7 @@ CHAPTER = ChapterSpec(
     checks=(sequences, statistics, cluster_findings.alias("19.cluster")),
     leaves_no_trace=True,
     min_postgres_version=OLD_POSTGRES_VERSION + 1,
-    tasks=(
-        task(
-            "shop-cut-off",
-            LazyText("The application is locked out of the old version, and the subscriber has caught up"),
-            on(
-                "pg-1",
-                f'holds "select not rolcanlogin and ({_APP_SESSIONS}) = 0 and ({_SUBSCRIBER_LAG}) <= 0 '
-                "from pg_roles where rolname = 'app'\" -p 5433",
-            ),
-            LazyText("Changing a role does not end its open sessions. pg_stat_replication lists the subscriber too."),
-            "ALTER ROLE; pg_terminate_backend(); pg_current_wal_lsn()",
-            observe=listing(
-                LazyText("app can still log in or has a session, or the subscriber lags ({values})"),
-                "pg-1",
-                _shop_sql(
-                    f"select format('rolcanlogin=%s, sessions=%s, lag=%s', rolcanlogin, ({_APP_SESSIONS}), "
-                    f"({_SUBSCRIBER_LAG})) from pg_roles where rolname = 'app'"
-                ),
-            ),
-        ),
-        task(
-            "shop-sequence",
-            LazyText("The next order gets a new number"),
-            on("pg-3", f'holds "select ({_NEXT_ORDER}) > max(id) from orders" -p 5433 -d app'),
-            LazyText("Compare the sequence orders_id_seq with the highest id in the table orders."),
-            "setval()",
-            observe=listing(LazyText("the next order would get the number {values}"), "pg-3", _shop_sql(_NEXT_ORDER)),
-        ),
-        task(
-            "shop-upgraded",
-            LazyText("The shop's only leader runs the new version, and pg-2 keeps the old one"),
-            on("pg-1", in_shop(LEADS), in_shop(_IS_UPGRADED), _second_node_is_not_primary, _second_node_keeps_old_data),
-            LazyText("A member that is stopped cannot take over."),
-            "systemctl disable --now patroni@$old_version-shop; upgrade; shop join $version",
-            observe=listing(
-                LazyText("the shop runs on: {values}"),
-                "pg-1 pg-2",
-                _shop_sql(
-                    "select current_setting('server_version_num')::int / 10000 || "
-                    "case when pg_is_in_recovery() then ' replica' else ' primary' end"
-                ),
-            ),
-        ),
-        task(
-            "shop-tuned",
-            LazyText("Extension, index, collation and statistics are up to date"),
-            on("pg-1", lambda lab, node: not _outdated_objects(lab, node)),
-            LazyText(
-                "Work in the database app. Rebuild the indexes that use the collation fr, then record the "
-                "collation's new version."
-            ),
-            "update_extensions.sql; reindexdb; ALTER COLLATION; vacuumdb",
-            observe=listing(LazyText("not up to date: {values}"), "pg-1", _outdated_objects),
-        ),
-    ),
+    tasks=(shop_cut_off, shop_sequence, shop_upgraded, shop_tuned),
     challenges=(
         Challenge(
             "first-invoice",

@@ -8,11 +8,11 @@ from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
-from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import listing
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, output_lines
+from labhelpers.course.toolkit.conditions import expect_leader, expect_streaming
+from labhelpers.course.toolkit.probes import failing_nodes, rest_api, script_output, script_outputs
 from labhelpers.course.toolkit.questions import LookupTask, question
-from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.lab import Lab
 
 _OUTDATED = """\
@@ -39,38 +39,64 @@ NOT_RESTARTED = RepairableFault(
     repair=(Script("node", f"systemctl restart {UNIT}"),),
 )
 
-_RUNNING_VERSION = api("patroni", lambda status: [status["patroni"]["version"]])
-_INSTALLED_AT = "to_timestamp($(stat -c %Y /var/lib/dpkg/info/patroni.list))"
-_POSTGRES_KEPT_RUNNING = f'holds "select pg_postmaster_start_time() < {_INSTALLED_AT}"'
-_PATRONI_WAS_RESTARTED = f'[ -z "$({_OUTDATED.format(unit=UNIT)})" ]'
-_VERSIONS = listing(LazyText("the running versions of Patroni: {values}"), "postgres", _RUNNING_VERSION)
+_PATRONI_STARTED_AT = "$(systemctl show -P ExecMainStartTimestamp --timestamp=unix $patroni_unit | tr -d @)"
+_RESTORED_AT = "dpkg-query -W patroni | grep -q '\t$patroni_version[.]' && stat -c %Y /var/lib/dpkg/info/patroni.list"
 
 
-def _minor_version(lab: Lab, node: str) -> str | None:
-    return next((version.rpartition(".")[0] for version in _RUNNING_VERSION(lab, node) or ()), None)
-
-
-def _runs_course_patroni(lab: Lab, node: str) -> bool:
-    return _minor_version(lab, node) == lab.topology.edition.patroni_version
-
-
-def _runs_new_patroni(lab: Lab, node: str) -> bool:
-    return _minor_version(lab, node) not in (None, lab.topology.edition.patroni_version)
+def _running_version(lab: Lab, node: str) -> str:
+    return str(rest_api(lab, node)["patroni"]["version"])
 
 
 def _explain_version(lab: Lab, answer: str) -> str | None:
-    if answer in lab.nodes["pg-1"].try_run("patroni --version").stdout.split()[-1:]:
-        return tr("{version} is the version on disk", version=answer)
+    version = answer.rpartition(" ")[2]
+    if _running_version(lab, "pg-1").startswith(f"{version}."):
+        return tr("give all three parts of the version number")
+    if f" {version}." in script_output(lab, "pg-1", "patroni --version") + ".":
+        return tr("{version} is the version on disk", version=version)
     return None
 
 
-def _observe_restarts(lab: Lab) -> str:
-    restored = " ".join(node for node in lab.topology.postgres if _runs_course_patroni(lab, node))
-    if restarted_nodes := on(restored, _POSTGRES_KEPT_RUNNING)(lab):
-        return tr("PostgreSQL has stopped since the installation, on {nodes}", nodes=", ".join(restarted_nodes))
-    if outdated_nodes := on(restored, _PATRONI_WAS_RESTARTED)(lab):
-        return tr("Patroni has not been restarted since the installation, on {nodes}", nodes=", ".join(outdated_nodes))
-    return _VERSIONS(lab)
+def _expect_replication(lab: Lab) -> Problems:
+    leader = leader_or_first(lab)
+    yield from expect_leader(lab, leader)
+    yield from expect_streaming(lab, " ".join(node for node in lab.topology.postgres if node != leader))
+
+
+@task(
+    "members-updated",
+    LazyText("All members run the new Patroni"),
+    LazyText("Clients do not notice the restart of a replica, and the leader can be made a replica."),
+    "systemctl daemon-reload; systemctl restart $patroni_unit; patronictl switchover",
+)
+def members_updated(lab: Lab) -> Problems:
+    yield from _expect_replication(lab)
+    if lab.patroni.config().get("pause"):
+        yield tr("the cluster is paused, which disables automatic failover")
+    prefix = f"{lab.topology.edition.patroni_version}."
+    if nodes := ", ".join(node for node in lab.topology.postgres if _running_version(lab, node).startswith(prefix)):
+        yield tr("the Patroni process on {nodes} still runs the previous version", nodes=nodes)
+    started_postgres = f'holds "select pg_postmaster_start_time() > to_timestamp({_PATRONI_STARTED_AT})"'
+    if nodes := failing_nodes(lab, "postgres", started_postgres):
+        yield tr("Patroni on {nodes} was restarted without its PostgreSQL, as when failover is disabled", nodes=nodes)
+
+
+@task(
+    "only-patroni-restarted",
+    LazyText("The course's Patroni runs again, and PostgreSQL was not restarted"),
+    LazyText("Every member must have entered maintenance mode before its Patroni stops."),
+    "patronictl pause --wait; dpkg; systemctl restart $patroni_unit",
+)
+def only_patroni_restarted(lab: Lab) -> Problems:
+    yield from _expect_replication(lab)
+    times = script_outputs(lab, "postgres", _RESTORED_AT)
+    first = min(filter(None, times.values()), default=None)
+    kept_running = f'holds "select pg_postmaster_start_time() < to_timestamp({first})"'
+    if first and (nodes := failing_nodes(lab, "postgres", kept_running)):
+        yield tr("PostgreSQL on {nodes} has restarted since the package was installed on the first node", nodes=nodes)
+    if nodes := ", ".join(node for node, time in times.items() if not time):
+        yield tr("the course's version of Patroni is not installed on {nodes}", nodes=nodes)
+    if nodes := ", ".join(finding.node for finding in running.body(lab)):
+        yield tr("Patroni has not been restarted since the installation, on {nodes}", nodes=nodes)
 
 
 CHAPTER = ChapterSpec(
@@ -82,33 +108,13 @@ CHAPTER = ChapterSpec(
         question(
             "running-version",
             LazyText("Find the version that runs"),
-            LookupTask("pg-1", _RUNNING_VERSION),
+            LookupTask("pg-1", lambda lab, node: [_running_version(lab, node)]),
             LazyText("Ask the running process for its version, not the program on disk."),
             "curl pg-1:8008/patroni",
             explain=_explain_version,
         ),
-        task(
-            "members-updated",
-            LazyText("All members run the new Patroni"),
-            on("postgres", _runs_new_patroni, leads_or_streams),
-            LazyText("Clients do not notice the restart of a replica, and the leader can be made a replica."),
-            "systemctl daemon-reload; systemctl restart $patroni_unit; patronictl switchover",
-            observe=_VERSIONS,
-        ),
-        task(
-            "only-patroni-restarted",
-            LazyText("The course's Patroni runs again, and PostgreSQL was not restarted"),
-            on(
-                "postgres",
-                _runs_course_patroni,
-                _PATRONI_WAS_RESTARTED,
-                _POSTGRES_KEPT_RUNNING,
-                leads_or_streams,
-            ),
-            LazyText("Every member must have entered maintenance mode before its Patroni stops."),
-            "patronictl pause --wait; dpkg; systemctl restart $patroni_unit",
-            observe=_observe_restarts,
-        ),
+        members_updated,
+        only_patroni_restarted,
     ),
     challenges=(
         Challenge(

@@ -10,18 +10,10 @@ from labhelpers.course.chapters import (
     ch23_monitoring,
     ch24_logical_slot_failover,
 )
-from tests.lab.wrong_states.case import WHOLE, Case, Step, edited, faulty, on, psql, right, stored, wrong
-from tests.support.instance import VERSION
+from tests.lab.wrong_states.case import WHOLE, Case, Step, faulty, on, psql, stored, wrong
 
 _PAUSED = stored({"pause": True}, {"pause": None})
 _DROP_SLOT = Step(lambda lab: None, psql("", "select pg_drop_replication_slot('parcels')").undo)
-_SHOP_FILE = f"/etc/patroni/{VERSION}-shop.yml"
-_SHOP_BOOTSTRAP = """\
-bootstrap:
-  dcs:
-    slots: {cdc: {type: logical, database: app, plugin: pgoutput}}
-    postgresql: {pg_hba: [host app app samenet scram-sha-256]}"""
-_SHOP_DECLARED = on("pg-1", f"echo '{_SHOP_BOOTSTRAP}' >{_SHOP_FILE}", f"rm {_SHOP_FILE}")
 _LYON = {"slots": {"lyon": {"type": "physical"}}}
 _MISSPELT_SLOT_TYPE = stored({"slots": {"lyon": {"type": "phisical"}}, "ignore_slots": [{"name": "lyon"}]},
                              {**_LYON, "ignore_slots": None})  # fmt: skip
@@ -32,12 +24,6 @@ CASES: tuple[Case, ...] = (
       for number in range(18, 25)),
     *(wrong(f"the maintenance of chapter {number} goes on", f"{number}.home", "paused", None, _PAUSED)
       for number in (20, 23)),
-    wrong("a misspelt method in the shop's rule", "task.shop-rules", "task-open", None,
-          edited(_SHOP_FILE, "pg-1", "sed -i s/sha-256/sha256/ $f")).given(_SHOP_DECLARED),
-    wrong("the shop's rule is for another network", "task.shop-rules", "task-open", None,
-          edited(_SHOP_FILE, "pg-1", "sed -i s,samenet,192.0.2.0/24, $f")).given(_SHOP_DECLARED),
-    right("the shop's rule with hostssl and sameuser", "task.shop-rules",
-          edited(_SHOP_FILE, "pg-1", "sed -i 's/host app/hostssl sameuser/' $f")).given(_SHOP_DECLARED),
     wrong("a sequence was forgotten", "19.sequences", "sequence-behind", None,
           faulty(ch19_major_upgrades.SEQUENCE_BEHIND, rows="120"), fast=True),
     wrong("statistics were forgotten", "19.statistics", "no-statistics", None,

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from labhelpers.course.checks import run_check
-from labhelpers.lab.clients.etcd import EtcdMember, patroni_key
+from labhelpers.lab.clients.etcd import EtcdMember
 from tests.support import scripted_lab
 
 
@@ -39,10 +39,6 @@ def lab_where(*, fails: str = "^$", output: str = "", **parts: Any) -> Any:
         ("track-haproxy", "^e2.*Tracked", "", "loaded on e2 tracks nothing"),
         ("track-haproxy", "ended haproxy", "", "HAProxy is still running on e1"),
         ("track-haproxy", "^e1.*active keepalived", "", "keepalived is not running on e1"),
-        ("shop-open", "cmp|pg_isready", "", "the shop is down"),
-        ("shop-open", "cmp|-U app", "", "running, but refuses app"),
-        ("shop-open", "cmp", "", "running, but with other configuration files"),
-        ("shop-open", "show max_connections", "", "need a restart"),
         ("leader-verified", "verify-full", "sslmode=require", "pg-2 (sslmode=require)"),
         ("leader-verified", "^pg-1.*verify-full", "", "pg-1 would not verify"),
         ("leader-verified", "^pg-1.*IDENTIFY_SYSTEM", "no ca.crt", "settings of pg-1 fails: no ca.crt"),
@@ -94,21 +90,6 @@ def test_demotion_question_explains_a_wrong_time(answer: str, expected: str) -> 
     lab.nodes.run = lab.nodes.try_run
     [finding] = run_check(lab, "task.demotion-time", answers={"task.demotion-time": answer}).findings
     assert expected in finding.observed
-
-
-@pytest.mark.parametrize(
-    ("fails", "expected"),
-    [
-        ("postmaster_start", "PostgreSQL has stopped since the installation, on pg-3"),
-        ("outdated", "Patroni has not been restarted since the installation, on pg-3"),
-    ],
-)
-def test_patroni_restart_card_reports_a_mistake_on_the_first_member(fails: str, expected: str) -> None:
-    lab = lab_where(fails=fails)
-    versions = {"pg-3": f"{lab.topology.edition.patroni_version}.1"}
-    lab.patroni.get = lambda node, path: json.dumps({"patroni": {"version": versions.get(node, "9.0.0")}})
-    [finding] = run_check(lab, "task.only-patroni-restarted").findings
-    assert finding.observed == expected
 
 
 @pytest.mark.parametrize(
@@ -167,28 +148,11 @@ def test_etcd_key_question_tells_a_field_from_its_key() -> None:
     assert "is a field" in finding.observed
 
 
-def test_card_notices_that_only_the_initialize_key_was_deleted() -> None:
-    key = patroni_key(scripted_lab.topology().fill("$version-shop"), "config")
-    lab = lab_where(etcd=SimpleNamespace(contents=lambda node: {key: "{}"}))
-    [finding] = run_check(lab, "task.shop-forgotten").findings
-    assert "dynamic configuration" in finding.observed
-
-
 @pytest.mark.parametrize("task", ["task.oldest-slot", "task.awaited-slot"])
 @pytest.mark.parametrize(("answer", "expected"), [("pg_2", "it is not pg_2"), ("pg-3", "its slot is pg_3")])
 def test_replication_slot_question_refuses_a_wrong_slot_or_a_member_name(task: str, answer: str, expected: str) -> None:
     [finding] = run_check(lab_where(output="pg_3"), task, answers={task: answer}).findings
     assert expected in finding.observed
-
-
-@pytest.mark.parametrize(("file", "expected"), [("16404", ["not up to date: orders_customer_key"]), ("16445", [])])
-def test_index_counts_as_rebuilt_if_the_old_version_lacks_its_file(file: str, expected: list[str]) -> None:
-    def reply(node: str, command: str) -> scripted_lab.Reply:
-        if node == "pg-1":
-            return 0, f"base/16386/{file}|amcheck|pg_stats|collversion", ""
-        return 0, "" if "shop/base/16386/16404" in command else "new", ""
-
-    assert [finding.observed for finding in run_check(scripted_lab.lab(reply), "task.shop-tuned").findings] == expected
 
 
 @pytest.mark.parametrize(
