@@ -2,61 +2,63 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
+from typing import Any
+
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import listing
-from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.check_helpers import on_cell
+from labhelpers.course.toolkit.probes import script_output
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
+from labhelpers.simulation.settings import may_lead
 
-TAG = "nofailover"
+
+def _expect_excluded(lab: Lab, takes_part: Callable[[Mapping[str, Any]], bool], no_tag: LazyText) -> Problems:
+    """Expect that pg-3 streams, and is the only member for whose tags ``takes_part`` is false."""
+    cluster = lab.patroni.cluster()  # a switchover uses the tags in the DCS
+    excluded_nodes = {member.node for member in cluster.members if not takes_part(member.tags)}
+    if others := ", ".join(sorted(excluded_nodes - {"pg-3"})):
+        yield tr("a tag excludes {nodes}, but only pg-3 is reserved for reporting", nodes=others)
+    document, error = read_yaml(script_output(lab, "pg-3", "cat $patroni_config"))
+    if error:
+        yield tr("Patroni's file on pg-3 is not valid YAML: {why}", why=error)
+    if takes_part(tags := section(document, "tags")):
+        if not takes_part(section(lab.patroni.config(), "tags")):
+            yield tr("the tag is in the dynamic configuration, where Patroni ignores it")
+        yield no_tag.translate(tags=", ".join(f"{name}={value}" for name, value in tags.items()) or "—")
+    member = cluster.on("pg-3")
+    if member is None or member.state != "streaming" or not member.may_stream:
+        yield tr("pg-3 is not a streaming replica")
+    if "pg-3" not in excluded_nodes:
+        yield tr("the tag is in the file, but the running Patroni has not read it yet")
 
 
-@check("90.never-leads", title=LazyText("The last PostgreSQL node never becomes leader"))
+@check("90.never-leads", title=LazyText("pg-3 replicates, and never becomes the leader"))
 def never_leads(lab: Lab) -> Findings:
-    """Check that the DCS shows the last PostgreSQL node as excluded from failover by a tag."""
-    node, path = lab.topology.postgres[-1], lab.topology.patroni_config
-    facts, unreachable = run_probes(lab, [node], {"written": f"grep -Ei '^ *{TAG}: *(true|yes|on)' {path}"})
-    yield from unreachable
-    if unreachable:
-        return
-    # Read from the DCS, not from the member, because a switchover uses the DCS.
-    if any(member.name == node and not member.may_lead for member in lab.patroni.cluster().members):
-        return
-    reload = f"systemctl reload {lab.topology.patroni_unit}"
-    if facts[node].ok("written"):
-        observed = tr("{tag} is in the file but not in use", tag=TAG)
-        hint = tr("A tag in the file is not yet in effect. Which program has to reload the file?")
-        remedy = tr("Reload Patroni's service.")
-        yield Finding("tag-not-in-use", node, observed, f"tags: {TAG}: true", hint, remedy, on_cell(node, reload))
-        return
-    observed = tr("this member may still be promoted")
-    hint = tr("Which section of the node's own Patroni file holds options for this member only?")
-    remedy = tr("Set {tag} to true below tags in {path}, then reload Patroni.", path=path, tag=TAG)
-    command = on_cell(
-        node,
-        f"f={path}\nsed -i 's/{TAG}: false/{TAG}: true/' $f\n"
-        f"grep -q '{TAG}: true' $f || printf 'tags:\\n  {TAG}: true\\n' >> $f\n{reload}",
-    )
-    yield Finding("tag-missing", node, observed, f"tags: {TAG}: true", hint, remedy, command)
+    """Check that a tag excludes pg-3, and no other member, from failover."""
+    no_tag = LazyText("the tags in the file of pg-3 allow its promotion (tags: {tags})")
+    if problem := next(_expect_excluded(lab, may_lead, no_tag), None):
+        path, unit = lab.topology.patroni_config, lab.topology.patroni_unit
+        hint = tr("A tag is an indented line below tags. When does Patroni read its file?")
+        remedy = tr("Set {tag} to true below tags in {path}, then reload Patroni.", path=path, tag="nofailover")
+        command = on_cell("pg-3", f"grep -A 3 ^tags: {path}\nsystemctl reload {unit}")
+        yield Finding("tag-not-in-use", "", problem, "tags: nofailover: true", hint, remedy, command)
 
 
-_TAGS = api("patroni", lambda status: [f"{name}={value}" for name, value in status["tags"].items()])
-
-CHAPTER = ChapterSpec(
-    "90",
-    checks=(never_leads,),
-    tasks=(
-        task(
-            "no-reads",
-            LazyText("pg-3 runs, and is excluded from load balancing"),
-            on("pg-3", api("health", lambda status: status["tags"]["noloadbalance"])),
-            LazyText("Look for the tag that makes the health check /replica fail."),
-            "noloadbalance; systemctl reload $patroni_unit",
-            observe=listing(
-                LazyText("pg-3 is down or still in load balancing; its tags in effect: {values}"), "pg-3", _TAGS
-            ),
-        ),
-    ),
+@task(
+    "no-reads",
+    LazyText("pg-3 replicates, and is also excluded from load balancing"),
+    LazyText("Look for the tag that makes the health check /replica fail."),
+    "noloadbalance; systemctl reload $patroni_unit",
 )
+def no_reads(lab: Lab) -> Problems:
+    no_tag = LazyText("the tags in the file of pg-3 leave it in load balancing (tags: {tags})")
+    yield from _expect_excluded(lab, lambda tags: not tags.get("noloadbalance"), no_tag)
+    no_tag = LazyText("pg-3 can be promoted again: only the last section tags of its file counts (tags: {tags})")
+    yield from _expect_excluded(lab, may_lead, no_tag)
+
+
+CHAPTER = ChapterSpec("90", checks=(never_leads,), tasks=(no_reads,))

@@ -23,11 +23,11 @@ CASES: tuple[Case, ...] = (
     *security_cases.CASES,
 )
 
-_CHECKS_OF_FILES = ("03.config", "task.first-etcd-member", "task.etcd-wiped", "04.dcs", "04.config", "04.profile")
+_CHECKS_OF_FILES = ("03.config", "04.dcs", "04.config", "04.profile")
 QUICK_CASES = tuple(
     case
     for case in CASES
-    if case.check in (*_CHECKS_OF_FILES, "04.disabled", "04.enabled", "task.first-patroni")
+    if case.check in (*_CHECKS_OF_FILES, "04.disabled", "04.enabled")
     and case.name != "clients are listened to at another port"  # it restarts etcd
 )
 """The cases of chapters 03 and 04 that take seconds and need no later chapter. ``.ci/run`` runs them."""

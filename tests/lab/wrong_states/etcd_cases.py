@@ -7,7 +7,6 @@ from tests.lab.wrong_states.case import Case, container, edited, faulty, on, put
 
 ETC = "/etc/default/etcd"
 HOSTS = "/etc/hosts"
-OLD_WAL = "/var/lib/etcd/default/member/old.wal"
 
 
 def _set(variable: str, value: str) -> str:
@@ -56,12 +55,6 @@ CASES: tuple[Case, ...] = (
     _named("a retention that etcd cannot parse", "config-rejected", "e1", _set(ch03_etcd.RETENTION, "1hour")),
     _named("a misspelt variable", "config-rejected", "e3", "sed -i 's/_CLUSTER_STATE/_CLUSTER_STATUS/' $f"),
     _named("another data directory", "config-directory", "e2", _set("ETCD_DATA_DIR", "/srv/etcd")),
-    wrong("the two ports are swapped on e1", "task.first-etcd-member", "config-listen", "e1",
-          edited(ETC, "e1", "sed -i '/LISTEN_PEER/s/2380/2379/g; /LISTEN_CLIENT/s/2379/2380/g' $f")),
-    wrong("e1's file has no retention", "task.first-etcd-member", "config-compaction", "e1",
-          edited(ETC, "e1", "sed -i /RETENTION/d $f"), fast=True),
-    wrong("the WAL of the single-member cluster is left", "task.etcd-wiped", "etcd-old-files", "e2",
-          on("e2", f"echo http://localhost:2380 >{OLD_WAL}", f"rm -f {OLD_WAL}")),
     right("no ETCD_NAME, which defaults to the host name", "03.config", edited(ETC, "e3", "sed -i /^ETCD_NAME/d $f")),
     right("spaces around the equals signs", "03.config", edited(ETC, "e1", "sed -i 's/=/ = /' $f")),
     right("double quotes, other order, comments", "03.config",

@@ -178,7 +178,7 @@ CASES: tuple[Case, ...] = (
     wrong("the clients' table is not there", "07.one-history", "commits-missing", None,
           psql("alter table commits rename to kept", "alter table kept rename to commits", database="app"))
     .given(COMMITS),
-    wrong("nobody said that the last member must not lead", "90.never-leads", "tag-missing", "pg-3",
+    wrong("nobody said that the last member must not lead", "90.never-leads", "tag-not-in-use", None,
           _tagged("false", "true"), fast=True).given(_tagged("true", "false")),
     wrong("Patroni is stopped on a replica after a comparison", "11.cluster", "patroni-stopped", "pg-3",
           on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),

@@ -17,10 +17,10 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, probe
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import listing
+from labhelpers.course.toolkit.probes import failing_nodes
 from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest
+from labhelpers.course.toolkit.tasks import Problems, TaskCheck, task
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
 from labhelpers.lab.diagnosis.etcd import LAST_RUN, OUTSIDE, peer_url
@@ -68,17 +68,32 @@ def packages(lab: Lab) -> Findings:
             yield Finding("package-missing", node, observed, expected, hint, remedy, cell)
 
 
+@task(
+    "etcd-installed",
+    packages.title,
+    LazyText("Each node needs both etcd-server and etcd-client. In a cell, apt-get also needs -y."),
+    "%%on e1 e2 e3, apt-get install -y",
+)
+def installed(lab: Lab) -> Problems:
+    for package in ("etcd-server", "etcd-client"):
+        if nodes := failing_nodes(lab, "etcd", f"installed {package}"):
+            yield tr("{package} is not installed on {nodes}", package=package, nodes=nodes)
+
+
 @check("03.config", title=LazyText("The three configurations describe one cluster"))
 def config(lab: Lab) -> Findings:
     """Check that ``/etc/default/etcd`` describes the same cluster on the three etcd nodes."""
     return _config_findings(lab, lab.topology.etcd)
 
 
-@check("task.first-etcd-member", title=LazyText("e1 has its configuration"))
-def first_member(lab: Lab) -> Findings:
+def _first_member_findings(lab: Lab) -> Findings:
     """Check that the first etcd node has a configuration with which etcd starts, and that sets compaction."""
     yield from _config_findings(lab, lab.topology.etcd[:1])
     yield from _compaction_findings(lab, lab.topology.etcd[:1], in_service=False)
+
+
+# Not declared with @task, so that each mistake keeps the hints that it has in the chapter's checks.
+FIRST_MEMBER = TaskCheck("task.first-etcd-member", LazyText("e1 has its configuration"), _first_member_findings, None)
 
 
 def _config_findings(lab: Lab, nodes: Sequence[str]) -> Findings:
@@ -114,7 +129,8 @@ def _is_alone(fact: Facts) -> bool:
 def _explain(fault: EtcdFault) -> Finding:
     """Return the finding, with hints and a repair, for a mistake in an etcd configuration file."""
     value = fault.value.replace("\u00a0", "⍽").replace("\u200b", "⍽").replace(" ", "␣")
-    observed = tr("{variable} is not set", variable=fault.variable) if not fault.value else f"{fault.variable}={value}"
+    problem = _PROBLEMS[fault.key if fault.value else "config-missing"]
+    observed = problem.translate(variable=fault.variable, value=value)
     if fault.key == "config-cluster" and (entries := _unexpected_entries(fault)):
         observed = tr("{variable} has a wrong address or port in {entries}", variable=fault.variable, entries=entries)
     hint, remedy = _HINTS[fault.key]()
@@ -139,6 +155,21 @@ def _repair_cell(fault: EtcdFault) -> str:
     return on_cell(fault.node, script)
 
 
+_PROBLEMS = {
+    "config-missing": LazyText("{variable} is not set by a line of the form NAME='value'"),
+    "config-plus": LazyText("{variable} is written with +=, which systemd ignores"),
+    "config-space": LazyText("{variable}={value} contains a space or an invisible character"),
+    "config-cluster": LazyText("{variable}={value} does not list the three members, each as name=URL"),
+    "config-name": LazyText("{variable}={value} is not the name that the member list gives to this node's address"),
+    "config-token": LazyText("{variable}={value} differs from the other members' token"),
+    "config-peer": LazyText("{variable}={value} is not this member's URL in the member list"),
+    "config-client": LazyText("{variable}={value} is not the one URL at which remote clients reach this member"),
+    "config-listen": LazyText("{variable}={value} has no URL with this node's IP address and the right port"),
+    "config-loopback": LazyText("{variable}={value} lacks the local URL at which etcdctl connects"),
+    "config-directory": LazyText("{variable}={value} is not the package's data directory, which the next steps use"),
+    "config-state": LazyText("{variable}={value} does not create a cluster, and there is none to join"),
+    "config-compaction": LazyText("{variable}={value} does not turn compaction on"),
+}
 _HINTS = {
     "config-missing": lambda: (
         tr("Does {file} have a line for this variable on this node?", file=FILE),
@@ -146,7 +177,7 @@ _HINTS = {
     ),
     "config-plus": lambda: (
         tr("This file is not a shell script: systemd reads it."),
-        tr("systemd ignores +=. Write the three members in one value, with commas."),
+        tr("Write the whole value on one line, with = instead of +=."),
     ),
     "config-space": lambda: (
         tr("Look for an invisible character."),
@@ -180,6 +211,10 @@ _HINTS = {
     "config-listen": lambda: (
         tr("Check the address and the port. etcd listens on IP addresses, not on host names."),
         tr("Listen on the node's address: port 2380 for peers, 2379 for clients. etcdctl also needs 127.0.0.1:2379."),
+    ),
+    "config-loopback": lambda: (
+        tr("To which address does etcdctl connect by default?"),
+        tr("Add http://127.0.0.1:2379 to the list."),
     ),
     "config-directory": lambda: (
         tr("In which directory does Debian's etcd keep its data?"),
@@ -222,35 +257,22 @@ def _compaction_findings(lab: Lab, nodes: Sequence[str], *, in_service: bool) ->
             yield Finding("compaction-not-applied", node, observed, f"{RETENTION}={retention}", hint, remedy, command)
 
 
-@check("task.etcd-wiped", title=LazyText("No etcd member has the data of a single-member cluster"))
-def wiped(lab: Lab) -> Findings:
-    """Check that the single-member clusters are gone from memory and disk, and that etcd can write new data."""
-    facts = yield from probe(
-        lab,
-        lab.topology.etcd,
-        members=_LOCAL_MEMBERS,
-        old_files=f"cd {DATA_DIRECTORY} && grep -rlF localhost:2380 member",
-        writable=f"runuser -u etcd -- test -d {DATA_DIRECTORY} -a -w {DATA_DIRECTORY}",
-    )
-    for node, fact in facts.items():
-        if _is_alone(fact):
-            key, observed = "etcd-running", tr("etcd is still running as a single-member cluster")
-            hint = tr("A running etcd keeps its membership in memory, even if you delete its files.")
-            remedy, command = tr("Stop etcd first."), "systemctl stop etcd"
-        elif fact["old_files"]:
-            key, observed = "etcd-old-files", tr("the data directory still has files of the single-member cluster")
-            hint = tr("The data directory is {directory}. List what it contains.", directory=DATA_DIRECTORY)
-            remedy = tr("Delete its subdirectory member, with both snap and wal.")
-            command = f"rm -r {DATA_DIRECTORY}/member"
-        elif not fact.ok("writable"):
-            key = "etcd-directory"
-            observed = tr("{directory} is missing, or the user etcd cannot write to it", directory=DATA_DIRECTORY)
-            hint = tr("Only the directory's contents had to be deleted. Who owns the directory, and its parent?")
-            remedy = tr("Create the directory again, owned by etcd.")
-            command = f"install -d -o etcd -g etcd -m 700 /var/lib/etcd {DATA_DIRECTORY}"
-        else:
-            continue
-        yield Finding(key, node, observed, tr("an empty data directory"), hint, remedy, on_cell(node, command))
+@task(
+    "etcd-wiped",
+    LazyText("No etcd member has the data of a single-member cluster"),
+    LazyText("ETCD_DATA_DIR names the data directory. Empty it while etcd is stopped; the user etcd must own it."),
+    f"ls -lR {DATA_DIRECTORY}; rm -r …",
+    holds_until="task.etcd-leader",
+)
+def wiped(lab: Lab) -> Problems:
+    if nodes := failing_nodes(lab, "etcd", f"! ({_LOCAL_MEMBERS}) | grep localhost:2380"):
+        yield tr("etcd is running on {nodes}, and has its single-member cluster in memory", nodes=nodes)
+    if nodes := failing_nodes(lab, "etcd", f"! grep -rqF localhost:2380 {DATA_DIRECTORY}/member"):
+        yield tr("the data directory on {nodes} still has files of the single-member cluster", nodes=nodes)
+    if nodes := failing_nodes(lab, "etcd", f"runuser -u etcd -- test -w {DATA_DIRECTORY}/"):
+        yield tr("on {nodes}, {path} is missing, or the user etcd cannot write to it", nodes=nodes, path=DATA_DIRECTORY)
+    if nodes := failing_nodes(lab, "etcd", f"test -s {FILE}"):
+        yield tr("{path} is missing or empty on {nodes}, but the bootstrap needs it", nodes=nodes, path=FILE)
 
 
 @check("03.cluster", title=LazyText("The three etcd members form one working cluster"))
@@ -298,7 +320,9 @@ def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) ->
         return _old_data(lab, node, observed, hint)
     if OUTSIDE.search(log):
         return _old_data(lab, node, f"etcd: {state}")
+    observed = f"systemctl is-active etcd: {state}"
     if state == "activating":
+        observed = tr("etcd is starting, and has not reached a majority of the members yet")
         hint = tr("etcd starts, then waits. What does it need from the other members?")
         remedy = tr("A single member waits for a majority: start all three together.")
     elif state == "inactive":
@@ -308,7 +332,6 @@ def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) ->
         hint = tr("Why did it stop? Its log says so.")
         remedy = tr("Read the log; if the configuration is right, start all three together.")
     command = on_cell("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager")
-    observed = f"systemctl is-active etcd: {state}"
     if state == "failed" and (error := last_error(log)):
         observed = tr("{state}; its last error: {error}", state=observed, error=error)
     return Finding("etcd-stopped", node, observed, expected, hint, remedy, command)
@@ -420,7 +443,6 @@ def _each_etcd_member_restarts(lab: Lab) -> None:
 
 RESTARTS = RepairTest(LazyText("each etcd member restarts"), _each_etcd_member_restarts)
 
-_INSTALLED = "for package in etcd-server etcd-client; do installed $package && echo $package; done"
 _FIRST_CANDIDATE = """\
 revision=$(etcdctl get /workshop/race -w json | jq -e '.kvs[0].create_revision') &&
   etcdctl get /workshop/race --rev "$revision" --print-value-only"""
@@ -432,10 +454,10 @@ def _follower(lab: Lab, answer: str) -> str | None:
     return tr("the answer is the name of an etcd member: {names}", names=", ".join(lab.topology.etcd))
 
 
-def _last_candidate(lab: Lab, answer: str) -> str | None:
+def _later_candidate(lab: Lab, answer: str) -> str | None:
     if answer == lab.etcd.get("/workshop/race"):
         return tr("{node} is the present value, so it wrote last", node=answer)
-    return None
+    return tr("the key was not created by {node}", node=answer) if answer in lab.topology.postgres else None
 
 
 CHAPTER = ChapterSpec(
@@ -443,15 +465,8 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.no-etcd"),
     checks=(packages, config, compaction, cluster, enabled),
     tasks=(
-        task(
-            "etcd-installed",
-            LazyText("etcd is installed on the three etcd nodes"),
-            on("etcd", "installed etcd-server etcd-client"),
-            LazyText("Each node needs both etcd-server and etcd-client. In a cell, apt-get also needs -y."),
-            "%%on e1 e2 e3, apt-get install -y",
-            observe=listing(LazyText("installed packages: {values}"), "etcd", _INSTALLED),
-        ),
-        first_member,
+        installed,
+        FIRST_MEMBER,
         wiped,
         question(
             "etcd-leader",
@@ -467,7 +482,7 @@ CHAPTER = ChapterSpec(
             LookupTask("e2", _FIRST_CANDIDATE),
             LazyText("etcd keeps the earlier revisions of a key, and records the revision that created the key."),
             "etcdctl get … -w json; etcdctl get … --rev …",
-            explain=_last_candidate,
+            explain=_later_candidate,
         ),
     ),
     challenges=(

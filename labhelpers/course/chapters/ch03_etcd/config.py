@@ -27,15 +27,7 @@ class Environment:
     plus: frozenset[str]
 
     def get(self, name: str, default: str = "") -> str:
-        """Return the value of a variable.
-
-        Args:
-            name: The variable's name, such as ``ETCD_NAME``.
-            default: The result if the file does not assign the variable.
-
-        Returns:
-            The value without its quotes, or ``default``.
-        """
+        """Return the value of a variable."""
         return self.values.get(name, default)
 
 
@@ -70,23 +62,12 @@ class EtcdFault:
 
 
 def has_blank(value: str) -> bool:
-    """Return whether a value contains a space or an invisible character, which etcd would take literally.
-
-    Args:
-        value: A variable's value, without its quotes.
-    """
+    """Return whether a value contains a space or an invisible character, which etcd would take literally."""
     return bool(_INVISIBLE.search(value))
 
 
 def urls(value: str) -> list[str]:
-    """Split a list of URLs.
-
-    Args:
-        value: URLs separated by commas.
-
-    Returns:
-        The URLs without surrounding spaces. Empty items are dropped.
-    """
+    """Split a list of URLs at its commas, and drop empty items."""
     return [url.strip() for url in value.split(",") if url.strip()]
 
 
@@ -183,9 +164,10 @@ def _node_faults(
     advertised_urls = sorted(resolve(url, addresses) for url in urls(file.get("ETCD_ADVERTISE_CLIENT_URLS")))
     if file.get("ETCD_CERT_FILE"):  # TLS may have a port of its own
         client = next((url for url in advertised_urls if url.startswith(f"https://{addresses[node]}:")), client)
-    if advertised_urls != [client] or "ETCD_ADVERTISE_CLIENT_URLS" in file.plus:
-        value = ",".join(advertised_urls) or ("+=" if "ETCD_ADVERTISE_CLIENT_URLS" in file.plus else "")
-        yield EtcdFault("config-client", node, "ETCD_ADVERTISE_CLIENT_URLS", value, client)
+    if "ETCD_ADVERTISE_CLIENT_URLS" in file.plus:
+        yield EtcdFault("config-plus", node, "ETCD_ADVERTISE_CLIENT_URLS", "+=", client)
+    elif advertised_urls != [client]:
+        yield EtcdFault("config-client", node, "ETCD_ADVERTISE_CLIENT_URLS", ",".join(advertised_urls), client)
     for variable, own_url in (("ETCD_LISTEN_PEER_URLS", peers[node]), ("ETCD_LISTEN_CLIENT_URLS", client)):
         port = own_url.rpartition(":")[2]
         needed_urls = [own_url]
@@ -193,4 +175,5 @@ def _node_faults(
             needed_urls.insert(0, f"http://127.0.0.1:{port}")
         listen_urls = [resolve(url, {"localhost": "127.0.0.1"}) for url in urls(file.get(variable))]
         if not set(needed_urls) <= set(listen_urls) and f"http://0.0.0.0:{port}" not in listen_urls:
-            yield EtcdFault("config-listen", node, variable, file.get(variable), ",".join(needed_urls))
+            key = "config-loopback" if own_url in listen_urls else "config-listen"
+            yield EtcdFault(key, node, variable, file.get(variable), ",".join(needed_urls))

@@ -12,20 +12,16 @@ from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import client, cluster_findings, profile
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml, replication_login
-from labhelpers.course.chapters.ch04_patroni.service import config, dcs, enabled, first_patroni
+from labhelpers.course.chapters.ch04_patroni.service import FIRST_PATRONI, config, dcs, enabled
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
-from labhelpers.course.toolkit.check_helpers import (
-    Facts,
-    list_installed,
-    on_cell,
-    postgres_cell,
-    probe,
-    run_probes,
-)
+from labhelpers.course.toolkit.check_helpers import Facts, list_installed, on_cell, postgres_cell, probe, run_probes
+from labhelpers.course.toolkit.probes import failing_nodes, rest_api, script_outputs
 from labhelpers.course.toolkit.questions import LookupTask, question
+from labhelpers.course.toolkit.tasks import END, Problems, task
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
 
 
 @check("04.packages", title=LazyText("PostgreSQL, Patroni and pgBackRest are installed"))
@@ -67,9 +63,8 @@ def disabled(lab: Lab) -> Findings:
             command = on_cell(node, install, "--timeout 600")
             yield Finding("package-missing", node, observed, str(packages.title), first_hint, remedy, command)
             continue
-        by_service = fact["service"] == "enabled"
-        by_instance = fact["instance"] == "enabled"
-        if by_service or by_instance:
+        # "enabled-runtime" is harmless: it means that the service postgresql would start the instance.
+        if "enabled" in (fact["service"], fact["instance"]):
             observed = tr("a systemd unit of PostgreSQL is enabled at boot")
             remedy = tr("Two units can start PostgreSQL: postgresql and {unit}. Disable both.", unit=unit)
             command = on_cell(node, f"systemctl disable postgresql {unit}")
@@ -211,41 +206,48 @@ def _logins(lab: Lab, primary: str, primary_login: str, primary_password: str) -
 
 
 _APP_RULE = re.compile(r"host\w*\s+(app|all)\s+(app|all)\s+(?!\s|127\.|::1)")
-_ASKS_FOR_PASSWORD = "no password supplied"
-_BOOTSTRAP_SETTINGS = "import sys, yaml; print(yaml.dump(yaml.safe_load(sys.stdin)['bootstrap']['dcs']))"
+_LOGINS = (
+    ("app", "host=$(hostname)"),
+    ("replicator", "host=$(hostname) replication=1"),
+    ("replicator", "host=127.0.0.1 replication=1"),  # Patroni reads the timeline this way
+)
+_NO_WIDER_RULE = """\
+holds "select count(*) = 0 from pg_hba_file_rules
+  where database && '{app,all}' and user_name && '{app,all}'
+    and address not in ('127.0.0.1', '::1') and auth_method <> 'reject'
+    and ('all' = any(database || user_name || address) or netmask::inet < '255.255.255.0')"
+"""
 
 
-@check("task.app-rule", title=LazyText("The rule for app is in effect on the three nodes"))
-def app_rule(lab: Lab) -> Findings:
-    """Check that every node asks app and the replicas for a password, by rules of the dynamic configuration."""
-    first = lab.topology.postgres[0]
-    lab.patroni.cluster()  # makes Patroni read the DCS
-    settings = lab.patroni.config()
-    section = settings.get("postgresql") or {}
-    apply = "patronictl edit-config --apply pg_hba.yml --force"
-    if "ttl" not in settings or "use_pg_rewind" not in section:
-        observed = tr("the dynamic configuration has lost its other settings, such as ttl or use_pg_rewind")
-        hint = tr("--replace discards whatever is not in the file. The initial settings are still in bootstrap.dcs.")
-        remedy = tr("Apply those settings again, and then the rules.")
-        restore = f'/usr/bin/python3 -c "{_BOOTSTRAP_SETTINGS}" < {lab.topology.patroni_config}'
-        command = postgres_cell(first, f"{restore} |\n  patronictl edit-config --apply - --force\n{apply}")
-        yield Finding("settings-lost", "", observed, "ttl, use_pg_rewind, …", hint, remedy, command)
-        return
-    remedy, command = tr("Use: {tool}", tool="patronictl edit-config --apply … --force"), postgres_cell(first, apply)
-    if not any(_APP_RULE.match(str(rule)) for rule in section.get("pg_hba") or ()):
-        observed = tr("postgresql.pg_hba in the dynamic configuration has no rule for app")
-        hint = tr("patronictl edit-config can read a file. One option merges the file in, another replaces everything.")
-        yield Finding("hba-missing", "", observed, "host app app …", hint, remedy, command)
-        return
-    connect = 'psql -w -c "" "host=$(hostname) connect_timeout=5 {}" 2>&1'
-    logins = {"app": connect.format("user=app"), "replicator": connect.format("user=replicator replication=1")}
-    facts = yield from probe(lab, lab.topology.postgres, **logins)
-    for node, fact in facts.items():
-        if role := next((role for role in logins if _ASKS_FOR_PASSWORD not in fact[role]), None):
-            reason = quoted(fact[role].rpartition("FATAL:")[2]) or "trust"
-            observed = tr("{role} is not asked for a password: {reason}", role=role, reason=reason)
-            hint = tr("Patroni applies a change within ten seconds. If this lasts, compare the rules with pg_hba.yml.")
-            yield Finding("hba-wrong", node, observed, tr("the rules of pg_hba.yml"), hint, remedy, command)
+@task(
+    "app-rule",
+    LazyText("The rules of pg_hba.yml are in effect on the three nodes"),
+    LazyText("patronictl edit-config can read a file. One option merges the file in, another replaces everything."),
+    "patronictl edit-config --apply … --force",
+    holds_until=END,
+)
+def app_rule(lab: Lab) -> Problems:
+    settings = rest_api(lab, "pg-1", "config")
+    if "ttl" not in settings or "use_pg_rewind" not in section(settings, "postgresql"):
+        yield tr(
+            "the dynamic configuration has lost other settings, such as ttl or use_pg_rewind; "
+            "the solution explains how to restore them"
+        )
+    rules = settings["postgresql"].get("pg_hba")
+    if not isinstance(rules, list):
+        yield tr("postgresql.pg_hba in the dynamic configuration is not a list of rules")
+    if not any(_APP_RULE.match(str(rule)) for rule in rules):
+        yield tr("postgresql.pg_hba in the dynamic configuration has no rule for app")
+    for role, options in _LOGINS:
+        login = f'psql -w -c "" "user={role} connect_timeout=5 {options}" 2>&1'
+        for node, error in script_outputs(lab, "postgres", login).items():
+            if not error or "does not exist" in error:  # the role is looked up only after the authentication
+                yield tr("{node} lets {role} in without a password", node=node, role=role)
+            if "no password supplied" not in error:
+                reason = quoted(error.rpartition("FATAL:")[2])
+                yield tr("{node} refuses {role}: {reason}", node=node, role=role, reason=reason)
+    if nodes := failing_nodes(lab, "postgres", _NO_WIDER_RULE):
+        yield tr("on {nodes}, the rule for app admits more roles, databases or addresses than the draft", nodes=nodes)
 
 
 def _application_from(network: str) -> Script:
@@ -293,7 +295,7 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.no-patroni", "start.etcd"),
     checks=(packages, disabled, dcs, config, replication, enabled, cluster_findings, client, profile),
     tasks=(
-        first_patroni,
+        FIRST_PATRONI,
         question(
             "postgres-unit",
             LazyText("Find the systemd unit that runs PostgreSQL on pg-3"),

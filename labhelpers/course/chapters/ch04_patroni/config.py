@@ -5,6 +5,7 @@ Format: https://patroni.readthedocs.io/en/latest/yaml_configuration.html
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -12,6 +13,7 @@ from typing import Any
 import yaml
 
 from labhelpers.common.i18n import tr
+from labhelpers.simulation.allowlist import section
 
 CLIENT_PORT = "2379"
 
@@ -82,44 +84,40 @@ def dcs_faults(
         else:
             yield PatroniFault("dcs-hosts", tr("the section etcd3 has no indented line hosts"), expected)
         return
-    value = document["etcd3"]["hosts"] or ""
+    if problem := next(_hosts_problems(document["etcd3"], {node: addresses[node] for node in etcd}), None):
+        yield PatroniFault("dcs-hosts", problem, expected)
+
+
+def _hosts_problems(etcd3: Mapping[str, Any], members: Mapping[str, str]) -> Iterator[str]:
+    """Yield what is wrong with ``hosts``, given the address of each etcd member by its name."""
+    value = etcd3["hosts"] or []
     hosts = [str(host).strip() for host in (value if isinstance(value, list) else str(value).split(","))]
-    endpoints = {
-        addresses.get(name, name) + ":" + (port or CLIENT_PORT)
-        for name, _, port in (host.partition(":") for host in hosts)
-    }
-    ports = {address.rpartition(":")[2] for address in endpoints}
-    port = ports.pop() if document["etcd3"].get("protocol") == "https" and len(ports) == 1 else CLIENT_PORT
-    if endpoints != {f"{addresses[node]}:{port}" for node in etcd}:
-        observed = tr("the section etcd3 lists these hosts: {hosts}", hosts=", ".join(hosts) or "—")
-        if {endpoint.rpartition(":")[0] for endpoint in endpoints} == {addresses[node] for node in etcd}:
-            observed = tr("a port in {hosts} is not the one on which etcd serves clients", hosts=", ".join(hosts))
-        yield PatroniFault("dcs-hosts", observed, expected)
+    addresses, ports = set(), set()
+    for host in hosts:
+        name, _, port = host.partition(":")
+        if "://" in host:
+            yield tr("{host} is a URL, but hosts takes addresses without {scheme}://", host=host, scheme=name)
+        elif not re.fullmatch(r"[\w.-]+(:\d+)?", host):
+            yield tr("the entry “{host}” of hosts is not a single address of the form name:port", host=host)
+        elif name not in (*members, *members.values()):
+            yield tr("hosts lists {host}, which is not an etcd member", host=name)
+        addresses.add(members.get(name, name))
+        ports.add(port or CLIENT_PORT)
+    if missing := ", ".join(node for node, address in members.items() if address not in addresses):
+        yield tr("hosts does not list {missing}", missing=missing)
+    has_tls_port = etcd3.get("protocol") == "https" and len(ports) == 1
+    if ports != {CLIENT_PORT} and not has_tls_port:
+        yield tr("a port in {hosts} is not the one on which etcd serves clients", hosts=", ".join(hosts))
 
 
 def address_of(value: Any, addresses: Mapping[str, str]) -> str:
-    """Return the address part of a ``host:port``.
-
-    Args:
-        value: A setting of the form ``host:port``, or None.
-        addresses: The address of each node, by name.
-
-    Returns:
-        The node's address if the host is a node's name, otherwise the host as written.
-    """
+    """Return the host of a ``host:port``, with a node's name replaced by its address."""
     host = str(value or "").rpartition(":")[0]
     return addresses.get(host, host)
 
 
 def port_of(value: Any) -> str:
-    """Return the port of a ``host:port``.
-
-    Args:
-        value: A setting of the form ``host:port``, or None.
-
-    Returns:
-        The text after the last colon; "" for None.
-    """
+    """Return the port of a ``host:port``."""
     return str(value or "").rpartition(":")[2]
 
 
@@ -144,30 +142,19 @@ def config_faults(
         yield PatroniFault("config-name", f"name: {document.get('name', '—')}", f"name: {node}")
     for fault in dcs_faults(document, addresses, etcd):
         yield PatroniFault("config-dcs", fault.observed, fault.expected)
-    for section, port in (("restapi", 8008), ("postgresql", 5432)):
-        settings = document.get(section)
-        connect_address = settings.get("connect_address") if isinstance(settings, Mapping) else None
+    for name, port in (("restapi", 8008), ("postgresql", 5432)):
+        settings = section(document, name)
+        connect_address = settings.get("connect_address")
         expected = f"{addresses[node]}:{port}"
         if f"{address_of(connect_address, addresses)}:{port_of(connect_address)}" != expected:
-            yield PatroniFault("config-address", f"{section}.connect_address: {connect_address or '—'}", expected)
+            yield PatroniFault("config-address", f"{name}.connect_address: {connect_address or '—'}", expected)
             continue
-        listen = settings.get("listen") if isinstance(settings, Mapping) else None
+        listen = settings.get("listen")
         if listen and port_of(listen) != str(port):
-            yield PatroniFault("config-address", f"{section}.listen: {listen}", f"{section}.listen: *:{port}")
+            yield PatroniFault("config-address", f"{name}.listen: {listen}", f"{name}.listen: *:{port}")
 
 
 def replication_login(document: Mapping[str, Any] | None) -> tuple[str, str]:
-    """Return the credentials that Patroni uses for replication.
-
-    Args:
-        document: The parsed configuration file, or None if it could not be parsed.
-
-    Returns:
-        The role and the password. Each is "" if the file does not set it.
-    """
-    section: Any = document or {}
-    for key in ("postgresql", "authentication", "replication"):
-        section = section.get(key) if isinstance(section, Mapping) else None
-    if not isinstance(section, Mapping):
-        return "", ""
-    return str(section.get("username") or ""), str(section.get("password") or "")
+    """Return the role and the password that Patroni uses for replication. Each is "" if the file does not set it."""
+    login = section(document, "postgresql", "authentication", "replication")
+    return str(login.get("username") or ""), str(login.get("password") or "")

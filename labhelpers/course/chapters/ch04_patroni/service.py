@@ -13,6 +13,7 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import not_wiped
 from labhelpers.course.chapters.ch04_patroni.config import PatroniFault, config_faults, dcs_faults, read_yaml
 from labhelpers.course.toolkit import Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import Facts, host_cell, on_cell, probe, run_probes, start_commands
+from labhelpers.course.toolkit.tasks import TaskCheck
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
 
@@ -156,10 +157,13 @@ def enabled(lab: Lab) -> Findings:
     return _service_findings(lab, lab.topology.postgres)
 
 
-@check("task.first-patroni", title=LazyText("Patroni runs on pg-1, and starts at boot"))
-def first_patroni(lab: Lab) -> Findings:
-    """Check that Patroni is enabled on the first PostgreSQL node, answers, and has started PostgreSQL."""
-    return _service_findings(lab, lab.topology.postgres[:1])
+# Not declared with @task, so that each mistake keeps its own repair, such as that for a start on the wrong node.
+FIRST_PATRONI = TaskCheck(
+    "task.first-patroni",
+    LazyText("Patroni runs on pg-1, and starts at boot"),
+    lambda lab: _service_findings(lab, lab.topology.postgres[:1]),
+    holds_until="04.enabled",
+)
 
 
 def _service_findings(lab: Lab, nodes: Iterable[str]) -> Findings:

@@ -46,7 +46,7 @@ def _design(sites: dict[str, str], **settings: Any) -> Design:
 
 def _site_problems(settings: dict[str, Any]) -> Iterator[str]:
     design = _design(FIVE_MEMBERS, **settings)
-    for scenario in ("site-paris-lost", "site-lyon-lost", "site-paris-isolated"):
+    for scenario in ("site-paris-lost", "site-lyon-lost", "site-paris-isolated", "site-lyon-isolated"):
         runs = design.simulate(scenario).outcomes
         if not all(run.writers for run in runs):
             yield tr("in the simulation of {scenario}, no member accepts writes", scenario=scenario)

@@ -92,7 +92,7 @@ def test_members_may_use_tls_among_themselves() -> None:
         ("ETCD_INITIAL_CLUSTER=", "ETCD_INITIAL_CLUSTER+=", "config-plus"),
         ("ETCD_NAME='e2'", "ETCD_NAME='e1'", "config-name"),
         ("2380,http://10.0.3.102:2380", "2380,http://e2:2380", "config-listen"),
-        ("http://127.0.0.1:2379,", "", "config-listen"),
+        ("http://127.0.0.1:2379,", "", "config-loopback"),
         ("TOKEN='etcd-cluster'", "TOKEN='other'", "config-token"),
         (",e3=http://10.0.3.103:2380'", "'", "config-cluster"),
         ("e3=http://10.0.3.103:2380'", "e3=http://10.0.3.103:2379'", "config-cluster"),
@@ -115,7 +115,7 @@ def test_members_may_use_tls_among_themselves() -> None:
         (
             "ETCD_ADVERTISE_CLIENT_URLS=",
             "ETCD_ADVERTISE_CLIENT_URLS+=",
-            "config-client",
+            "config-plus",
         ),
         (
             "CLIENT_URLS='http://127.0.0.1:2379,http://10.0.3.102:2379'",
@@ -171,9 +171,21 @@ def test_wrong_dcs_configuration_is_reported(text: str, key: str) -> None:
     assert dcs(text) == [key]
 
 
-def test_wrong_port_in_the_dcs_configuration_is_named() -> None:
-    [fault] = dcs_faults({"etcd3": {"hosts": "e1:2380,e2:2380,e3:2380"}}, ADDRESSES, ETCD)
-    assert fault.observed.startswith("a port in e1:2380")
+@pytest.mark.parametrize(
+    ("hosts", "problem"),
+    [
+        ("e1:2380,e2:2380,e3:2380", "a port in e1:2380"),
+        ("http://e1:2379,http://e2:2379,http://e3:2379", "without http://"),
+        ("e1:2379 e2:2379 e3:2379", "not a single address"),
+        ([{"e1": 2379}], "not a single address"),
+        ("pg-1:2379,e2:2379,e3:2379", "pg-1, which is not an etcd member"),
+        ("e1:2379,e2:2379,e2:2379", "does not list e3"),
+        (None, "does not list e1, e2, e3"),
+    ],
+)
+def test_wrong_part_of_the_dcs_hosts_is_named(hosts: object, problem: str) -> None:
+    [fault] = dcs_faults({"etcd3": {"hosts": hosts}}, ADDRESSES, ETCD)
+    assert problem in fault.observed
 
 
 def test_wrong_entry_of_the_etcd_member_list_is_named() -> None:
