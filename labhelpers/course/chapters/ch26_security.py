@@ -3,26 +3,23 @@
 from __future__ import annotations
 
 import re
+import shlex
+from collections.abc import Generator, Mapping
 
+from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.chapters.shared_faults import DATA, PATRONI, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge import (
-    A_REPLICA,
-    Challenge,
-    Guidance,
-    RepairableFault,
-    Script,
-    edit_config,
-)
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import listing
-from labhelpers.course.toolkit.probes import TOOLS, script_output
-from labhelpers.course.toolkit.rest_conditions import STREAMS, api, leads_or_streams
+from labhelpers.course.toolkit.conditions import expect_streaming
+from labhelpers.course.toolkit.probes import TOOLS, failing_nodes, rest_api, script_output, script_outputs
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.clients.transport import patroni_service
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
 
 _TEMPORARY_DIRECTORY = re.compile(r"/tmp/|/dev/shm/")
 _DRAFT = "/etc/patroni/patroni.yml"
@@ -88,105 +85,126 @@ UNREADABLE_KEY = RepairableFault(
 )
 """A renewed key that only root can read. PostgreSQL keeps the old certificate, and would fail at its next start."""
 
-
-def _protection_problem(lab: Lab, node: str) -> str | None:
-    """Say what is wrong, unless the API needs the task's password, refuses backup, and accepts this machine."""
-    lab.patroni.node_status(node)  # makes the client notice a change to or from HTTPS
-    url = patroni_service(lab.topology, node, lab.topology.scope).endpoint.url
-    request = f"curl -sk -m 3 -o /dev/null -w '%{{http_code}}' -X PATCH {url}/config"
-    statuses = {script_output(lab, sender, request) for sender in lab.topology.postgres}
-    if "000" in statuses:
-        return tr("the REST API of {node} does not answer every member", node=node)
-    if "403" in statuses:
-        return tr("{node} refuses the address of a member", node=node)
-    if statuses != {"401"}:
-        return tr("{node} does not ask for a password", node=node)
-    if script_output(lab, "backup", request) != "403":
-        return tr("{node} accepts the address of backup", node=node)
-    if script_output(lab, node, f"{request} -u admin:api-pass") != "411":  # admitted, but the request has no body
-        return tr("{node} refuses the user admin with the password api-pass", node=node)
-    if reason := lab.patroni.refusal(node):
-        return tr("{node} refuses this notebook ({reason})", node=node, reason=reason)
-    return None
-
-
-def _observe_protection(lab: Lab) -> str:
-    problems = (_protection_problem(lab, node) for node in lab.topology.postgres)
-    return next(filter(None, problems), tr("not done yet"))
-
-
-def _draft_problem(lab: Lab, node: str) -> str | None:
-    """Name the first step that is missing for a member to run with the corrected draft; None if there is none."""
-    if on(node, f"cmp {_DRAFT} {PATRONI}")(lab):
-        return tr("the file that Patroni's service reads is not a copy of {draft}", draft=_DRAFT)
-    if on(node, f"runuser -u postgres -- patroni --validate-config --ignore-listen-port {PATRONI}")(lab):
-        return tr("patroni --validate-config still rejects the file")
-    if on(node, _RESTARTED)(lab):
-        return tr("Patroni has not been restarted since its file was changed")
-    if not STREAMS(lab, node):
-        return tr("not streaming: {nodes}", nodes=node)
-    if not _publishes_own_address(lab, node):
-        return tr("patronictl list does not show {node} with the address and port of its PostgreSQL", node=node)
-    return _protection_problem(lab, node)
-
-
-def _publishes_own_address(lab: Lab, node: str) -> bool:
-    members = api("cluster", lambda cluster: cluster["members"])(lab, node) or []
-    own = [(node, host, 5432) for host in (node, lab.topology.node(node).address)]
-    return any((member["name"], member.get("host"), member.get("port")) in own for member in members)
-
-
-_IS_PRIMARY = "holds 'select not pg_is_in_recovery()'"
 _RESTARTED = f"""\
 started=$(systemctl show -P ExecMainStartTimestamp --timestamp=unix {UNIT})
 [ "${{started#@}}" -ge "$(stat -c %Y {PATRONI})" ]"""
-_RELOADED = f'! {_IS_PRIMARY} || holds "select pg_conf_load_time() >= to_timestamp($(stat -c %.6Y {PATRONI}))"'
-"""A leader does not use its replication settings. But when Patroni loads them, it reloads PostgreSQL too."""
-_EXPORT_LOGIN = f"""\
-eval "$(python3 -c 'import shlex, sys, yaml
-for key, value in yaml.safe_load(sys.stdin)["postgresql"]["authentication"]["replication"].items():
-    print("export", shlex.quote("PG%s=%s" % (key.replace("username", "user").upper(), value)))' <{PATRONI})"
-"""
-"""Exports the replication settings of Patroni's file as libpq's environment variables."""
-_LOGS_IN = _EXPORT_LOGIN + 'sql IDENTIFY_SYSTEM -w -d "host=$(hostname) replication=true"'
-_VERIFIES_LEADER = f"""\
-{_EXPORT_LOGIN}[ "$PGSSLMODE" = verify-full ] && unset PGUSER &&
-  {{ {_IS_PRIMARY} || holds "select conninfo ~ 'sslmode=verify-full' from pg_stat_wal_receiver"; }}"""
-_REFUSES_OLD_PASSWORD = """\
-login() { psql -Xw "user=replicator password=rep-pass $1" -c 'SHOW port'; }
-! login "host=$(hostname) replication=true" && ! login 'host=localhost dbname=postgres'"""
-_REPLICA_HAS_NEW_PASSWORD = f"{_IS_PRIMARY} || ! grep ':rep-pass$' /var/lib/postgresql/$instance.pgpass"
-_SSLMODE = "sql 'show primary_conninfo' | grep -o 'sslmode=[a-z-]*'"
+_RELOADED = f"journalctl -u {UNIT} --since @$(stat -c %.6Y {PATRONI}) | grep 'Reloading PostgreSQL configuration'"
+_OLD_PASSWORD_LOGINS = """\
+for role in $(sql "select usename from pg_user where userepl or usename = 'replicator'"); do
+  for login in "user=$role replication=true host=$(hostname)" "user=$role dbname=postgres host=localhost"; do
+    psql -Xw "$login password=rep-pass" -c 'SHOW port' &>/dev/null && echo "$login" && exit
+  done
+done"""
 
 
-def _describe_broken_replication(lab: Lab) -> str | None:
-    if nodes := on("postgres", _LOGS_IN)(lab):
-        error = script_output(lab, nodes[0], f"{_LOGS_IN} 2>&1 >/dev/null | sed 's/.*port 5432 failed: //; q'")
-        return tr("a connection with the replication settings of {node} fails: {error}", node=nodes[0], error=error)
-    if nodes := on("postgres", _RELOADED)(lab):
-        return tr("Patroni on {node} has not been reloaded since its file was changed", node=nodes[0])
-    nodes = on("postgres", leads_or_streams)(lab)
-    return tr("not streaming: {nodes}", nodes=", ".join(nodes)) if nodes else None
+def _loaded_section(lab: Lab, node: str, *path: str) -> Generator[str, None, Mapping[str, object]]:
+    """Expect that Patroni has loaded its file, and return a section: a leader does not use its replication settings."""
+    if not (text := script_output(lab, node, f"runuser -u postgres cat {PATRONI}")):
+        yield tr("Patroni's file on {node} is empty, or postgres cannot read it", node=node)
+    config, error = read_yaml(text)
+    if error:
+        yield tr("Patroni's file on {node} is not valid YAML: {error}", node=node, error=error)
+    if failing_nodes(lab, node, f"{_RESTARTED} || {_RELOADED}"):
+        yield tr("Patroni on {node} has not been reloaded since its file was changed, or the reload failed", node=node)
+    return section(config, *path)
 
 
-def _observe_verification(lab: Lab) -> str:
-    leader = leader_or_first(lab)
-    if problem := _describe_broken_replication(lab):
-        return problem
-    if on("postgres", _VERIFIES_LEADER)(lab) == [leader]:
-        return tr("{node} would not verify the leader's certificate after a switchover", node=leader)
-    return listing(LazyText("the replicas connect with: {values}"), " ".join(lab.topology.replicas(leader)), _SSLMODE)(
-        lab
-    )
+def _expect_protected(lab: Lab, node: str) -> Problems:
+    restapi = yield from _loaded_section(lab, node, "restapi")
+    lab.patroni.node_status(node)  # makes the client notice a change to or from HTTPS
+    url = patroni_service(lab.topology, node, lab.topology.scope).endpoint.url
+    request = f"curl -sk -m 3 -o /dev/null -w '%{{http_code}}' -X PATCH {url}/config"
+    for sender, status in script_outputs(lab, "postgres", request).items():
+        if status in ("000", "403"):
+            yield tr("the REST API of {node} does not accept requests from {sender}", node=node, sender=sender)
+        if status != "401":
+            keys = ", ".join(map(str, restapi))
+            yield tr("{node} asks for no password (keys under restapi: {keys})", node=node, keys=keys)
+    if script_output(lab, "backup", request) != "403":
+        if not isinstance(restapi.get("allowlist"), list):
+            yield tr("{node} accepts any address: restapi.allowlist is missing, or is not a YAML list", node=node)
+        yield tr("{node} accepts the address of backup", node=node)
+    if script_output(lab, node, f"{request} -u admin:api-pass") != "411":  # admitted, but the request has no body
+        yield tr("{node} refuses the user admin with the password api-pass", node=node)
+    if reason := lab.patroni.refusal(node):
+        yield tr("{node} refuses this notebook ({reason})", node=node, reason=reason)
 
 
-def _observe_rotation(lab: Lab) -> str:
-    if problem := _describe_broken_replication(lab):
-        return problem
-    if on("postgres", _REFUSES_OLD_PASSWORD)(lab):
-        return tr("replicator can still log in with the old password")
-    nodes = ", ".join(on("postgres", _REPLICA_HAS_NEW_PASSWORD)(lab))
-    return tr("the old password is refused, but Patroni has no valid one on {nodes}", nodes=nodes)
+def _expect_verified_replication(lab: Lab, node: str) -> Problems:
+    settings = yield from _loaded_section(lab, node, "postgresql", "authentication", "replication")
+    if (mode := settings.get("sslmode", "prefer")) != "verify-full":
+        yield tr("as a replica, {node} uses sslmode={mode}, which does not verify the name", node=node, mode=mode)
+    variables = shlex.join(f"PG{str(key).removesuffix('name').upper()}={value}" for key, value in settings.items())
+    login = f'export {variables}; sql IDENTIFY_SYSTEM -wd "host={node} replication=true" 2>&1 >/dev/null'
+    if error := script_output(lab, node, f"{login} | sed 's/.*port 5432 failed: //; q'"):
+        yield tr("a connection with the replication settings of {node} fails: {error}", node=node, error=error)
+    if node != lab.patroni.leader():
+        yield from expect_streaming(lab, node)
+        if failing_nodes(lab, node, "holds \"select conninfo ~ 'sslmode=verify-full' from pg_stat_wal_receiver\""):
+            yield tr("{node} has not yet reconnected with its new settings", node=node)
+
+
+@task(
+    "api-protected",
+    LazyText("Changes need the password and an allowed address"),
+    LazyText(
+        "allowlist must be a YAML list, such as [a, b], of all three members and the gateway that ip route "
+        "shows. Patroni reads its file again only at a reload."
+    ),
+    "restapi: authentication, allowlist; systemctl reload $patroni_unit",
+    holds_until="task.password-rotated",
+)
+def api_protected(lab: Lab) -> Problems:
+    for node in lab.topology.postgres:
+        yield from _expect_protected(lab, node)
+
+
+@task(
+    "leader-verified",
+    LazyText("Every member verifies the leader's certificate"),
+    LazyText("Where does the user in primary_conninfo come from? The leader's file needs the change too."),
+    "postgresql.authentication.replication: sslmode, sslrootcert; systemctl reload $patroni_unit",
+    holds_until="task.password-rotated",
+)
+def leader_verified(lab: Lab) -> Problems:
+    for node in lab.topology.postgres:
+        yield from _expect_verified_replication(lab, node)
+
+
+@task(
+    "own-file",
+    LazyText("pg-3 runs with the corrected file, and is protected"),
+    LazyText("For the third mistake, compare the keys under restapi with those on pg-2, letter by letter."),
+    "patroni --validate-config --ignore-listen-port; cp; systemctl restart $patroni_unit",
+)
+def own_file(lab: Lab) -> Problems:
+    if failing_nodes(lab, "pg-3", f"cmp {_DRAFT} {PATRONI}"):
+        yield tr("the file that Patroni's service reads is not a copy of {draft}", draft=_DRAFT)
+    validate = f"runuser -u postgres -- patroni --validate-config --ignore-listen-port {PATRONI}"
+    if error := script_output(lab, "pg-3", f'errors=$({validate} 2>&1) || tail -n 2 <<<"$errors"'):
+        yield tr("patroni --validate-config still rejects the file: {error}", error=quoted(error))
+    if failing_nodes(lab, "pg-3", _RESTARTED):
+        yield tr("Patroni has not been restarted since its file was changed")
+    yield from _expect_protected(lab, "pg-3")
+    yield from _expect_verified_replication(lab, "pg-3")
+    member = section({member["name"]: member for member in rest_api(lab, "pg-1", "cluster")["members"]}, "pg-3")
+    if member.get("host") not in ("pg-3", lab.topology.node("pg-3").address) or member.get("port") != 5432:
+        yield tr("patronictl list does not show {node} with the address and port of its PostgreSQL", node="pg-3")
+    if not member.get("api_url", "").startswith("https:"):
+        yield tr("the REST API of pg-3 does not use TLS")
+
+
+@task(
+    "password-rotated",
+    LazyText("The old replication password is useless, and the replicas stream"),
+    LazyText("A role has one password, but a cluster can have two replication roles."),
+    "create role replicator_2; systemctl reload $patroni_unit; alter role replicator nologin",
+)
+def password_rotated(lab: Lab) -> Problems:
+    if login := script_output(lab, leader_or_first(lab), _OLD_PASSWORD_LOGINS):
+        yield tr("rep-pass is still accepted for {login}", login=login)
+    for node in lab.topology.postgres:
+        yield from _expect_verified_replication(lab, node)
 
 
 CHAPTER = ChapterSpec(
@@ -194,43 +212,7 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy"),
     checks=(callbacks, certificates, cluster_findings.alias("26.cluster")),
     leaves_no_trace=True,
-    tasks=(
-        task(
-            "api-protected",
-            LazyText("Changes need the password and an allowed address"),
-            on("postgres", lambda lab, node: not _protection_problem(lab, node)),
-            LazyText(
-                "allowlist must be a YAML list, such as [a, b], of all three members and the gateway that ip route "
-                "shows. Patroni reads its file again only at a reload."
-            ),
-            "restapi: authentication, allowlist; systemctl reload $patroni_unit",
-            observe=_observe_protection,
-        ),
-        task(
-            "leader-verified",
-            LazyText("Every member verifies the leader's certificate"),
-            on("postgres", _VERIFIES_LEADER, _LOGS_IN, _RELOADED, leads_or_streams),
-            LazyText("Where does the user in primary_conninfo come from? The leader's file needs the change too."),
-            "postgresql.authentication.replication: sslmode, sslrootcert; systemctl reload $patroni_unit",
-            observe=_observe_verification,
-        ),
-        task(
-            "own-file",
-            LazyText("pg-3 runs with the corrected file, and is protected"),
-            on("pg-3", lambda lab, node: not _draft_problem(lab, node)),
-            LazyText("For the third mistake, compare the keys under restapi with those on pg-2, letter by letter."),
-            "patroni --validate-config --ignore-listen-port; cp; systemctl restart $patroni_unit",
-            observe=lambda lab: _draft_problem(lab, "pg-3") or tr("not done yet"),
-        ),
-        task(
-            "password-rotated",
-            LazyText("The old replication password is useless, and the replicas stream"),
-            on("postgres", _REFUSES_OLD_PASSWORD, _REPLICA_HAS_NEW_PASSWORD, _LOGS_IN, _RELOADED, leads_or_streams),
-            LazyText("A role has one password, but a cluster can have two replication roles."),
-            "create role replicator_2; systemctl reload $patroni_unit; alter role replicator nologin",
-            observe=_observe_rotation,
-        ),
-    ),
+    tasks=(api_protected, leader_verified, own_file, password_rotated),
     challenges=(
         Challenge(
             "uninvited-guest",

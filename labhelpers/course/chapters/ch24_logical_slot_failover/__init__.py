@@ -9,12 +9,13 @@ from labhelpers.course.chapters.shared_tasks import explain_slot
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import dynamic_setting, listing, misplaced_parameter
+from labhelpers.course.toolkit.conditions import expect_leader, expect_not_misplaced, expect_streaming
+from labhelpers.course.toolkit.probes import failing_nodes, script_output
 from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest
-from labhelpers.course.toolkit.rest_conditions import api, leads_or_streams
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
 
 _ENABLE_FAILOVER = "psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT {slot} (failover)'"
 _LOGICAL = "select slot_name from pg_replication_slots where slot_type = 'logical' and not temporary"
@@ -97,52 +98,107 @@ def _wait_for_slot_copies(lab: Lab) -> None:
 SLOT_COPIES: RepairTest = RepairTest(LazyText("a copy of the slot on each replica"), _wait_for_slot_copies)
 
 
-def _matches_warehouse(entry: dict[str, str]) -> bool:
-    """Apply Patroni's rule for an entry of ``ignore_slots``. Patroni cannot be asked: the slot does not exist yet."""
-    slot = {"name": "warehouse", "type": "logical", "database": "app", "plugin": "test_decoding"}
-    return all(entry.get(key) in (None, value) for key, value in slot.items())
-
-
-_IGNORES_WAREHOUSE = api("config", lambda config: any(map(_matches_warehouse, config["ignore_slots"])))
-
-_ADMITS_SLOT_SYNC = "admits replicator postgres"
-
+_WAREHOUSE = {"name": "warehouse", "type": "logical", "database": "app", "plugin": "test_decoding"}
+_FROM_WAREHOUSE = "from pg_replication_slots where slot_name = 'warehouse'"
 _MISSING_STANDBY_SLOTS = (
     "select trim(string_to_table(current_setting('synchronized_standby_slots'), ',')) "
     "except select slot_name from pg_replication_slots"
 )
 
-_WAL_LEVELS = listing(LazyText("wal_level in effect: {values}"), "postgres", "sql 'show wal_level'")
 
-_NO_OLD_SLOT = on(
-    "pg-2 pg-3", "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'warehouse' and not synced\""
+def _is_ignored(slot: dict[str, str], entries: list[dict[str, object]]) -> bool:
+    """Apply Patroni's rule for ``ignore_slots``. Patroni cannot be asked: the slot does not exist yet."""
+    return any(all(entry.get(key) in (None, slot.get(key)) for key in _WAREHOUSE) for entry in entries)
+
+
+@task(
+    "wal-logical",
+    LazyText("wal_level is logical on all three"),
+    LazyText(
+        "wal_level belongs in postgresql.parameters, and needs a restart. Wait until patronictl list shows a "
+        "pending restart for every member."
+    ),
+    "patronictl edit-config -p; patronictl restart",
 )
-_CONSUMER_READS = on(
-    "pg-1", "holds \"select active and failover from pg_replication_slots where slot_name = 'warehouse'\""
+def wal_logical(lab: Lab) -> Problems:
+    yield from expect_not_misplaced(lab, "wal_level")
+    level = section(lab.patroni.config(), "postgresql", "parameters").get("wal_level", "replica")
+    if str(level).lower() != "logical":
+        yield tr("Patroni's wal_level is {level}, which overrides the nodes' files and ALTER SYSTEM", level=level)
+    if nodes := failing_nodes(lab, "postgres", "shows wal_level logical"):
+        yield tr("the setting is stored, but PostgreSQL on {nodes} was started with the old value", nodes=nodes)
+    yield from expect_leader(lab, "pg-1")
+    yield from expect_streaming(lab, "pg-2 pg-3")
+
+
+@task(
+    "slots-synchronised",
+    LazyText("PostgreSQL synchronises the slots, and Patroni ignores this one"),
+    LazyText("ignore_slots is a list at the top of the dynamic configuration. pg_hba needs one more rule."),
+    "patronictl edit-config -p … -s 'ignore_slots=[{name: …}]'",
+    holds_until="task.old-slot-dropped",
+)
+def slots_synchronised(lab: Lab) -> Problems:
+    for name in ("sync_replication_slots", "hot_standby_feedback"):
+        if nodes := failing_nodes(lab, "postgres", f"shows {name} on"):
+            yield from expect_not_misplaced(lab, name)
+            yield tr("{name} is off on {nodes}", name=name, nodes=nodes)
+    if not (entries := lab.patroni.config().get("ignore_slots")):
+        yield tr("the top level of the dynamic configuration has no ignore_slots")
+    elif not isinstance(entries, list) or not all(isinstance(entry, dict) for entry in entries):
+        yield tr("ignore_slots is {value}, which is not a list of mappings", value=entries)
+    elif not _is_ignored(_WAREHOUSE, entries):
+        yield tr("no entry of ignore_slots matches the consumer's slot, {slot}", slot=_WAREHOUSE)
+    elif _is_ignored({"type": "physical"}, entries):
+        yield tr("ignore_slots is {value}, which also matches the members' physical slots", value=entries)
+    logins = ("replicator replication=true", "replicator dbname=app", "app dbname=app", "replicator dbname=postgres")
+    for login in logins:
+        if nodes := failing_nodes(lab, "postgres", f"! psql -wh $(hostname) 'user={login}' -c '' 2>&1 | grep FATAL"):
+            yield tr("PostgreSQL refuses connections from {nodes} with user={login}", nodes=nodes, login=login)
+
+
+@task(
+    "failover-slot",
+    LazyText("warehouse is a failover slot"),
+    LazyText(
+        "A logical slot belongs to the database in which you create it. To replace a wrong slot, "
+        "first drop it with pg_drop_replication_slot()."
+    ),
+    "pg_create_logical_replication_slot(…, failover => true)",
+    holds_until="task.old-slot-dropped",
+)
+def failover_slot(lab: Lab) -> Problems:
+    columns = {"slot_type": "logical", "database": "app", "plugin": "test_decoding", "failover": "t"}
+    if not (row := script_output(lab, leader_or_first(lab), f'sql "select {", ".join(columns)} {_FROM_WAREHOUSE}"')):
+        yield tr("the leader has no slot named warehouse (a temporary slot ends with its session)")
+    for (column, expected), value in zip(columns.items(), row.split("|"), strict=False):
+        if value != expected:
+            yield tr("the leader's slot warehouse has the wrong value in {column}: {value}", column=column, value=value)
+
+
+AWAITED_SLOT = question(
+    "awaited-slot",
+    LazyText("Find the slot that blocks decoding"),
+    LookupTask("pg-3", f'sql "{_MISSING_STANDBY_SLOTS}"'),
+    LazyText("Read the new leader's log, or compare synchronized_standby_slots with its slots."),
+    "grep WARNING $log_file",
+    explain=explain_slot,
 )
 
-_WAREHOUSE_SLOT = listing(
-    LazyText("the slot warehouse on the leader: {values}"),
-    "pg-2",
-    "sql \"select format('database=%s, plugin=%s, failover=%s', database, plugin, failover) "
-    "from pg_replication_slots where slot_name = 'warehouse'\"",
+
+@task(
+    "old-slot-dropped",
+    LazyText("Nothing prevents the replicas from synchronising the slot"),
+    LazyText("Compare the column synced of pg_replication_slots on both replicas, and read their PostgreSQL logs."),
+    "pg_drop_replication_slot()",
 )
-
-
-def _observe_settings(lab: Lab) -> str:
-    if parameters := sorted({name for _, name in query_rows(lab, lab.topology.postgres, _OFF)}):
-        return misplaced_parameter(lab, *parameters) or tr(
-            "still off on at least one member: {parameters}", parameters=", ".join(parameters)
-        )
-    if nodes := on("postgres", _ADMITS_SLOT_SYNC)(lab):
-        return tr("replicator cannot connect to the database postgres on {nodes}", nodes=", ".join(nodes))
-    return dynamic_setting("ignore_slots")(lab)
-
-
-def _observe_slots(lab: Lab) -> str:
-    if _CONSUMER_READS(lab):
-        return tr("the consumer is not running, or warehouse is no longer a failover slot on pg-1")
-    return tr("a replica cannot synchronise the slot")
+def old_slot_dropped(lab: Lab) -> Problems:
+    yield from expect_leader(lab, "pg-1")
+    yield from (finding.observed for earlier in (failover_slot, slots_synchronised) for finding in earlier.body(lab))
+    if failing_nodes(lab, "pg-1", f'holds "select active {_FROM_WAREHOUSE}"'):
+        yield tr("the consumer is not reading from its slot on pg-1")
+    if failing_nodes(lab, "pg-2 pg-3", f'holds "select count(*) = 0 {_FROM_WAREHOUSE} and not synced"'):
+        yield tr("on one replica, the slot warehouse is not a copy of the leader's")
 
 
 CHAPTER = ChapterSpec(
@@ -151,65 +207,7 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy"),
     checks=(slots, cluster_findings.alias("24.cluster")),
     leaves_no_trace=True,
-    tasks=(
-        task(
-            "wal-logical",
-            LazyText("wal_level is logical on all three"),
-            on("postgres", "shows wal_level logical", leads_or_streams),
-            LazyText(
-                "wal_level belongs in postgresql.parameters, and needs a restart. Wait until patronictl list shows a "
-                "pending restart for every member."
-            ),
-            "patronictl edit-config -p; patronictl restart",
-            observe=lambda lab: misplaced_parameter(lab, "wal_level") or _WAL_LEVELS(lab),
-        ),
-        task(
-            "slots-synchronised",
-            LazyText("PostgreSQL synchronises the slots, and Patroni ignores this one"),
-            on(
-                "postgres",
-                "shows sync_replication_slots on && shows hot_standby_feedback on",
-                _ADMITS_SLOT_SYNC,
-                _IGNORES_WAREHOUSE,
-            ),
-            LazyText("ignore_slots is a list at the top of the dynamic configuration. pg_hba needs one more rule."),
-            "patronictl edit-config -p … -s 'ignore_slots=[{name: …}]'",
-            observe=_observe_settings,
-        ),
-        task(
-            "failover-slot",
-            LazyText("warehouse is a failover slot"),
-            on(
-                "pg-2",
-                "holds \"select failover and database = 'app' and plugin = 'test_decoding' from "
-                "pg_replication_slots where slot_name = 'warehouse'\"",
-            ),
-            LazyText(
-                "A logical slot belongs to the database in which you create it. To replace a wrong slot, "
-                "first drop it with pg_drop_replication_slot()."
-            ),
-            "pg_create_logical_replication_slot(…, failover => true)",
-            observe=_WAREHOUSE_SLOT,
-        ),
-        question(
-            "awaited-slot",
-            LazyText("Find the slot that blocks decoding"),
-            LookupTask("pg-3", f'sql "{_MISSING_STANDBY_SLOTS}"'),
-            LazyText("Read the new leader's log, or compare synchronized_standby_slots with its slots."),
-            "grep WARNING $log_file",
-            explain=explain_slot,
-        ),
-        task(
-            "old-slot-dropped",
-            LazyText("Nothing prevents the replicas from synchronising the slot"),
-            lambda lab: _NO_OLD_SLOT(lab) or _CONSUMER_READS(lab),
-            LazyText(
-                "Compare the column synced of pg_replication_slots on both replicas, and read their PostgreSQL logs."
-            ),
-            "pg_drop_replication_slot()",
-            observe=_observe_slots,
-        ),
-    ),
+    tasks=(wal_logical, slots_synchronised, failover_slot, AWAITED_SLOT, old_slot_dropped),
     challenges=(
         Challenge(
             "missing-parcels",

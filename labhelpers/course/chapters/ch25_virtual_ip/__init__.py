@@ -6,24 +6,20 @@ extra package.
 
 from __future__ import annotations
 
+import re
+
+from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.shared_tasks import pg_1_frozen
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge import (
-    A_REPLICA,
-    Challenge,
-    Guidance,
-    RepairableFault,
-    Script,
-    edit_config,
-)
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, probe
-from labhelpers.course.toolkit.legacy import Goal, on, task
-from labhelpers.course.toolkit.observations import listing
-from labhelpers.course.toolkit.probes import script_output
+from labhelpers.course.toolkit.conditions import expect_leader
+from labhelpers.course.toolkit.probes import failing_nodes, script_output, script_outputs
 from labhelpers.course.toolkit.repair_tests import RepairTest, switch_over_to_each_node
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
 
@@ -39,11 +35,12 @@ _CALLBACK_ADDRESS = f"$(hostname -i | cut -d. -f1-3).{HOST_NUMBERS['callback']}"
 _ALLOW_SCRIPT = f"echo 'postgres ALL=(root) NOPASSWD: {SCRIPT}' >{SUDOERS} && chmod 440 {SUDOERS}"
 _KNOWS_CALLBACK = f"grep -q {SCRIPT} $data_dir/patroni.dynamic.json"
 """Patroni writes this file once it has applied a change of the dynamic configuration."""
-_KEEPALIVED_TRACKS = """\
-rm -f /tmp/keepalived.data && systemctl kill --kill-whom=main -s USR1 keepalived &&
+_LAST_CALL = f"journalctl -qo cat -t move-vip --since @$(stat -c %Y {SCRIPT}) | tail -n 1"
+_KEEPALIVED_STATE = """\
+exec 9</etc/keepalived && flock 9 && rm -f /tmp/keepalived.data && systemctl kill --kill-whom=main -s USR1 keepalived &&
   timeout 3 sh -c 'until grep -qs "< Interfaces >" /tmp/keepalived.data; do sleep 0.1; done' &&
-  grep -E 'Tracked (scripts|processes|files)' /tmp/keepalived.data"""
-"""On SIGUSR1, keepalived writes the configuration that it has loaded: first the VRRP instances, then the interfaces."""
+  sed -E "s/$(hostname)|$(hostname -i)/localhost/g" /tmp/keepalived.data"""
+"""On SIGUSR1, keepalived writes the configuration that it has loaded and its scripts' results, then the interfaces."""
 _POSTGRES_NODES = ("pg-1", "pg-2", "pg-3")
 
 
@@ -78,32 +75,20 @@ def callback(lab: Lab) -> Findings:
             yield Finding("callback-fails", node, observed, expected, hint, remedy, command)
 
 
-def _has_address(mover: str) -> str:
-    return f"{_VIRTUAL_ADDRESSES} | grep '[.]{HOST_NUMBERS[mover]}$'"
-
-
-def _only_leader_has(mover: str, *conditions: str) -> Goal:
-    """Build the goal that only the leader has an address, and that the conditions hold on all PostgreSQL nodes."""
-
-    def failing_nodes(lab: Lab) -> list[str]:
-        leader = leader_or_first(lab)
-        replicas = " ".join(lab.topology.replicas(leader))
-        has_address = _has_address(mover)
-        return on(leader, *conditions, has_address)(lab) + on(replicas, *conditions, f"! {has_address}")(lab)
-
-    return failing_nodes
-
-
-def _address_has_left_e1(lab: Lab) -> list[str]:
-    has_address = _has_address("keepalived")
-    on_e1 = on("e1", "active keepalived", "ended haproxy", f"! {has_address}")
-    return on_e1(lab) or on("e2", "active haproxy", has_address)(lab) or on("e1 e2", _KEEPALIVED_TRACKS)(lab)
+def _expect_sole_holder(lab: Lab, mover: str, holder: str, nodes: str = "postgres") -> Problems:
+    vip = f"{lab.topology.network}.{HOST_NUMBERS[mover]}"
+    addresses = {node: output.split() for node, output in script_outputs(lab, nodes, _VIRTUAL_ADDRESSES).items()}
+    if others := ", ".join(node for node in addresses if node != holder and vip in addresses[node]):
+        yield tr("{address} is on {nodes}, but only {node} should have it", address=vip, nodes=others, node=holder)
+    if vip not in addresses[holder]:
+        found = ", ".join(addresses[holder]) or "—"
+        yield tr("{node} lacks {vip} on eth0 (its virtual addresses: {found})", node=holder, vip=vip, found=found)
 
 
 def _address_follows_each_switchover(lab: Lab) -> None:
-    def await_address(_: str) -> None:
-        goal = tr("the virtual IP address on the new leader only")
-        wait_until(lambda: not _only_leader_has("callback")(lab), goal=goal, timeout=MOVE_TIMEOUT_SECONDS, every=1.0)
+    def await_address(leader: str) -> None:
+        goal, timeout = tr("the virtual IP address on the new leader only"), MOVE_TIMEOUT_SECONDS
+        wait_until(lambda: not any(_expect_sole_holder(lab, "callback", leader)), goal=goal, timeout=timeout, every=1.0)
 
     switch_over_to_each_node(lab, then=await_address)
 
@@ -147,35 +132,83 @@ NO_SUDO_RULE = RepairableFault(
 )
 """One replica lacks the sudo rule, so its callback fails when it is promoted."""
 
-_ADDRESSES = LazyText("virtual IP addresses: {values}")
-_VIP_MANAGER_RUNS = "active vip-manager@$instance"
-_WATCHED_KEY = (
-    "xargs -0 -n 1 </proc/$(systemctl show -P MainPID vip-manager@$instance)/environ | sed -n 's/^VIP_TRIGGER_KEY=//p'"
+
+@task(
+    "callback-address",
+    LazyText("The leader has the callback's address"),
+    LazyText("A callback runs only at an event. Which arguments would Patroni pass on the leader?"),
+    f"sudo {SCRIPT} …",
+    holds_until="task.pg-1-frozen",
 )
-"""Asks the process, because a corrected file takes effect only at a restart."""
-_WATCHES_LEADER_KEY = f"{_WATCHED_KEY} | grep -Fx {patroni_key('$instance', 'leader')}"
+def callback_address(lab: Lab) -> Problems:
+    yield from expect_leader(lab, "pg-1")
+    for problem in _expect_sole_holder(lab, "callback", "pg-1"):
+        if not (call := script_output(lab, "pg-1", _LAST_CALL)):
+            yield tr("{problem}; the script has not run on pg-1", problem=problem)
+        if not call.startswith("user=root "):
+            yield tr("the script last ran on pg-1 with {call}; that user cannot change addresses", call=call)
+        if "event=on_stop " in call or not call.endswith("role=primary"):
+            yield tr("the script last ran on pg-1 with {call}; with these arguments it removes the address", call=call)
+        yield problem
+    if nodes := failing_nodes(lab, "postgres", _KNOWS_CALLBACK):
+        yield tr("Patroni on {nodes} has not loaded the callbacks", nodes=nodes)
 
 
-def _observe_vip_manager(lab: Lab) -> str:
-    stopped = on("postgres", _VIP_MANAGER_RUNS)(lab)
-    for node in lab.topology.postgres:
-        key = "" if node in stopped else script_output(lab, node, _WATCHED_KEY)
-        if key and key != patroni_key(lab.topology.scope, "leader"):
-            return tr("vip-manager on {node} was started with {key}, which is not the leader key", node=node, key=key)
-    if stopped:
-        return tr("{service} is not running on {nodes}", service="vip-manager", nodes=", ".join(stopped))
-    return listing(_ADDRESSES, "postgres", _VIRTUAL_ADDRESSES)(lab)
+@task(
+    "vip-manager",
+    LazyText("vip-manager runs on each member, and the leader has its address"),
+    LazyText("The leader key's path is made of the namespace and the scope in Patroni's configuration."),
+    "etcdctl get --prefix / --keys-only; systemctl restart vip-manager@$instance; journalctl -u vip-manager@$instance",
+    holds_until="task.pg-1-frozen",
+)
+def vip_manager(lab: Lab) -> Problems:
+    unit = lab.topology.fill("vip-manager@$instance")
+    errors = f"systemctl is-failed -q {unit} && journalctl -qo cat -u {unit} -t vip-manager -n 2 | uniq"
+    for node, error in script_outputs(lab, "postgres", errors).items():
+        if error:
+            yield tr("{service} on {node} reports: {error}", service=unit, node=node, error=quoted(error))
+    if nodes := failing_nodes(lab, "postgres", f"active {unit}"):
+        yield tr("{service} is not running on {nodes}", service=unit, nodes=nodes)
+    environments = script_outputs(lab, "postgres", f"xargs -0 -n 1 </proc/$(systemctl show -P MainPID {unit})/environ")
+    for node, environment in environments.items():  # a corrected file takes effect only at a restart
+        trigger = dict(re.findall(r"(?m)^VIP_TRIGGER_(\w+)=(.*)", environment))
+        if (key := trigger.get("KEY", "—")) != patroni_key(lab.topology.scope, "leader"):
+            yield tr("vip-manager on {node} was started with {key}, which is not the leader key", node=node, key=key)
+        if (value := trigger.get("VALUE", node)) != node:
+            yield tr("vip-manager on {node} waits for the value {value}, not its own name", node=node, value=value)
+    yield from _expect_sole_holder(lab, "vip-manager", leader_or_first(lab))
 
 
-def _observe_proxies(lab: Lab) -> str:
-    for service, nodes in (("keepalived", "e1 e2"), ("haproxy", "e2")):
-        if stopped := on(nodes, f"active {service}")(lab):
-            return tr("{service} is not running on {nodes}", service=service, nodes=", ".join(stopped))
-    if on("e1", "ended haproxy")(lab):
-        return tr("HAProxy is still running on e1")
-    if untracked := on("e1 e2", _KEEPALIVED_TRACKS)(lab):
-        return tr("the configuration that keepalived has loaded on {nodes} tracks nothing", nodes=", ".join(untracked))
-    return listing(_ADDRESSES, "e1 e2", _VIRTUAL_ADDRESSES)(lab)
+@task(
+    "track-haproxy",
+    LazyText("HAProxy is stopped on e1, and keepalived has moved the address to e2"),
+    LazyText("keepalived can run a command periodically, and give up the address when the command fails."),
+    "vrrp_script, track_script; systemctl reload keepalived",
+)
+def track_haproxy(lab: Lab) -> Problems:
+    for service, proxies in (("keepalived", "e1 e2"), ("haproxy", "e2")):
+        if nodes := failing_nodes(lab, proxies, f"active {service}"):
+            yield tr("{service} is not running on {nodes}", service=service, nodes=nodes)
+    if failing_nodes(lab, "e1", "ended haproxy"):
+        yield tr("HAProxy is still running on e1")
+    states = {result.node: result.stdout for result in lab.nodes.run(["e1", "e2"], _KEEPALIVED_STATE)}
+    for node, state in states.items():
+        if not re.search("Tracked (scripts|processes)", state):
+            if error := script_output(lab, node, "keepalived --config-test 2>&1 | head -n 2"):
+                yield tr("{service} on {node} reports: {error}", service="keepalived", node=node, error=quoted(error))
+            if failing_nodes(lab, node, r"grep -E '^\s*track_(script|process)' /etc/keepalived/keepalived.conf"):
+                yield tr("the VRRP instance on {node} tracks no script; defining one is not enough", node=node)
+            yield tr("keepalived on {node} tracks no script: its file is not loaded yet, or lists none", node=node)
+    first, second = (", ".join(re.findall("Command = (.*)", state)).replace("'", "") for state in states.values())
+    if "Status = BAD" in states["e2"]:
+        yield tr("“{command}” fails for the script's user on e2, although HAProxy is running there", command=second)
+    if first and "Status = BAD" not in states["e1"]:
+        yield tr("“{command}” has not failed on e1, although HAProxy is stopped there", command=first)
+    if first != second:  # each node shows only one of a test's two results
+        yield tr("the tests differ: “{first}” on e1, “{second}” on e2", first=first, second=second)
+    if first and "State = MASTER" in states["e1"]:
+        yield tr("the test fails on e1, but e1 is still MASTER: compare the test's weight with the priorities")
+    yield from _expect_sole_holder(lab, "keepalived", "e2", "e1 e2")
 
 
 CHAPTER = ChapterSpec(
@@ -184,34 +217,7 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy", "start.rewind"),
     checks=(address, callback, cluster_findings.alias("25.cluster")),
     leaves_no_trace=True,
-    tasks=(
-        task(
-            "callback-address",
-            LazyText("The leader has the callback's address"),
-            _only_leader_has("callback", _KNOWS_CALLBACK),
-            LazyText("A callback runs only at an event. Which arguments would Patroni pass on the leader?"),
-            f"sudo {SCRIPT} …",
-            observe=listing(_ADDRESSES, "postgres", _VIRTUAL_ADDRESSES),
-        ),
-        task(
-            "vip-manager",
-            LazyText("vip-manager runs on each member, and the leader has its address"),
-            _only_leader_has("vip-manager", _VIP_MANAGER_RUNS, _WATCHES_LEADER_KEY),
-            LazyText("The leader key's path is made of the namespace and the scope in Patroni's configuration."),
-            "etcdctl get --prefix / --keys-only; systemctl restart vip-manager@$instance; "
-            "journalctl -u vip-manager@$instance",
-            observe=_observe_vip_manager,
-        ),
-        pg_1_frozen,
-        task(
-            "track-haproxy",
-            LazyText("HAProxy is stopped on e1, and keepalived has moved the address to e2"),
-            _address_has_left_e1,
-            LazyText("keepalived can run a command periodically, and give up the address when the command fails."),
-            "vrrp_script, track_script; systemctl reload keepalived",
-            observe=_observe_proxies,
-        ),
-    ),
+    tasks=(callback_address, vip_manager, pg_1_frozen, track_haproxy),
     challenges=(
         Challenge(
             "depends-who-asks",

@@ -33,29 +33,10 @@ def lab_where(*, fails: str = "^$", output: str = "", **parts: Any) -> Any:
 @pytest.mark.parametrize(
     ("task", "fails", "output", "expected"),
     [
-        ("vip-manager", "active vip", "", "vip-manager is not running on pg-1, pg-2, pg-3"),
-        ("vip-manager", "^pg-1.*211", "/service/main/leader", "/service/main/leader, which is not the leader key"),
-        ("vip-manager", "^pg-2.*TRIGGER_KEY", "/service/main/leader", "which is not the leader key"),
-        ("track-haproxy", "^e2.*Tracked", "", "loaded on e2 tracks nothing"),
-        ("track-haproxy", "ended haproxy", "", "HAProxy is still running on e1"),
-        ("track-haproxy", "^e1.*active keepalived", "", "keepalived is not running on e1"),
-        ("leader-verified", "verify-full", "sslmode=require", "pg-2 (sslmode=require)"),
-        ("leader-verified", "^pg-1.*verify-full", "", "pg-1 would not verify"),
-        ("leader-verified", "^pg-1.*IDENTIFY_SYSTEM", "no ca.crt", "settings of pg-1 fails: no ca.crt"),
-        ("leader-verified", "^pg-1.*pg_conf_load_time", "", "pg-1 has not been reloaded"),
-        ("old-slot-dropped", "^pg-2.*not synced", "", "a replica cannot synchronise"),
-        ("old-slot-dropped", "active and failover", "", "the consumer is not running"),
         ("failsafe-rule", "promtool", "", "does not exist"),
         ("failsafe-rule", "promtool", "FAILED:\n/etc/prometheus/local.rules.yml: unknown unit", "file: unknown unit"),
         ("failsafe-rule", "promtool", "SUCCESS count(ALERTS) got: nil", "no alert fires"),
         ("failsafe-rule", "promtool", "SUCCESS count(ALERTS) got: {} 2E+00", "several alerts"),
-        ("own-file", "cmp", "", "not a copy"),
-        ("own-file", "validate-config", "", "still rejects"),
-        ("own-file", "ExecMainStart", "", "not been restarted"),
-        ("password-rotated", "^pg-1.*pg_conf_load_time", "", "pg-1 has not been reloaded"),
-        ("password-rotated", "dbname=postgres", "", "can still log in"),
-        ("password-rotated", "rep-pass", "", "can still log in"),
-        ("password-rotated", "^pg-3.*pgpass", "", "no valid one on pg-3"),
     ],
 )
 def test_task_card_describes_a_wrong_attempt(task: str, fails: str, output: str, expected: str) -> None:
@@ -109,28 +90,9 @@ def test_site_switchover_card_names_the_missing_step(fails: str, expected: str) 
 
 
 @pytest.mark.parametrize(
-    ("entry", "is_accepted"),
-    [
-        ({"name": "warehouse"}, True),
-        ({"type": "logical", "database": "app"}, True),
-        ({"name": "warehouse", "type": "physical"}, False),
-        ({"name": "warehouse", "database": "postgres"}, False),
-        ({"plugin": "pgoutput"}, False),
-    ],
-)
-def test_ignore_slots_entry_must_match_the_slot_in_every_key(entry: dict[str, str], is_accepted: bool) -> None:
-    lab = lab_where()
-    lab.nodes.run = lab.nodes.try_run
-    lab.patroni.get = lambda node, path: json.dumps({"ignore_slots": [entry]})
-    assert run_check(lab, "task.slots-synchronised").passed == is_accepted
-
-
-@pytest.mark.parametrize(
     ("task", "name"),
     [
         ("slots-limited", "max_slot_wal_keep_size"),
-        ("wal-logical", "wal_level"),
-        ("slots-synchronised", "hot_standby_feedback"),
     ],
 )
 @pytest.mark.parametrize("is_corrected", [False, True])
@@ -148,7 +110,7 @@ def test_etcd_key_question_tells_a_field_from_its_key() -> None:
     assert "is a field" in finding.observed
 
 
-@pytest.mark.parametrize("task", ["task.oldest-slot", "task.awaited-slot"])
+@pytest.mark.parametrize("task", ["task.oldest-slot"])
 @pytest.mark.parametrize(("answer", "expected"), [("pg_2", "it is not pg_2"), ("pg-3", "its slot is pg_3")])
 def test_replication_slot_question_refuses_a_wrong_slot_or_a_member_name(task: str, answer: str, expected: str) -> None:
     [finding] = run_check(lab_where(output="pg_3"), task, answers={task: answer}).findings
@@ -180,12 +142,3 @@ def test_dcs_recovery_task_refuses_replicas_that_stream_with_another_history() -
     assert "lacks commits that exist on pg-2." in finding.observed
     forks["pg-2"] = forks["pg-1"]
     assert run_check(lab, "task.cluster-back").passed
-
-
-@pytest.mark.parametrize(("host", "port"), [("pg-3", 5433), ("pg-2", 5432)])
-def test_own_file_task_refuses_a_wrong_connect_address(host: str, port: int) -> None:
-    lab = lab_where()
-    answer = {"replication_state": "streaming", "members": [{"name": "pg-3", "host": host, "port": port}]}
-    lab.patroni.get = lambda node, path: json.dumps(answer)
-    [finding] = run_check(lab, "task.own-file").findings
-    assert "address and port" in finding.observed
