@@ -47,6 +47,8 @@ jobs:
           - api
           - jupyterlab
           - wrong_states
+          - tasks --shard 1/2
+          - tasks --shard 2/2
           - production
           - random_incidents
           - runbooks
@@ -78,7 +80,7 @@ jobs:
         with:
           # Every part except reader_pace, which would exceed this job's time limit and has the next job.
           arguments: >-
-            notebooks chapter_order wrong_states api random_incidents runbooks machine lifecycle jupyterlab production
+            notebooks chapter_order tasks wrong_states api random_incidents runbooks machine lifecycle jupyterlab production
             failover browser standalone coverage --all
           seed: ${{ github.run_number }}
 

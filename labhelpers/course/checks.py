@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from labhelpers.common.errors import LabError, UsageError, WaitTimeoutError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.loader import all_chapters, load_chapter
@@ -13,6 +13,8 @@ from labhelpers.course.toolkit.check import START, TASK, Check, CheckResult
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.course.toolkit.questions import QuestionCheck
 from labhelpers.lab.lab import Lab
+
+NEXT_HINT = LazyText("For the next hint, run %hint in a new cell.")
 
 
 class CheckFailedError(LabError):
@@ -30,7 +32,7 @@ class CheckFailedError(LabError):
         summary = "; ".join(
             f"{result.check.title} — {finding.summary}" for result in self.results for finding in result.findings[:1]
         )
-        super().__init__(tr("Not yet: {summary}. For the next hint, run %hint in a new cell.", summary=summary))
+        super().__init__(tr("Not yet: {summary}.", summary=summary) + f" {NEXT_HINT}")
 
 
 PROPAGATION_TIMEOUT_SECONDS = 3.0

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from labhelpers.course.authoring.source import Cell
 from labhelpers.course.chapters.start_states import ALREADY_DONE
@@ -46,11 +46,16 @@ def earlier_checks(chapter: ChapterSpec, cells: Sequence[Cell], skipped: Collect
     ]
 
 
-def first_failure(lab: Lab, checks: Iterable[Check]) -> CheckResult | None:
-    """Run checks until one fails, and return its result; None if all pass.
+def failures(lab: Lab, checks: Iterable[Check]) -> Iterator[CheckResult]:
+    """Run checks, and yield each failure that has not been reported by an earlier one.
 
     Args:
         checks: The result of :func:`earlier_checks`. That a chapter has been begun is no failure.
     """
-    results = (check.run(lab) for check in checks)
-    return next((result for result in results if not result.passed and result.findings[0].key != ALREADY_DONE), None)
+    reported: set[str] = set()
+    for check in checks:
+        result = check.run(lab)
+        problems = {finding.summary for finding in result.findings if finding.key != ALREADY_DONE}
+        if not problems <= reported:  # a stopped node fails nearly all checks with the same words
+            reported |= problems
+            yield result

@@ -412,6 +412,7 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], target: str, progress: Pro
     import nbformat
 
     from labhelpers.course.authoring.kernelspecs import KERNELS
+    from labhelpers.course.checks import NEXT_HINT
     from labhelpers.course.execution.executor import CellStarted, execute_notebook
 
     cells = [(chapter.number, cell) for chapter in chapters for cell in chapter.builds]
@@ -440,11 +441,11 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], target: str, progress: Pro
             raise KeyboardInterrupt
         failed_index = sum(cell.outcome == "passed" for cell in record.cells)
         message = tr(
-            "The start state of chapter {chapter} could not be built: chapter {of} did not pass ({reason}). Its "
-            "executed notebook: {notebook}",
+            "The start state of chapter {chapter} could not be built: chapter {of} did not pass ({reason}). Try "
+            "again, since a busy machine can be the cause. If it fails again, read the executed notebook: {notebook}",
             chapter=target,
             of=cells[failed_index][0],
-            reason=record.reason or record.outcome,
+            reason=(record.reason or record.outcome).removesuffix(f". {NEXT_HINT}"),
             notebook=path,
         )
         raise LabError(message)

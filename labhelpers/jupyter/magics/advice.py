@@ -86,6 +86,8 @@ def output_advice(
             "The command asked a question, and a cell cannot answer it: run the command in a terminal, or give the "
             "answers as options and add --force. Its --help lists the options."
         )
+    if not has_answers and has_failed and re.search(r"\[Y/n\] Abort\.$", output, re.M):
+        return tr("apt asked for a confirmation, and a cell cannot give it: add -y to the command.")
     if any(result.exited is None and result.seconds >= timeout and "psql" in result.command for result in results):
         return tr(
             "The cell reached its time limit. A statement that psql had sent may still run and commit: look for it in "

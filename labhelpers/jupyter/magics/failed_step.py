@@ -1,4 +1,4 @@
-"""Explains a step of a chapter that has failed: its command, then the first earlier check that fails now."""
+"""Explains a step of a chapter that has failed: its command, then the earlier checks that fail now."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from labhelpers.course.authoring.catalogue import chapter_files, choose
 from labhelpers.course.authoring.source import Cell, read_chapter
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import Check, CheckFailedError
-from labhelpers.course.earlier_checks import earlier_checks, first_failure
+from labhelpers.course.earlier_checks import earlier_checks, failures
 from labhelpers.jupyter.flow import current_cell_id, current_step
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.check_results import failed_html, folded_hints_html, result_text
@@ -77,7 +77,7 @@ def checks_above(session: NotebookSession, cell_id: str | None) -> list[Check]:
 
 
 def explain_failure(session: NotebookSession, cell_id: str, error: BaseException) -> None:
-    """Show a failed step's command if it is hidden, and then the first earlier check that fails now.
+    """Show a failed step's command if it is hidden, and then the earlier checks that fail now.
 
     Args:
         session: The notebook's state.
@@ -98,25 +98,28 @@ def explain_failure(session: NotebookSession, cell_id: str, error: BaseException
         checks = [check for check in checks if check in chapter_checks and check.name != failed.name]
         if failed in chapter_checks:
             checks = [check for check in checks if chapter_checks.index(check) < chapter_checks.index(failed)]
-    if not checks:
-        return
+    if checks:
+        _show_failures(session, checks)
+
+
+def _show_failures(session: NotebookSession, checks: list[Check]) -> None:
     canvas = NotebookCanvas()
     canvas.draw_card(tr("Checking the earlier steps …"))
     try:
-        cause = first_failure(session.lab_for_checks(), checks)
+        causes = list(failures(session.lab_for_checks(), checks))
     except LabError as lab_error:
         canvas.draw_card(str(lab_error))
         return
-    if cause is None:
-        canvas.draw_card(tr("The checks of the earlier steps pass."))
+    if not causes:  # not every earlier step has a check that can be repeated, so this proves nothing
+        canvas.draw("", "")
         return
-    session.failed_check = cause.check.name
+    session.failed_check = causes[0].check.name
     advice = tr(
-        "This earlier check fails now, which may be the cause. If a step above told you to stop or break what it "
-        "names, leave that as it is. Otherwise correct it, then try again."
+        "Checking the earlier steps found the following, which may be the cause. Leave as it is whatever a step above "
+        "told you to stop or break. Correct the rest, then try again."
     )
-    html = card(escape(advice)) + failed_html(cause, hints=1) + folded_hints_html(cause)
-    canvas.draw(html, f"{advice}\n{result_text(cause, 1)}")
+    html = "".join(failed_html(cause, hints=1) + folded_hints_html(cause) for cause in causes)
+    canvas.draw(card(escape(advice)) + html, "\n".join([advice, *(result_text(cause, 1) for cause in causes)]))
 
 
 def _cells_through(session: NotebookSession, cell_id: str | None) -> list[Cell]:

@@ -6,7 +6,7 @@ import ast
 import datetime
 import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from IPython.core.magic import cell_magic, line_magic, magics_class
 from IPython.core.magic_arguments import argument
@@ -26,13 +26,11 @@ from labhelpers.jupyter.magics.base import NotebookSession, WorkshopMagics
 from labhelpers.jupyter.magics.errors import TaskNotDoneError
 from labhelpers.jupyter.magics.failed_step import checks_above
 from labhelpers.jupyter.magics.shell.output import wrapped
-from labhelpers.jupyter.magics.task_card import TaskView
+from labhelpers.jupyter.magics.task_card import TaskCard, TaskView
 from labhelpers.jupyter.widgets.display import MUTED, STATUS, NotebookCanvas, card, escape
 from labhelpers.lab import progress
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
-
-if TYPE_CHECKING:
-    from labhelpers.jupyter.magics.task_card import TaskCard
 
 TRAINEE_TIMEOUT_SECONDS = 20.0
 """Seconds to wait for a trainee's own solution to take effect, such as a new copy of a replica. Running the
@@ -59,6 +57,8 @@ class ExerciseMagics(WorkshopMagics):
         super().__init__(shell, session)
         self._cards: dict[int | str, _ShownCard] = {}
         self._current: ChapterTask | None = None
+        if shell:
+            shell.events.register("post_run_cell", self._check_cards_again)
 
     @with_arguments
     @TASK
@@ -75,9 +75,6 @@ class ExerciseMagics(WorkshopMagics):
         if in_batch():
             NotebookCanvas().draw(view.as_html(), view.as_text())
             return
-        from labhelpers.jupyter.magics.task_card import TaskCard
-        from labhelpers.lab.lab import Lab
-
         for shown in self._cards.values():
             shown.card.close()
         earlier = checks_above(self.session, current_cell_id(self.shell))
@@ -139,6 +136,12 @@ class ExerciseMagics(WorkshopMagics):
             _show_note(canvas, tr("The task is not done yet: running the solution."), STATUS)
             self._run(cell)
             self._require_done(check, task, SOLUTION_TIMEOUT_SECONDS)
+
+    def _check_cards_again(self, result: Any) -> None:
+        """Take each cell that has ended for an attempt, except the one that shows the card."""
+        if result and not result.info.raw_cell.startswith("%task"):
+            for shown in self._cards.values():
+                shown.card.check_again()
 
     def _end_task(self, action: Action, check: Check, task: ChapterTask | None, solution: str) -> None:
         """Do what the trainee chose on a task's card. The card stays open if the solution fails."""

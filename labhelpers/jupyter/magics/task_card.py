@@ -7,14 +7,13 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 import ipywidgets
 
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.tasks import ChapterTask
 from labhelpers.course.checks import run_check
-from labhelpers.course.earlier_checks import first_failure
+from labhelpers.course.earlier_checks import failures
 from labhelpers.course.toolkit.check import Check, CheckResult
 from labhelpers.course.toolkit.questions import WRONG_ANSWER, QuestionCheck
 from labhelpers.jupyter.flow import Action, Step
@@ -32,6 +31,7 @@ from labhelpers.jupyter.widgets.display import (
     escape,
 )
 from labhelpers.lab import progress
+from labhelpers.lab.lab import Lab
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,10 +107,9 @@ class TaskView:
         return card(f"<b>{escape(self.heading)}</b><div>{escape(self.status)}</div>", self.colour)
 
 
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
 POLL_SECONDS = 2.0
+SLOW_CHECK_SECONDS = 3.0
+"""After this time, a check that is still running is announced. The card cannot see an attempt in a terminal."""
 POLL_TIMEOUT_SECONDS = 3600.0
 """Polling stops after this time, so that a notebook that was left open does not query the nodes all night."""
 
@@ -147,7 +146,8 @@ class TaskCard:
         self._is_question = isinstance(view.result.check, QuestionCheck)
         self.solution_requested = self.is_finished = False
         self._step, self._canvas = step, NotebookCanvas()
-        self._closed = threading.Event()
+        self._closed, self._attempted = threading.Event(), threading.Event()
+        self._is_checking = False
         self._drawing = threading.Lock()  # the polling thread and the kernel's both draw
         self._text, self._solution = ipywidgets.HTML(), ipywidgets.HTML()
         self._field = ipywidgets.Text(placeholder=tr("Your answer, then Enter"), continuous_update=False)
@@ -198,7 +198,14 @@ class TaskCard:
     def close(self) -> None:
         """Stop polling the nodes. The card then no longer claims to show the present state."""
         self._closed.set()
+        self._is_checking = False
         self._draw()
+
+    def check_again(self) -> None:
+        """After a new attempt: withdraw the verdict until a check that began after the attempt has ended."""
+        if not self._is_question:
+            self._attempted.set()
+            self._announce_check()
 
     def show(self, result: CheckResult) -> None:
         """Show a newer result of the card's check. A right answer stays right, but a task can become undone.
@@ -207,8 +214,8 @@ class TaskCard:
             result: The result of the card's check.
         """
         if self._is_question and self.view.result.passed:
-            return
-        self.view = replace(self.view, result=result)
+            result = self.view.result
+        self.view, self._is_checking = replace(self.view, result=result), False
         if result.passed and not self._was_done and not self._closed.is_set():
             self._log_progress(result.to_progress_entry())
         self._was_done |= result.passed
@@ -224,19 +231,35 @@ class TaskCard:
         deadline = time.monotonic() + POLL_TIMEOUT_SECONDS
         try:
             with closing(self._open_lab()) as lab:
-                while not self._closed.wait(POLL_SECONDS) and time.monotonic() < deadline:
-                    result = run_check(lab, self._name)
-                    if not self._closed.is_set():  # the chapter may have changed the lab since
-                        self.show(result)
+                while not self._closed.is_set() and time.monotonic() < deadline:
+                    self._attempted.wait(POLL_SECONDS)
+                    if not self._closed.is_set():
+                        self._poll(lab)
         finally:
             self.close()
 
+    def _poll(self, lab: Lab) -> None:
+        self._attempted.clear()
+        announcement = threading.Timer(SLOW_CHECK_SECONDS, self._announce_check)
+        if not self.view.result.passed:
+            announcement.start()
+        result = run_check(lab, self._name)
+        announcement.cancel()
+        if not self._closed.is_set() and not self._attempted.is_set():  # otherwise the lab may have changed since
+            self.show(result)
+
+    def _announce_check(self) -> None:
+        if not self._closed.is_set():
+            self._is_checking = True
+            self._draw()
+
     def _answer(self, text: str) -> None:
         self._answers[self._name] = text
+        self._announce_check()
         with closing(self._open_lab()) as lab:
             result = run_check(lab, self._name, answers=self._answers)
             is_judged = result.passed or not text or result.findings[0].key == WRONG_ANSWER
-            if not is_judged and (cause := first_failure(lab, self._earlier_checks)):
+            if not is_judged and (cause := next(failures(lab, self._earlier_checks), None)):
                 result = replace(result, findings=cause.findings)
             self.show(result)
 
@@ -252,6 +275,10 @@ class TaskCard:
         self._draw()
 
     def _status(self) -> str:
+        if self._is_checking:
+            if self.view.observed and not self._is_question:
+                return tr("Checking … (before: {observed})", observed=self.view.observed)
+            return tr("Checking …")
         if self._closed.is_set() and self.view.observed and not self._is_question:
             if self._step:
                 return tr("Last seen: {state}.", state=self.view.observed)
@@ -271,13 +298,14 @@ class TaskCard:
         with self._drawing:
             view = self.view
             hints, is_done = view.hints, view.result.passed
-            rows = [f"<b>{escape(view.heading)}</b>", f'<span role="status">{escape(self._status())}</span>']
+            heading = view.heading.replace("✓", "○", 1) if self._is_checking else view.heading
+            rows = [f"<b>{escape(heading)}</b>", f'<span role="status">{escape(self._status())}</span>']
             rows += [
                 f'<div style="display:flex;gap:6px">→ <div>{hint}</div></div>' for hint in hints[: self._hints_shown]
             ]
             style = "line-height:1.5;overflow-wrap:anywhere"  # a quoted setting may be one long word
             self._text.value = "".join(f'<div style="{style}">{row}</div>' for row in rows)
-            self.widget.layout.border_left = f"4px solid {view.colour}"
+            self.widget.layout.border_left = f"4px solid {LINE if self._is_checking else view.colour}"
             self._hint_button.description = tr(
                 "Hint {number} of {total}", number=self._hints_shown + 1, total=len(hints)
             )

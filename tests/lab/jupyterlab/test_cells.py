@@ -124,7 +124,7 @@ def test_task_card_gives_hints_until_the_task_is_solved_elsewhere(page: Page, la
 
 def test_question_card_accepts_only_the_right_answer(page: Page) -> None:
     card = run_cell(page, QUESTION)
-    for answer, feedback in (("bookworm", "it is not bookworm"), (" Trixie", "✓ Task · Find")):
+    for answer, feedback in (("bookworm", "“bookworm” is not"), (" Trixie", "✓ Task · Find")):
         card.get_by_placeholder("Your answer").fill(answer)
         page.keyboard.press("Enter")
         expect(card).to_contain_text(feedback)

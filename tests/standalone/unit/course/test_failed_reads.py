@@ -9,9 +9,10 @@ import pytest
 from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.checks import run_check
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import MEMBER_ROLES
-from labhelpers.course.toolkit.rest_conditions import STREAMS
+from labhelpers.course.toolkit.conditions import expect_streaming
+from labhelpers.course.toolkit.probes import failing_nodes
+from labhelpers.course.toolkit.tasks import Problems, task
+from labhelpers.lab.lab import Lab
 from tests.support import scripted_lab
 
 ERROR = "psql: error: FATAL: sorry, too many clients already"
@@ -30,11 +31,20 @@ def test_failed_query_is_not_an_empty_answer(check: str, probe: str) -> None:
     assert finding.node == "pg-1" and ERROR in finding.observed
 
 
-def test_task_card_shows_the_error_of_a_failed_request() -> None:
+@task("example", LazyText("title"), LazyText("the task's hint"), "")
+def example(lab: Lab) -> Problems:
+    if failing_nodes(lab, "pg-2", "shows work_mem 8MB"):
+        yield "another value"
+    yield from expect_streaming(lab, "pg-2")
+
+
+@pytest.mark.parametrize(
+    ("reply", "expected"),
+    [((1, "", ERROR), ERROR), ((0, "", ""), "connection refused"), ((1, "", ""), "another value")],
+)
+def test_task_card_shows_the_first_problem_or_the_error_of_its_read(reply: scripted_lab.Reply, expected: str) -> None:
     def get(node: str, path: str) -> str:
         raise PatroniUnreachableError(node, "connection refused")
 
-    lab = scripted_lab.lab(lambda node, command: (0, "", ""), patroni=SimpleNamespace(get=get))
-    [finding] = task("streams", LazyText("title"), on("pg-2", STREAMS), LazyText("hint"), "").run(lab).findings
-    assert "connection refused" in finding.observed
-    assert "pg-2 (no answer: connection refused)" in MEMBER_ROLES(lab)
+    [finding] = example.run(scripted_lab.lab(lambda node, command: reply, patroni=SimpleNamespace(get=get))).findings
+    assert expected in finding.observed and finding.hint == "the task's hint"

@@ -60,6 +60,7 @@ def test_patronictl_as_root_is_explained_although_it_succeeds(capsys: pytest.Cap
     ("stderr", "advice"),
     [
         ("Aborted!\n", "--force"),
+        ("Do you want to continue? [Y/n] Abort.\n", "add -y"),
         ("Error: Editor exited with return code 1\n", "-s NAME=VALUE"),
         ("postgres is not in the sudoers file.\n", "leave sudo out"),
     ],

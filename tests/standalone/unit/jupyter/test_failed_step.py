@@ -1,4 +1,4 @@
-"""A failed step shows its command, and then the first earlier check that fails now."""
+"""A failed step shows its command, and then the earlier checks that fail now."""
 
 from __future__ import annotations
 
@@ -7,8 +7,12 @@ from typing import Any
 import pytest
 
 from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.catalogue import chapter_files, choose
 from labhelpers.course.authoring.source import read_chapter
+from labhelpers.course.toolkit.check import Check
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.jupyter.magics import failed_step
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.failed_step import checks_above, explain_failure, show_hidden_command
 from labhelpers.jupyter.magics.shell.output import Block
@@ -37,6 +41,33 @@ def test_checks_above_a_step_leave_out_those_of_later_steps() -> None:
 def test_earlier_task_counts_only_if_it_was_skipped() -> None:
     assert "task.pg-1-frozen" not in names_above("07", "%task task.rewind-rule")
     assert "task.pg-1-frozen" in names_above("07", "%task task.rewind-rule", "task.pg-1-frozen")
+
+
+def test_task_whose_result_must_last_is_checked_again() -> None:
+    assert "task.archiving-stored" in names_above("09", "%task 09.backup")
+
+
+def explanation(monkeypatch: pytest.MonkeyPatch, *problems: str) -> str:
+    """Return the last text below a failed step, which has an earlier check for each problem; "" is one that passes."""
+
+    def check_with(problem: str) -> Check:
+        findings = [Finding("key", "pg-1", problem, "", "")] if problem else []
+        return Check("04.example", LazyText("title"), lambda lab: findings)
+
+    texts: list[str] = []
+    monkeypatch.setattr("IPython.display.display", lambda bundle, **_: texts.append(bundle["text/plain"]))
+    monkeypatch.setattr(failed_step, "checks_above", lambda *_: list(map(check_with, problems)))
+    explain_failure(NotebookSession(chapter="04", lab=scripted_lab.lab), cell_id("04", "until psql -h"), LabError(""))
+    return texts[-1]
+
+
+def test_each_problem_of_the_earlier_checks_is_shown_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    text = explanation(monkeypatch, "archiving fails", "", "archiving fails", "the script is wrong")
+    assert (text.count("archiving fails"), text.count("the script is wrong")) == (1, 1)
+
+
+def test_nothing_is_claimed_if_no_earlier_check_fails(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert explanation(monkeypatch, "") == ""
 
 
 def test_trainees_own_cell_has_no_earlier_checks() -> None:

@@ -14,17 +14,19 @@ import pytest
 
 import labhelpers
 from labhelpers.common.i18n import LazyText
+from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.source import parse_chapter
 from labhelpers.course.chapters.ch04_patroni import dcs
 from labhelpers.course.chapters.ch04_patroni.config import dcs_faults
 from labhelpers.course.toolkit.check import CheckResult
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.legacy import Goal, on, task
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.jupyter.magics import task as magics_task
 from labhelpers.jupyter.magics import task_card
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.task import ExerciseMagics, TaskNotDoneError
 from labhelpers.jupyter.magics.task_card import TaskView
+from labhelpers.lab.lab import Lab
 from tests.support import scripted_lab
 from tests.support.scripted_lab import ScriptedContainers
 
@@ -80,14 +82,12 @@ class Notebook:
 @pytest.fixture
 def notebook(monkeypatch: pytest.MonkeyPatch) -> Iterator[Notebook]:
     monkeypatch.setenv("WORKSHOP_BATCH", "0")
-    check = task(
-        "pg-1-frozen",
-        LazyText("pg-1 is frozen"),
-        on("pg-1", lambda lab, node: lab.containers.state(node) == "frozen"),
-        LazyText("Hint"),
-        "a tool",
-        observe=lambda lab: f"pg-1 is {lab.containers.state('pg-1')}",
-    )
+
+    @task("pg-1-frozen", LazyText("pg-1 is frozen"), LazyText("Hint"), "a tool")
+    def check(lab: Lab) -> Problems:
+        if (state := lab.containers.state("pg-1")) != "frozen":
+            yield f"pg-1 is {state}"
+
     monkeypatch.setattr("labhelpers.course.checks._declared_checks", lambda _: [check])
     monkeypatch.setattr(magics_task, "read_chapter", lambda *_: parse_chapter(Path("07_test.md"), SOURCE))
     monkeypatch.setattr(magics_task, "PROPAGATION_TIMEOUT_SECONDS", 0.0)
@@ -181,18 +181,28 @@ def test_the_solution_of_a_finished_task_does_nothing(notebook: Notebook) -> Non
     assert "✓ Task 1 of 1" in notebook.text
 
 
-@pytest.mark.parametrize(
-    ("goal", "observed"),
-    [
-        (on("postgres", lambda _, node: node != "pg-3"), "pg-3 is frozen"),
-        (on("etcd", lambda _, node: node == "e1"), "done on e1, not yet on e2, e3"),
-        (on("e1", lambda *_: False), "not done yet (checked on e1)"),
-    ],
-)
-def test_a_task_without_an_observation_describes_the_lab(goal: Goal, observed: str) -> None:
-    lab = scripted_lab.lab(containers=ScriptedContainers({"pg-3": "frozen"}))
-    [finding] = task("name", LazyText("Hint"), goal, LazyText("Hint"), "a tool").run(lab).findings
-    assert finding.observed == observed
+@pytest.mark.parametrize("earlier_state", ["running", "frozen"])
+def test_card_withdraws_its_verdict_until_the_new_attempt_is_checked(notebook: Notebook, earlier_state: str) -> None:
+    def read_while_a_cell_ends(node: str) -> str:
+        notebook.magics._check_cards_again(SimpleNamespace(info=SimpleNamespace(raw_cell="%%host\nlxc-stop pg-1")))
+        return earlier_state
+
+    card = notebook.magics._cards[1].card
+    card._poll(scripted_lab.lab(containers=ScriptedContainers({"pg-1": earlier_state})))
+    card._poll(scripted_lab.lab(containers=SimpleNamespace(state=read_while_a_cell_ends)))
+    assert "Checking …" in notebook.text and "Now:" not in notebook.text and "✓" not in notebook.text
+    card._poll(scripted_lab.lab(containers=ScriptedContainers({"pg-1": "stopped"})))
+    assert "pg-1 is stopped." in notebook.text and "Checking" not in notebook.text
+
+
+def test_card_announces_a_slow_check(notebook: Notebook, monkeypatch: pytest.MonkeyPatch) -> None:
+    def read_slowly(node: str) -> str:
+        wait_until(lambda: "Checking … (before: pg-1 is running)" in notebook.text, goal="the notice", timeout=10)
+        return "frozen"
+
+    monkeypatch.setattr(task_card, "SLOW_CHECK_SECONDS", 0.0)
+    notebook.magics._cards[1].card._poll(scripted_lab.lab(containers=SimpleNamespace(state=read_slowly)))
+    assert "✓ Task" in notebook.text
 
 
 def test_task_messages_contain_no_internal_check_name() -> None:
