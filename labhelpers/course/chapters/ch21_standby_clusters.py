@@ -13,10 +13,11 @@ from labhelpers.course.chapters.shared_faults import UNREAD_SLOT, UNREAD_SLOT_GU
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import MEMBER_ROLES, dynamic_setting, listing
-from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api, primary_among
+from labhelpers.course.toolkit.conditions import expect_leader, expect_streaming
+from labhelpers.course.toolkit.probes import failing_nodes, rest_api, script_output, script_outputs
+from labhelpers.course.toolkit.tasks import END, Problems, task
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import flattened, section
 
 
 @check("21.writes", title=LazyText("The cluster is not a standby cluster"))
@@ -45,29 +46,125 @@ STANDBY_CLUSTER = RepairableFault(
 
 SLOT_OF_A_SITE = replace(UNREAD_SLOT, draws={"slot": ("lyon", "lille", "nantes")})
 
-_IS_STANDBY_LEADER = api("patroni", lambda status: status["role"] == "standby_leader")
-_PHYSICAL_SLOT_EXISTS = "holds \"select slot_type = 'physical' from pg_replication_slots where slot_name = 'lyon'\""
-_SLOT_IS_GONE = "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'lyon'\""
-_PARIS_HAS_PERMANENT_SLOT = on(
-    "pg-1 pg-2", api("config", lambda config: "lyon" in config["slots"]), _PHYSICAL_SLOT_EXISTS
+_PARIS, _LYON = "pg-1 pg-2", "pg-3"
+_SLOT_LYON = "from pg_replication_slots where slot_name = 'lyon' and slot_type = 'physical'"
+_LOGINS = ("user=app dbname=app", "user=rewind dbname=postgres", "user=replicator replication=true")
+
+
+def _standby_settings(lab: Lab, node: str) -> str:
+    """Return the settings that make a node's cluster a standby cluster; "" for a primary cluster."""
+    settings = section(rest_api(lab, node, "config"), "standby_cluster")
+    is_standby = any(map(settings.get, ("host", "port", "restore_command")))  # as in Patroni's global_config.py
+    return ", ".join(f"{key}: {value}" for key, value in settings.items()) if is_standby else ""
+
+
+def _expect_slot_for_lyon(lab: Lab) -> Problems:
+    config = lab.patroni.config()
+    entries = (f"{key}: {value}" for key, value in flattened(config).items())
+    found = ", ".join(entry for entry in entries if "lyon" in entry.lower())
+    if not isinstance(section(config, "slots").get("lyon", ""), dict | None):
+        if found:
+            yield tr("Paris has “{found}”, but no subsection lyon in the top-level section slots", found=found)
+        yield tr("the dynamic configuration of Paris declares no slot named lyon")
+    if nodes := failing_nodes(lab, _PARIS, f'holds "select count(*) = 1 {_SLOT_LYON}"'):
+        yield tr("there is no physical slot lyon on {nodes}; Paris declares “{found}”", nodes=nodes, found=found)
+
+
+def _expect_no_site_slot(lab: Lab, nodes: str) -> Problems:
+    script = "sql \"select min(slot_name) from pg_replication_slots where slot_name ~ 'lyon|paris'\""
+    for node, slot in script_outputs(lab, nodes, script).items():
+        if slot:
+            yield tr("the slot {slot} on {node} retains WAL that no node needs", slot=slot, node=node)
+
+
+@task(
+    "site-slot",
+    LazyText("Paris has a permanent slot for Lyon"),
+    LazyText("Permanent slots are in the section slots of the dynamic configuration, with a name and a type."),
+    "patronictl edit-config -s slots.….type=…",
+    holds_until="task.site-rules",
 )
-"""The slot on the replica shows that Patroni has accepted the declaration, and that it survives a failover."""
-
-_REFUSED_ROLES = "admits app app >/dev/null || echo app; admits rewind postgres >/dev/null || echo rewind"
-
-_PARIS_WRITES = primary_among("pg-1", "pg-2")
-_USES_SLOT_LYON = "holds \"select slot_name = 'lyon' from pg_stat_wal_receiver\""
-_SLOT_PARIS_IS_GONE = "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'paris'\""
+def site_slot(lab: Lab) -> Problems:
+    yield from _expect_slot_for_lyon(lab)
 
 
-def _observe_failback(lab: Lab) -> str:
-    if on("pg-3", _IS_STANDBY_LEADER, _PARIS_WRITES)(lab):
-        return MEMBER_ROLES(lab)
-    if _PARIS_HAS_PERMANENT_SLOT(lab):
-        return tr("Paris has no permanent slot lyon")
-    if on("pg-3", STREAMS, _USES_SLOT_LYON)(lab):
-        return tr("Lyon does not replicate through the slot lyon")
-    return tr("Lyon still has the slot paris")
+@task(
+    "site-rules",
+    LazyText("Lyon is ready for the application and for a rewind"),
+    LazyText("Compare the pg_hba rules of both clusters for the roles app and rewind. A new list replaces the old."),
+    "patronictl edit-config $version-lyon",
+)
+def site_rules(lab: Lab) -> Problems:
+    if not _standby_settings(lab, _LYON):
+        yield tr("Lyon is no longer a standby cluster: it has lost its section standby_cluster")
+    if script_output(lab, _LYON, "sql '' 2>&1 | grep 'no pg_hba.conf entry'"):
+        yield tr("pg-3 now refuses local connections, because a new pg_hba list replaces the old one")
+    if error := script_output(lab, _LYON, "sql 'select min(error) from pg_hba_file_rules'"):
+        yield tr("PostgreSQL cannot load pg_hba.conf: {reason}", reason=error)
+    for login in (f"host={host} {login}" for host in ("pg-1", _LYON) for login in _LOGINS):
+        for node, error in script_outputs(lab, _PARIS, f"psql -w '{login}' -c '' 2>&1").items():
+            if not error:
+                yield tr("the connection “{login}” needs no password", login=login)
+            if "no password supplied" not in error:
+                yield tr("the connection “{login}” from {node} is refused", login=login, node=node)
+    rules = str(section(rest_api(lab, _LYON, "config"), "postgresql").get("pg_hba"))
+    for rule in script_output(lab, _LYON, "grep ^host $config_dir/pg_hba.conf").splitlines():
+        if repr(rule)[1:-1] not in rules:
+            yield tr("“{rule}” is in pg_hba.conf, but not in Lyon's dynamic configuration", rule=rule)
+    yield from _expect_no_site_slot(lab, _LYON)
+    yield from expect_streaming(lab, _LYON)
+
+
+@task(
+    "paris-writes",
+    LazyText("Paris is the primary cluster, and Lyon its standby cluster"),
+    LazyText(
+        "Declare the slot lyon in Paris. Demote Lyon, wait until both sites are at the same WAL position, "
+        "promote Paris, and remove the slot paris."
+    ),
+    "patronictl edit-config $version-lyon; patronictl edit-config $instance",
+)
+def paris_writes(lab: Lab) -> Problems:
+    leader, settings = leader_or_first(lab), _standby_settings(lab, _LYON)
+    if _standby_settings(lab, leader):
+        yield tr("both sites are standby clusters") if settings else tr("Lyon is still the primary cluster")
+    if not settings:
+        yield tr("both sites are primary clusters, which is a split brain")
+    yield from expect_leader(lab, leader)
+    yield from _expect_slot_for_lyon(lab)
+    if failing_nodes(lab, leader, f'holds "select active {_SLOT_LYON}"'):
+        yield tr("Lyon ({settings}) does not stream through the slot lyon on {node}", settings=settings, node=leader)
+    yield from expect_streaming(lab, _LYON)
+    slots = section(rest_api(lab, _LYON, "config"), "slots")
+    if "paris" in slots and section(slots, "paris").get("cluster_type") != "primary":
+        yield tr("Lyon still declares the permanent slot paris")
+    yield from _expect_no_site_slot(lab, _LYON)
+
+
+@task(
+    "lyon-writes",
+    LazyText("Lyon accepts writes"),
+    LazyText("One section of Lyon's dynamic configuration makes it a standby cluster."),
+    "patronictl edit-config $version-lyon --force -s …=null",
+)
+def lyon_writes(lab: Lab) -> Problems:
+    if settings := _standby_settings(lab, _LYON):
+        yield tr("Lyon is still configured as a standby cluster ({settings})", settings=settings)
+    if (status := rest_api(lab, _LYON)).get("role") != "primary" or status.get("state") != "running":
+        yield tr("Lyon is paused") if status.get("pause") else tr("pg-3 is not running as a primary yet")
+
+
+@task(
+    "no-site-slot",
+    LazyText("Paris no longer retains WAL for Lyon"),
+    LazyText("An inactive slot retains WAL. If you drop a permanent slot by SQL, Patroni creates it again."),
+    "patronictl edit-config",
+    holds_until=END,
+)
+def no_site_slot(lab: Lab) -> Problems:
+    if "lyon" in section(lab.patroni.config(), "slots"):
+        yield tr("the dynamic configuration still tells Patroni to retain WAL for Lyon")
+    yield from _expect_no_site_slot(lab, _PARIS)
 
 
 CHAPTER = ChapterSpec(
@@ -76,55 +173,7 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy", "start.rewind"),
     checks=(writes, cluster_findings.alias("21.cluster")),
     leaves_no_trace=True,
-    tasks=(
-        task(
-            "site-slot",
-            LazyText("Paris has a permanent slot for Lyon"),
-            _PARIS_HAS_PERMANENT_SLOT,
-            LazyText("Permanent slots are in the section slots of the dynamic configuration, with a name and a type."),
-            "patronictl edit-config -s slots.….type=…",
-            observe=dynamic_setting("slots"),
-        ),
-        task(
-            "site-rules",
-            LazyText("Lyon is ready for the application and for a rewind"),
-            on("pg-3", "admits app app && admits rewind postgres"),
-            LazyText("Compare the pg_hba rules of both clusters for the roles app and rewind."),
-            "patronictl edit-config $version-lyon",
-            observe=listing(LazyText("Lyon refuses the connections of these roles: {values}"), "pg-3", _REFUSED_ROLES),
-        ),
-        task(
-            "paris-writes",
-            LazyText("Paris is the primary cluster, and Lyon its standby cluster"),
-            on("pg-3", _IS_STANDBY_LEADER, STREAMS, _PARIS_WRITES, f"{_USES_SLOT_LYON} && {_SLOT_PARIS_IS_GONE}"),
-            LazyText(
-                "Declare the slot lyon in Paris. Demote Lyon, wait until both sites are at the same WAL position, "
-                "promote Paris, and remove the slot paris."
-            ),
-            "patronictl edit-config $version-lyon; patronictl edit-config $instance",
-            observe=_observe_failback,
-        ),
-        task(
-            "lyon-writes",
-            LazyText("Lyon accepts writes"),
-            on("pg-3", LEADS),
-            LazyText("One section of Lyon's dynamic configuration makes it a standby cluster."),
-            "patronictl edit-config $version-lyon --force -s …=null",
-            observe=lambda _: tr("pg-3 does not answer as the leader of a primary cluster"),
-        ),
-        task(
-            "no-site-slot",
-            LazyText("Paris no longer retains WAL for Lyon"),
-            on(
-                "pg-1 pg-2",
-                api("config", lambda config: (config.get("slots") or {}).get("lyon") is None),
-                _SLOT_IS_GONE,
-            ),
-            LazyText("An inactive slot retains WAL. If you drop a permanent slot by SQL, Patroni creates it again."),
-            "patronictl edit-config",
-            observe=lambda _: tr("Paris still retains WAL that no node needs"),
-        ),
-    ),
+    tasks=(site_slot, site_rules, paris_writes, lyon_writes, no_site_slot),
     challenges=(
         Challenge(
             "after-the-exercise",

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
-from typing import Any
+
+import yaml
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
@@ -13,12 +13,13 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findi
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
-from labhelpers.course.toolkit.check_helpers import on_cell
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import MEMBER_ROLES, listing
-from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell
+from labhelpers.course.toolkit.conditions import expect_leader, expect_streaming
+from labhelpers.course.toolkit.probes import failing_nodes, rest_api, script_outputs
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.diagnosis.divergence import leader_history
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
 
 
 @check("22.members", title=LazyText("etcd has no member besides the three etcd nodes"))
@@ -49,70 +50,116 @@ NO_COMPACTION = RepairableFault(
     repair=change_etcd_file("echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
 )
 
+_ETCD_ACCESS = {"password": "dcs-pass", "protocol": "https", "cacert": "/etc/patroni/etcd.pem"}
+_SAW_ANOTHER_ETCD = """invocation=$(systemctl show -P InvocationID $patroni_unit)
+journalctl -q _SYSTEMD_INVOCATION_ID=$invocation | grep -E 'Old known term|Cluster ID changed'"""
+_STARTED_AFTER_EDIT = """start=$(systemctl show --timestamp=us+utc -P ExecMainStartTimestamp $patroni_unit)
+find $patroni_config ! -newermt "$start" | grep ."""
 
-def _seconds_without_dcs(status: Mapping[str, Any]) -> float:
-    return time.time() - status["dcs_last_seen"]  # the nodes have this machine's clock
+
+def _reads_etcd(lab: Lab, node: str) -> bool:
+    last_seen: float = (lab.patroni.node_status(node) or {}).get("dcs_last_seen", 0)
+    return time.time() - last_seen < 10  # the nodes have this machine's clock
 
 
-_SEES_LEADER = api("patroni", lambda status: not status.get("cluster_unlocked") and _seconds_without_dcs(status) < 10)
-_SEES_CONFIGURATION = api("config")
-"""In an empty DCS, the leader writes the configuration one HA loop cycle after it has taken the leader key (ha.py)."""
-_VERIFIES_ETCD = """\
-python3 -c 'import sys, yaml
-etcd = yaml.safe_load(sys.stdin)["etcd3"]
-sys.exit(etcd.get("protocol") != "https" or not etcd.get("cacert"))' <$patroni_config"""
-_ETCD_WITHOUT_TLS = on("e1", "etcdctl --user root:root-pass member list | grep https://")
-"""Patroni always verifies etcd's certificate, so reaching an etcd with TLS proves that its settings are right."""
-_DCS_SILENCE = listing(
-    LazyText("seconds since Patroni last reached etcd: {values}"),
-    "postgres",
-    api("patroni", lambda status: [round(_seconds_without_dcs(status))]),
+def _expect_one_etcd_cluster(lab: Lab) -> Problems:
+    if nodes := failing_nodes(lab, "etcd", "etcdctl --command-timeout 1s endpoint health"):
+        yield tr("etcd on {nodes} is stopped, or is not part of a quorum", nodes=nodes)
+    if len({lab.etcd.status(node).cluster_id for node in lab.topology.etcd}) > 1:
+        yield tr("the etcd nodes have different cluster IDs, so they form separate clusters")
+
+
+def _expect_cluster(lab: Lab, *names: str) -> Problems:
+    """Expect that these members read etcd, and are a leader and its streaming replicas."""
+    if nodes := failing_nodes(lab, " ".join(names), "! ended $patroni_unit"):
+        yield tr("Patroni on {nodes} is stopped", nodes=nodes)
+    if nodes := ", ".join(node for node in names if not _reads_etcd(lab, node)):
+        yield tr("Patroni on {nodes} does not reach etcd, or rejects it; its log says why", nodes=nodes)
+    leader = leader_or_first(lab)
+    yield from expect_leader(lab, leader)
+    yield from expect_streaming(lab, " ".join(node for node in names if node != leader))
+    for node in names:  # in an empty DCS, this fails until one HA loop cycle after the election (ha.py)
+        rest_api(lab, node, "config")
+
+
+@task(
+    "etcd-member-replaced",
+    LazyText("Three healthy etcd members form one cluster"),
+    LazyText("Send the commands to e1. When you add the member, etcdctl prints the settings that e3 needs."),
+    "etcdctl member list, remove, add --peer-urls=…; journalctl -u etcd",
 )
+def etcd_member_replaced(lab: Lab) -> Problems:
+    etcd_members = lab.etcd.members()
+    if urls := ", ".join(url for member in etcd_members if not member.name for url in member.peer_urls):
+        yield tr("a member with the peer URL {urls} has been added, but its etcd has not joined", urls=urls)
+    if any(member.is_learner for member in etcd_members):
+        yield tr("the new member is a learner, which does not vote until etcdctl member promote")
+    if (names := sorted(member.name for member in etcd_members)) != sorted(lab.topology.etcd):
+        yield tr("etcd lists the members {names} instead of e1, e2, e3", names=", ".join(names))
+    yield from _expect_one_etcd_cluster(lab)
 
 
-def _observe_dcs_access(lab: Lab) -> str:
-    if nodes := on("postgres", _VERIFIES_ETCD)(lab):
-        return tr("the file on {nodes} does not make Patroni use TLS and verify etcd", nodes=", ".join(nodes))
-    return _DCS_SILENCE(lab)
+@task(
+    "etcd-accepted",
+    LazyText("pg-2 and pg-3 are a leader and a streaming replica"),
+    LazyText("Patroni forgets the old Raft term when etcd's cluster ID changes. When is that ID computed?"),
+    "ETCD_INITIAL_CLUSTER_TOKEN, /etc/default/etcd, /var/lib/etcd/default/member",
+)
+def etcd_accepted(lab: Lab) -> Problems:
+    if failing_nodes(lab, "pg-1", "ended $patroni_unit"):
+        yield tr("Patroni on pg-1 has been started, although that member lacked the latest commits")
+    yield from _expect_one_etcd_cluster(lab)
+    yield from _expect_cluster(lab, "pg-2", "pg-3")
+    if nodes := failing_nodes(lab, "pg-2 pg-3", _SAW_ANOTHER_ETCD):
+        yield tr("Patroni on {nodes} has been restarted; to try again, recreate etcd while it runs", nodes=nodes)
 
 
-def _leads_or_follows(lab: Lab, node: str) -> object:
-    """Return a true value for the leader, or for a streaming replica that sees a leader key in etcd."""
-    return LEADS(lab, node) or (STREAMS(lab, node) and _SEES_LEADER(lab, node))
+@task(
+    "cluster-back",
+    LazyText("A leader and two streaming replicas"),
+    LazyText("Compare the WAL positions, and start Patroni on the most advanced member first, alone."),
+    "systemctl start $patroni_unit; curl NODE:8008/primary",
+)
+def cluster_back(lab: Lab) -> Problems:
+    # An outdated member that is promoted reuses a timeline's number. The others then stream, but cannot replay its WAL.
+    if (leader := lab.patroni.known_leader()) and (timeline := rest_api(lab, leader).get("timeline")):
+        histories = {node: leader_history(lab.nodes, node, timeline, lab.topology) for node in lab.topology.postgres}
+        nodes = ", ".join(node for node, history in histories.items() if history and history != histories[leader])
+        if nodes and histories[leader]:
+            yield tr(
+                "the leader lacks commits that exist on {nodes}. A member that has them cannot follow it; once its "
+                "Patroni runs, patronictl reinit rebuilds it, and discards those commits",
+                nodes=nodes,
+            )
+    yield from _expect_cluster(lab, *lab.topology.postgres)
 
 
-def _observe_etcd_members(lab: Lab) -> str:
-    listed = lab.etcd.members()
-    if any(not member.name for member in listed):
-        return tr("a member has been added, but its etcd has not joined the cluster")
-    if any(member.is_learner for member in listed):
-        return tr("the new member is a learner, which does not vote until etcdctl member promote")
-    names = ", ".join(sorted(member.name for member in listed))
-    unhealthy = ", ".join(on("etcd", "etcdctl --command-timeout 1s endpoint health")(lab))
-    return tr("etcd lists the members {names}; not healthy: {nodes}", names=names, nodes=unhealthy or "—")
-
-
-def _has_other_history(lab: Lab, node: str) -> bool:
-    """Return whether a member has a timeline with the number of the leader's, but with another origin.
-
-    An outdated member that is promoted reuses a timeline's number. The others then report that they stream, although
-    they cannot replay its WAL.
-    """
-    leader = next((name for name in lab.topology.postgres if LEADS(lab, name)), None)
-    if leader is None or not (timeline := api("patroni", lambda status: status["timeline"])(lab, leader)):
-        return False
-    own, leaders = (leader_history(lab.nodes, name, timeline, lab.topology) for name in (node, leader))
-    return bool(own and leaders) and own != leaders
-
-
-def _observe_recovery(lab: Lab) -> str:
-    if nodes := [node for node in lab.topology.postgres if _has_other_history(lab, node)]:
-        return tr(
-            "the leader lacks commits that exist on {nodes}. A member that has them cannot follow it; once its "
-            "Patroni runs, patronictl reinit rebuilds it, and discards those commits",
-            nodes=", ".join(nodes),
-        )
-    return MEMBER_ROLES(lab)
+@task(
+    "dcs-secured",
+    LazyText("Patroni reaches etcd with TLS and a password"),
+    LazyText("The section etcd3 needs username, password, protocol and cacert. Then restart Patroni."),
+    "systemctl restart $patroni_unit; journalctl -u $patroni_unit",
+)
+def dcs_secured(lab: Lab) -> Problems:
+    # Patroni always verifies the certificate, so it is enough that it reaches an etcd with TLS.
+    if nodes := failing_nodes(lab, "etcd", "! curl -sf -m 2 http://$(hostname -I | xargs):2379/version"):
+        yield tr("etcd on {nodes} accepts clients without TLS", nodes=nodes)
+    if failing_nodes(lab, "e1", "! etcdctl --command-timeout 1s get /"):
+        yield tr("etcd accepts clients without a password")
+    # Neither program reports who is logged in. Patroni keeps the user that its file named when it started.
+    for node, text in script_outputs(lab, "postgres", "cat $patroni_config").items():
+        try:
+            settings = section(yaml.safe_load(text), "etcd3")
+        except (yaml.YAMLError, ValueError):
+            yield tr("Patroni's file on {node} is not valid YAML", node=node)
+        if (user := settings.get("username", tr("not set"))) != "patroni":
+            yield tr("on {node}, the username for etcd is {user}; it should be patroni", node=node, user=user)
+        keys = ", ".join(key for key, value in _ETCD_ACCESS.items() if settings.get(key) != value)
+        if keys and not _reads_etcd(lab, node):
+            yield tr("{node} does not reach etcd; missing or wrong in its section etcd3: {keys}", node=node, keys=keys)
+    if nodes := failing_nodes(lab, "postgres", _STARTED_AFTER_EDIT):
+        yield tr("Patroni on {nodes} was started before its file changed, and a reload is not enough", nodes=nodes)
+    yield from _expect_cluster(lab, *lab.topology.postgres)
 
 
 CHAPTER = ChapterSpec(
@@ -120,48 +167,7 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy"),
     checks=(members, cluster_findings.alias("22.cluster")),
     leaves_no_trace=True,
-    tasks=(
-        task(
-            "etcd-member-replaced",
-            LazyText("Three healthy etcd members form one cluster"),
-            on(
-                "etcd", "[ \"$(etcdctl member list | grep -c ', started,')\" = 3 ] && etcdctl endpoint health --cluster"
-            ),
-            LazyText("Send the commands to e1. When you add the member, etcdctl prints the settings that e3 needs."),
-            "etcdctl member list, remove, add --peer-urls=…; journalctl -u etcd",
-            observe=_observe_etcd_members,
-        ),
-        task(
-            "etcd-accepted",
-            LazyText("pg-2 and pg-3 are a leader and a streaming replica"),
-            on("pg-2 pg-3", _leads_or_follows, _SEES_CONFIGURATION),
-            LazyText("Patroni forgets the old Raft term when etcd's cluster ID changes. When is that ID computed?"),
-            "ETCD_INITIAL_CLUSTER_TOKEN, /etc/default/etcd, /var/lib/etcd/default/member",
-            observe=MEMBER_ROLES,
-        ),
-        task(
-            "cluster-back",
-            LazyText("A leader and two streaming replicas"),
-            on("postgres", _leads_or_follows, _SEES_CONFIGURATION, lambda lab, node: not _has_other_history(lab, node)),
-            LazyText("Compare the WAL positions, and start Patroni on the most advanced member first, alone."),
-            "systemctl start $patroni_unit; curl NODE:8008/primary",
-            observe=_observe_recovery,
-        ),
-        shared_tasks.paused,
-        task(
-            "dcs-secured",
-            LazyText("Patroni reaches etcd with TLS and a password"),
-            on(
-                "postgres",
-                api("patroni", lambda status: _seconds_without_dcs(status) < 8),
-                lambda lab, _: not _ETCD_WITHOUT_TLS(lab),
-                THREE_MEMBERS,
-            ),
-            LazyText("The section etcd3 needs username, password, protocol and cacert. Then restart Patroni."),
-            "systemctl restart $patroni_unit; journalctl -u $patroni_unit",
-            observe=_observe_dcs_access,
-        ),
-    ),
+    tasks=(etcd_member_replaced, etcd_accepted, cluster_back, shared_tasks.paused, dcs_secured),
     challenges=(
         Challenge(
             "fourth-chair",

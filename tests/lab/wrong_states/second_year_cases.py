@@ -10,14 +10,10 @@ from labhelpers.course.chapters import (
     ch23_monitoring,
     ch24_logical_slot_failover,
 )
-from tests.lab.wrong_states.case import WHOLE, Case, Step, faulty, on, psql, stored, wrong
+from tests.lab.wrong_states.case import WHOLE, Case, Step, faulty, psql, stored, wrong
 
 _PAUSED = stored({"pause": True}, {"pause": None})
 _DROP_SLOT = Step(lambda lab: None, psql("", "select pg_drop_replication_slot('parcels')").undo)
-_LYON = {"slots": {"lyon": {"type": "physical"}}}
-_MISSPELT_SLOT_TYPE = stored({"slots": {"lyon": {"type": "phisical"}}, "ignore_slots": [{"name": "lyon"}]},
-                             {**_LYON, "ignore_slots": None})  # fmt: skip
-"""``ignore_slots`` keeps the leader's slot, which stands for one that was created with SQL."""
 
 CASES: tuple[Case, ...] = (
     *(wrong(f"paused after chapter {number}", f"{number}.cluster", "paused", None, _PAUSED, fast=number == 18)
@@ -30,10 +26,6 @@ CASES: tuple[Case, ...] = (
           faulty(ch19_major_upgrades.NO_STATISTICS, rows="20000"), fast=True),
     wrong("an update that does not run", "20.running", "not-restarted", "pg-3",
           faulty(ch20_rolling_updates.NOT_RESTARTED, node="pg-3"), fast=True),
-    wrong("a misspelt slot type, and a slot on the leader", "task.site-slot", "task-open", None, _MISSPELT_SLOT_TYPE,
-          on("pg-2", "until grep -q phisical /var/lib/postgresql/*/main/patroni.dynamic.json; do sleep 0.2; done; "
-             "psql -c \"select pg_drop_replication_slot('lyon')\"", "true", user="postgres"),
-          ).given(stored(_LYON, {"slots": None})),
     wrong("a standby of nobody", "21.writes", "standby-cluster", None,
           faulty(ch21_standby_clusters.STANDBY_CLUSTER, port="5441"),
           fast=True).given(WHOLE),

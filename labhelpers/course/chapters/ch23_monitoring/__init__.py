@@ -13,9 +13,9 @@ from labhelpers.course.chapters.shared_faults import UNIT, change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, query_rows
-from labhelpers.course.toolkit.legacy import on, task
 from labhelpers.course.toolkit.probes import script_output
 from labhelpers.course.toolkit.questions import LookupTask, question
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.lab import Lab
 
 _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"
@@ -85,19 +85,27 @@ def _explain_time(lab: Lab, answer: str) -> str | None:
     return tr("give the time alone, as HH:MM:SS")
 
 
-def _describe_rule(lab: Lab) -> str:
-    """Say why the trainee's rule does not pass its test."""
+@task(
+    "failsafe-rule",
+    LazyText("One alert fires after five minutes of failsafe mode"),
+    LazyText("Find the metric at /metrics. patroni.rules.yml shows a file's structure, and how to aggregate."),
+    f"promtool check rules {_RULES}",
+)
+def failsafe_rule(lab: Lab) -> Problems:
     report = script_output(lab, "backup", f"[ -e {_RULES} ] && promtool check rules {_RULES} 2>&1")
     if not report:
-        return tr("{path} does not exist", path=_RULES)
+        yield tr("{path} does not exist", path=_RULES)
     if "SUCCESS" not in report:
-        return tr("promtool rejects the file: {error}", error=" ".join(report.rpartition(f"{_RULES}:")[2].split()))
-    failure = script_output(lab, "backup", f"{_RULE_TEST} 2>&1 | grep -m 1 -A 2 expr:")
-    if "count(ALERTS" not in failure:
-        return tr("an alert fires although failsafe mode has not been active for five minutes")
-    if "got: nil" in failure:
-        return tr("no alert fires after seven minutes of failsafe mode with one member missing")
-    return tr("several alerts fire instead of one for the cluster")
+        yield tr("promtool rejects the file: {error}", error=" ".join(report.rpartition(f"{_RULES}:")[2].split()))
+    report = script_output(lab, "backup", f"{_RULE_TEST} 2>&1")
+    if 'expr: "ALERTS' in report:
+        yield tr("an alert fires although failsafe mode has not been active for five minutes")
+    if "got: {}" in report:
+        yield tr("several alerts fire instead of one for the cluster")
+    if "time: 25m" in report:
+        yield tr("no alert fires when all three members have reported failsafe mode for five minutes")
+    if "SUCCESS" not in report:
+        yield tr("no alert fires if one of the members does not answer Prometheus")
 
 
 CHAPTER = ChapterSpec(
@@ -126,14 +134,7 @@ CHAPTER = ChapterSpec(
             "journalctl -u $patroni_unit",
             explain=_explain_time,
         ),
-        task(
-            "failsafe-rule",
-            LazyText("One alert fires after five minutes of failsafe mode"),
-            on("backup", _RULE_TEST),
-            LazyText("Find the metric at /metrics. patroni.rules.yml shows a file's structure, and how to aggregate."),
-            f"promtool check rules {_RULES}",
-            observe=_describe_rule,
-        ),
+        failsafe_rule,
     ),
     challenges=(
         Challenge(

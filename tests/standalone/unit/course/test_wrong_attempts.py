@@ -5,14 +5,12 @@ from __future__ import annotations
 import json
 import re
 import subprocess
-import time
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from labhelpers.course.checks import run_check
-from labhelpers.lab.clients.etcd import EtcdMember
 from tests.support import scripted_lab
 
 
@@ -28,20 +26,6 @@ def lab_where(*, fails: str = "^$", output: str = "", **parts: Any) -> Any:
     status = json.dumps({"replication_state": "streaming"})
     patroni = SimpleNamespace(leader=lambda: "pg-1", get=lambda node, path: status)
     return scripted_lab.lab(reply, patroni=patroni, **parts)
-
-
-@pytest.mark.parametrize(
-    ("task", "fails", "output", "expected"),
-    [
-        ("failsafe-rule", "promtool", "", "does not exist"),
-        ("failsafe-rule", "promtool", "FAILED:\n/etc/prometheus/local.rules.yml: unknown unit", "file: unknown unit"),
-        ("failsafe-rule", "promtool", "SUCCESS count(ALERTS) got: nil", "no alert fires"),
-        ("failsafe-rule", "promtool", "SUCCESS count(ALERTS) got: {} 2E+00", "several alerts"),
-    ],
-)
-def test_task_card_describes_a_wrong_attempt(task: str, fails: str, output: str, expected: str) -> None:
-    [finding] = run_check(lab_where(fails=fails, output=output), f"task.{task}").findings
-    assert expected in finding.observed
 
 
 @pytest.mark.parametrize(
@@ -74,22 +58,6 @@ def test_demotion_question_explains_a_wrong_time(answer: str, expected: str) -> 
 
 
 @pytest.mark.parametrize(
-    ("fails", "expected"),
-    [
-        ("lyon", "Paris has no permanent slot lyon"),
-        ("wal_receiver", "Lyon does not replicate through the slot lyon"),
-        ("paris", "Lyon still has the slot paris"),
-    ],
-)
-def test_site_switchover_card_names_the_missing_step(fails: str, expected: str) -> None:
-    lab = lab_where(fails=fails)
-    status = {"role": "standby_leader", "replication_state": "streaming"}
-    lab.patroni.get = lambda node, path: json.dumps({"slots": {"lyon": {}}} if path == "config" else status)
-    [finding] = run_check(lab, "task.paris-writes").findings
-    assert finding.observed == expected
-
-
-@pytest.mark.parametrize(
     ("task", "name"),
     [
         ("slots-limited", "max_slot_wal_keep_size"),
@@ -115,30 +83,3 @@ def test_etcd_key_question_tells_a_field_from_its_key() -> None:
 def test_replication_slot_question_refuses_a_wrong_slot_or_a_member_name(task: str, answer: str, expected: str) -> None:
     [finding] = run_check(lab_where(output="pg_3"), task, answers={task: answer}).findings
     assert expected in finding.observed
-
-
-@pytest.mark.parametrize(
-    ("member", "expected"),
-    [
-        (EtcdMember("3", "", ()), "has not joined"),
-        (EtcdMember("3", "e3", (), is_learner=True), "is a learner"),
-        (EtcdMember("3", "e3", ()), "not healthy: e3"),
-    ],
-)
-def test_etcd_replacement_card_names_the_missing_step(member: EtcdMember, expected: str) -> None:
-    lab = lab_where(fails="^e3", etcd=SimpleNamespace(members=lambda: (member,)))
-    [finding] = run_check(lab, "task.etcd-member-replaced").findings
-    assert expected in finding.observed
-
-
-def test_dcs_recovery_task_refuses_replicas_that_stream_with_another_history() -> None:
-    def get(node: str, path: str) -> str:
-        role = {"role": "primary"} if node == "pg-1" else {"role": "replica", "replication_state": "streaming"}
-        return json.dumps({"state": "running", "timeline": 5, "dcs_last_seen": time.time(), **role})
-
-    forks = {"pg-1": "0/54CCAA8", "pg-2": "0/54F3BB8", "pg-3": "0/54CCAA8"}
-    lab = scripted_lab.lab(lambda node, _: (0, f"4\t{forks[node]}\tno target", ""), patroni=SimpleNamespace(get=get))
-    [finding] = run_check(lab, "task.cluster-back").findings
-    assert "lacks commits that exist on pg-2." in finding.observed
-    forks["pg-2"] = forks["pg-1"]
-    assert run_check(lab, "task.cluster-back").passed

@@ -9,15 +9,19 @@ import httpx
 import pytest
 
 from labhelpers.common.errors import PatroniUnreachableError
-from labhelpers.course.chapters.ch22_etcd_maintenance import CHAPTER
+from labhelpers.course.checks import run_check
 from labhelpers.lab.clients import patroni
 from labhelpers.lab.nodes.topology import load_topology
+from tests.support import scripted_lab
 
 
 class RecoveringCluster(patroni.Patroni):
     """pg-2 leads and the others stream. ``GET /config`` answers as Patroni does, with or without a ``config`` key."""
 
     has_config = False
+
+    def leader(self) -> str:
+        return "pg-2"
 
     def _service(self, node: str) -> Mock:
         return Mock(ask=lambda method, path, **_: self._answer(node, path))
@@ -27,7 +31,7 @@ class RecoveringCluster(patroni.Patroni):
             error_page = httpx.Response(502, html="<!DOCTYPE HTML>\n<h1>Error response</h1>")
             return httpx.Response(200, json={"ttl": 20}) if self.has_config else error_page
         role = {"role": "primary"} if node == "pg-2" else {"role": "replica", "replication_state": "streaming"}
-        return httpx.Response(200, json={"state": "running", "dcs_last_seen": time.time(), **role})
+        return httpx.Response(200, json={"state": "running", "timeline": 5, "dcs_last_seen": time.time(), **role})
 
 
 @pytest.fixture
@@ -38,12 +42,20 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> RecoveringCluster:
 
 @pytest.mark.parametrize("name", ["task.etcd-accepted", "task.cluster-back"])
 def test_dcs_recovery_task_requires_the_dynamic_configuration(cluster: RecoveringCluster, name: str) -> None:
-    [task] = [task for task in CHAPTER.tasks if task.name == name]
-    lab = Mock(patroni=cluster, topology=load_topology("test-unit"))
-    lab.containers.state.return_value = "running"
-    assert list(task.body(lab))
+    lab = scripted_lab.lab(patroni=cluster, etcd=Mock())
+    assert not run_check(lab, name).passed
     cluster.has_config = True
-    assert not list(task.body(lab))
+    assert run_check(lab, name).passed
+
+
+def test_dcs_recovery_task_refuses_replicas_that_stream_with_another_history(cluster: RecoveringCluster) -> None:
+    cluster.has_config = True
+    forks = {"pg-1": "0/54CCAA8", "pg-2": "0/54CCAA8", "pg-3": "0/54F3BB8"}
+    lab = scripted_lab.lab(lambda node, _: (0, f"4\t{forks[node]}\tno target", ""), patroni=cluster)
+    [finding] = run_check(lab, "task.cluster-back").findings
+    assert "lacks commits that exist on pg-3." in finding.observed
+    forks["pg-3"] = forks["pg-2"]
+    assert run_check(lab, "task.cluster-back").passed
 
 
 def test_error_names_the_status_instead_of_quoting_an_html_page(cluster: RecoveringCluster) -> None:
