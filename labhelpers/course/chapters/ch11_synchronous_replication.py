@@ -2,32 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.case_study import (
-    AcceptanceTest,
-    CaseStudy,
-    acceptance_tests,
-    isolated_leader,
-)
-from labhelpers.course.toolkit.challenge import (
-    A_REPLICA,
-    Challenge,
-    Guidance,
-    RepairableFault,
-    Script,
-    edit_config,
-)
+from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, acceptance_tests, isolated_leader
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.probes import failing_nodes
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import flattened
 from labhelpers.simulation.settings import Settings
 
 
@@ -68,61 +55,92 @@ TWO_PRIMARIES = RepairableFault(
 )  # fmt: skip
 """A replica whose Patroni has died was promoted by hand."""
 
-_COMMIT_LEVELS = """\
-select rolname, coalesce(
-  (select lower(split_part(setting, '=', 2)) from pg_db_role_setting, unnest(setconfig) as setting
-   where setrole = pg_roles.oid and setting like 'synchronous_commit=%'
-   and setdatabase in (0, (select oid from pg_database where datname = current_database()))
-   order by setdatabase desc limit 1),
-  current_setting('synchronous_commit'))
-from pg_roles where rolname in ('app', 'clicks') order by rolname"""
-_WITHOUT_STANDBY = frozenset({"local", "off", "false", "no", "0"})
+_LEVEL_OF_CLICKS = """\
+select lower(split_part(setting, '=', 2)) from pg_db_role_setting, unnest(setconfig) as setting
+where setrole = to_regrole('clicks') and setting like 'synchronous_commit=%'
+and setdatabase in (0, (select oid from pg_database where datname = 'app')) order by setdatabase desc"""
+WITHOUT_STANDBY = frozenset({"local", "off", "false", "no", "0"})
 """The values of ``synchronous_commit`` with which a commit does not wait for a standby."""
 
 
-def _commit_levels(lab: Lab) -> dict[str, str]:
-    """Return ``synchronous_commit`` by role. A role without its own value is given that of a session of app."""
-    return dict(lab.postgres.query(leader_or_first(lab), _COMMIT_LEVELS)[1])
+def commit_level(lab: Lab, node: str) -> str:
+    """Return ``synchronous_commit`` in a new session of the application."""
+    return str(lab.postgres.query(node, "show synchronous_commit")[1][0][0])
 
 
-def _only_app_waits(lab: Lab) -> bool:
-    levels = _commit_levels(lab)
-    return levels.get("clicks") in _WITHOUT_STANDBY and levels["app"] not in _WITHOUT_STANDBY
+def expect_no_alter_system(lab: Lab, nodes: str, name: str) -> Problems:
+    """Expect that the value in use of a PostgreSQL parameter does not come from ``ALTER SYSTEM``."""
+    query = f"select sourcefile like '%.auto.conf' from pg_settings where name = '{name}'"
+    if nodes := failing_nodes(lab, nodes, f'! holds "{query}"'):
+        yield tr("ALTER SYSTEM has set {name} on {nodes}, which overrides Patroni", name=name, nodes=nodes)
 
 
-def _commit_levels_text(lab: Lab) -> str:
-    waiting = [role for role, level in _commit_levels(lab).items() if level not in _WITHOUT_STANDBY]
-    return tr("roles whose commits wait for the standby: {roles}", roles=", ".join(waiting) or "—")
-
-
-def _standby_problem(lab: Lab) -> str | None:
-    """Say why the application's commits do not wait for exactly one Sync Standby; None if they do."""
-    members = lab.patroni.cluster().members
-    patroni_settings = Settings.from_config(lab.patroni.config())
+def expect_synchronous_mode(lab: Lab, patroni_settings: Settings) -> Problems:
+    """Expect that the application's commits wait for a standby if there is one, whichever running node leads."""
+    nodes = [node for node in lab.topology.postgres if lab.containers.state(node) == "running"]
+    yield from expect_no_alter_system(lab, " ".join(nodes), "synchronous_standby_names")
+    for node in nodes:
+        if (level := commit_level(lab, node)) in WITHOUT_STANDBY:
+            yield tr("on {node}, app never waits for a standby (synchronous_commit = {level})", node=node, level=level)
     if patroni_settings.synchronous == "off":
-        return tr("synchronous mode is off (edit-config accepts even a name that Patroni does not know)")
+        yield tr("synchronous mode is off, so Patroni designates no standby") + _ignored(patroni_settings)
+    if patroni_settings.synchronous_nodes < 1:
+        yield tr("synchronous_node_count is 0, so Patroni designates no standby")
+    if patroni_settings.paused:
+        yield tr("the cluster is paused, so Patroni would not react to a failure")
+
+
+def _ignored(patroni_settings: Settings) -> str:
+    """Return a remark on settings that are misspelt or misplaced, which edit-config accepts."""
+    names = flattened(patroni_settings.written).keys() - {*patroni_settings.by_name, "synchronous_node_count"}
+    related = ", ".join(sorted(name for name in names if "sync" in name or "strict" in name))
+    return related and " " + tr("({names} does not change that: check the name and the section)", names=related)
+
+
+@task(
+    "synchronous",
+    LazyText("Commits wait for one synchronous standby"),
+    LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
+    "patronictl edit-config --force -s …=true",
+    holds_until="task.never-alone",
+)
+def synchronous(lab: Lab) -> Problems:
+    patroni_settings = Settings.from_config(lab.patroni.config())
+    yield from expect_synchronous_mode(lab, patroni_settings)
     if patroni_settings.synchronous == "quorum":
-        return tr("synchronous_mode is quorum (chapter 15), which designates no Sync Standby")
-    standby_count = sum(member.role == "sync_standby" for member in members)
-    if standby_count > 1:
-        return tr("synchronous_node_count makes commits wait for more than one replica")
-    if standby_count == 0:
-        roles = ", ".join(f"{member.node}: {member.role.replace('_', ' ')}" for member in members)
-        return tr("synchronous mode is on, but no replica is a Sync Standby yet ({roles})", roles=roles)
-    if (level := _commit_levels(lab)["app"]) in _WITHOUT_STANDBY:
-        return tr("with synchronous_commit = {level}, commits do not wait for the Sync Standby", level=level)
-    return None
+        yield tr("synchronous_mode is quorum (chapter 15), which designates no Sync Standby")
+    if patroni_settings.synchronous_nodes > 1:
+        yield tr("synchronous_node_count makes commits wait for more than one replica")
+    if (count := sum(member.role == "sync_standby" for member in lab.patroni.cluster().members)) != 1:
+        yield tr("synchronous mode is on, but the number of Sync Standbys is still {count}", count=count)
 
 
-def _strict_state(lab: Lab) -> str:
-    if Settings.from_config(lab.patroni.config()).synchronous == "off":
-        return tr("synchronous_mode is no longer true, so the leader always commits alone")
-    return tr("without a standby, the leader would commit alone")
+@task(
+    "asynchronous-role",
+    LazyText("The commits of app wait for the standby, and those of clicks do not"),
+    LazyText("The parameter is synchronous_commit. A role can have its own value of a parameter."),
+    "alter role … set … = …",
+)
+def asynchronous_role(lab: Lab) -> Problems:
+    yield from expect_synchronous_mode(lab, Settings.from_config(lab.patroni.config()))
+    _, levels = lab.postgres.query(leader_or_first(lab), _LEVEL_OF_CLICKS)
+    if not levels:
+        yield tr("no setting of the role clicks exempts its new sessions in the database app from the wait")
+    if (level := levels[0][0]) not in WITHOUT_STANDBY:
+        yield tr("with the value {level}, the commits of clicks still wait for the standby", level=level)
 
 
-def _is_strict(config: dict[str, Any]) -> bool:
-    patroni_settings = Settings.from_config(config)
-    return patroni_settings.synchronous != "off" and patroni_settings.strict
+@task(
+    "never-alone",
+    LazyText("The leader may not commit alone when no standby is left"),
+    LazyText("Patroni's synchronous mode has a strict variant, which is a second setting."),
+    "patronictl edit-config --force -s synchronous_mode_strict=…",
+)
+def never_alone(lab: Lab) -> Problems:
+    patroni_settings = Settings.from_config(lab.patroni.config())
+    yield from expect_synchronous_mode(lab, patroni_settings)
+    if not patroni_settings.strict:
+        yield tr("without a standby, the leader would commit alone") + _ignored(patroni_settings)
 
 
 CHAPTER = ChapterSpec(
@@ -131,33 +149,7 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy", "start.rewind"),
     checks=(cluster_findings.alias("11.cluster"), home.alias("11.home"), settings),
     leaves_no_trace=True,
-    tasks=(
-        task(
-            "synchronous",
-            LazyText("Commits wait for one synchronous standby"),
-            lambda lab: [HOME] if _standby_problem(lab) else [],
-            LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
-            "patronictl edit-config --force -s …=true",
-            observe=lambda lab: _standby_problem(lab) or tr("not done yet"),
-        ),
-        shared_tasks.STANDBY,
-        task(
-            "asynchronous-role",
-            LazyText("The commits of app wait for the standby, and those of clicks do not"),
-            lambda lab: [] if _only_app_waits(lab) else [leader_or_first(lab)],
-            LazyText("The parameter is synchronous_commit. A role can have its own value of a parameter."),
-            "alter role … set … = …",
-            observe=_commit_levels_text,
-        ),
-        task(
-            "never-alone",
-            LazyText("The leader may not commit alone when no standby is left"),
-            on("pg-1", api("config", _is_strict)),
-            LazyText("Patroni's synchronous mode has a strict variant, which is a second setting."),
-            "patronictl edit-config --force -s synchronous_mode_strict=…",
-            observe=_strict_state,
-        ),
-    ),
+    tasks=(synchronous, shared_tasks.STANDBY, asynchronous_role, never_alone),
     challenges=(
         Challenge(
             "waiting-application",

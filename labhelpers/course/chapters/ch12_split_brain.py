@@ -24,53 +24,53 @@ _MAX_RESTART_DELAY_SECONDS = 10
 """The chapter's lease of 20 s must also cover the time since its last renewal, and Patroni's start."""
 
 
+@check("12.writers", title=LazyText("Only the leader accepts writes, and two replicas follow it"))
+def repaired(lab: Lab) -> Findings:
+    """Check that the split brain has ended, and then that the old primary has rejoined the cluster."""
+    yield from list(writers.body(lab)) or cluster_findings.body(lab)
+
+
 @check("12.restart", title=LazyText("systemd restarts a killed Patroni in time"))
 def restart(lab: Lab) -> Findings:
-    """Check that systemd is configured to restart Patroni after SIGKILL on every PostgreSQL node."""
+    """Check that a drop-in makes systemd restart Patroni after SIGKILL on every PostgreSQL node."""
     unit = lab.topology.patroni_unit
+    show, directory = f"systemctl show {unit} --value -p", f"/etc/systemd/system/{unit}.service.d"
     probes = {
-        "restart": f"systemctl show --value -p Restart {unit}",
-        "unread": f"systemctl show --value -p NeedDaemonReload {unit}",
-        "load_state": f"systemctl show --value -p LoadState {unit}",
-        "delay_us": f'systemd-analyze timespan "$(systemctl show --value -p RestartUSec {unit})"'
-        " | awk 'NR == 2 {print $2}'",
+        "restart": f"{show} Restart",
+        "unread": f"{show} NeedDaemonReload",
+        "load_state": f"{show} LoadState",
+        "delay_us": f"systemd-analyze timespan \"$({show} RestartUSec)\" | awk 'NR == 2 {{print $2}}'",
+        "unit_file": f"grep ^Restart= $({show} FragmentPath)",
+        "drop_ins": f"ls -m {directory}",
     }
     facts = yield from probe(lab, lab.topology.postgres, **probes)
     for node, fact in facts.items():
-        restarts = fact.require("restart") in RESTARTED_AFTER_SIGKILL
-        is_loaded = fact.require("load_state") == "loaded"
-        delay_seconds = int(fact["delay_us"] or 0) / 1e6
-        if is_loaded and restarts and delay_seconds <= _MAX_RESTART_DELAY_SECONDS:
-            continue
-        if fact["unread"] == "yes":
-            observed = tr("the unit's files have changed, and systemd has not read them")
-            hint = tr("Which program has to reload a unit file after a change?")
-            remedy = tr("Reload systemd. Patroni keeps running meanwhile.")
-            command = on_cell(node, "systemctl daemon-reload")
-            yield Finding("unit-not-read", node, observed, "Restart=always", hint, remedy, command)
-            continue
-        if not is_loaded:
-            observed = tr("systemd rejects the unit ({state})", state=fact["load_state"])
-            hint = tr("Ask systemd for the reason: systemd-analyze verify {unit}.service", unit=unit)
-            remedy = tr("A drop-in adds to the unit. Keep only [Service] and the setting that you change.")
-            command = on_cell(node, f"systemctl cat {unit}")
-            yield Finding("unit-rejected", node, observed, "LoadState=loaded", hint, remedy, command)
-            continue
-        if restarts:
-            observed = tr("systemd would wait {seconds} s before the restart", seconds=round(delay_seconds))
-            hint = tr("Patroni must be running again before its lease expires.")
-            remedy = tr("Remove RestartSec from the drop-in, then reload systemd.")
-            command = on_cell(node, f"systemctl cat {unit}")
-            expected = f"RestartSec ≤ {_MAX_RESTART_DELAY_SECONDS}"
-            yield Finding("restart-late", node, observed, expected, hint, remedy, command)
-            continue
-        observed = tr("a killed Patroni would stay down")
         hint = tr("What does systemd do when this service dies? Look at the unit: systemctl cat {unit}", unit=unit)
         remedy = tr("A drop-in changes a line and leaves the package's file alone: systemctl edit {unit}", unit=unit)
-        directory = f"/etc/systemd/system/{unit}.service.d"
-        write = f"printf '[Service]\\nRestart=always\\n' > {directory}/restart.conf"
-        command = on_cell(node, f"mkdir -p {directory}\n{write}\nsystemctl daemon-reload")
-        yield Finding("restart-off", node, observed, "Restart=always", hint, remedy, command)
+        command = f"systemctl cat {unit}\nsystemd-analyze verify {unit}.service"
+        if fact["unread"] == "yes":
+            key, observed = "unit-not-read", tr("the unit's files have changed, and systemd has not read them")
+            hint = tr("Which program has to reload a unit file after a change?")
+            remedy, command = tr("Reload systemd. Patroni keeps running meanwhile."), "systemctl daemon-reload"
+        elif fact.require("load_state") != "loaded":
+            key, observed = "unit-rejected", tr("systemd rejects the unit ({state})", state=fact["load_state"])
+            remedy = tr("A drop-in adds to the unit. Keep only [Service] and the setting that you change.")
+        elif fact["unit_file"] != "Restart=no":
+            key, observed = "unit-edited", tr("the unit file itself has been edited: it had Restart=no")
+        elif not fact["drop_ins"] or fact.require("restart") not in RESTARTED_AFTER_SIGKILL:
+            key, observed = "restart-off", tr("there is no drop-in in {directory}", directory=directory)
+            if files := fact["drop_ins"]:
+                observed = tr("{files} leaves a killed Patroni down: check its suffix, section and value", files=files)
+            write = f"printf '[Service]\\nRestart=always\\n' > {directory}/restart.conf"
+            command = f"mkdir -p {directory}\n{write}\nsystemctl daemon-reload"
+        elif (delay := round(int(fact["delay_us"] or 0) / 1e6)) > _MAX_RESTART_DELAY_SECONDS:
+            key, observed = "restart-late", tr("systemd would wait {seconds} s before the restart", seconds=delay)
+            hint = tr("Patroni must be running again before its lease expires.")
+            remedy = tr("Remove RestartSec from the drop-in, then reload systemd.")
+        else:
+            continue
+        expected = f"Restart=always, RestartSec ≤ {_MAX_RESTART_DELAY_SECONDS}"
+        yield Finding(key, node, observed, expected, hint, remedy, on_cell(node, command))
 
 
 @check("12.alive", title=LazyText("No Patroni is frozen"))
@@ -145,7 +145,7 @@ CHAPTER = ChapterSpec(
     opens_panel=True,
     requires=("start.nodes", "start.healthy", "start.rewind"),
     checks=(
-        writers.alias("12.writers"),
+        repaired,
         restart,
         alive,
         watchdog,

@@ -28,19 +28,14 @@ wait"""
 def network(lab: Lab) -> Findings:
     """Check that every PostgreSQL node can connect to etcd, and to PostgreSQL and Patroni on each node."""
     # Neither Patroni nor etcd reports a single blocked link, so each node tries each endpoint itself.
-    etcd_nodes, postgres_nodes = lab.topology.etcd, lab.topology.postgres
-    endpoints = [f"{node}:2379" for node in etcd_nodes] + [
-        f"{node}:{port}" for node in postgres_nodes for port in (5432, 8008)
-    ]
-    facts = yield from probe(lab, postgres_nodes, unreachable=_UNREACHABLE.format(ways=" ".join(endpoints)))
+    endpoints = [f"{node}:2379" for node in lab.topology.etcd]
+    endpoints += [f"{node}:{port}" for node in lab.topology.postgres for port in (5432, 8008)]
+    facts = yield from probe(lab, lab.topology.postgres, unreachable=_UNREACHABLE.format(ways=" ".join(endpoints)))
     for node, fact in facts.items():
         for endpoint in sorted(fact["unreachable"].split()):
             other = endpoint.partition(":")[0]
             observed = tr("{way} does not answer this node", way=endpoint)
-            hint = tr(
-                "Does {way} answer other nodes? Then the service runs, and the network path to it is blocked.",
-                way=endpoint,
-            )
+            hint = tr("Does {way} answer other nodes? Then the service runs, and the link is down.", way=endpoint)
             remedy = tr("Look at both ends: at the routes of this node, and at the firewalls.")
             command = on_cell(f"{node} {other}" if node != other else node, "ip route\nnft list ruleset")
             yield Finding("unreachable", node, observed, tr("{way} answers", way=endpoint), hint, remedy, command)

@@ -13,7 +13,6 @@ from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, acce
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
 from labhelpers.course.toolkit.questions import LookupTask, question
-from labhelpers.course.toolkit.rest_conditions import LEADS, api
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import Settings
 
@@ -25,9 +24,13 @@ def writer(lab: Lab) -> Findings:
     writable = [node for node in lab.topology.postgres if states.get(node) == "running" and accepts_writes(lab, node)]
     if not writable:
         key, observed = "no-writer", tr("no PostgreSQL node accepts writes")
+        if sum(states.get(node) == "running" for node in lab.topology.etcd) == 1:
+            observed = tr("no PostgreSQL node accepts writes, and one etcd member alone has no quorum")
     elif len(writable) > 1:
         key, observed = "several-writers", tr("several nodes accept writes: {nodes}", nodes=", ".join(writable))
-    elif not LEADS(lab, writable[0]):
+    elif not lab.etcd.has_quorum():  # failsafe mode also adopts a PostgreSQL that was promoted by hand
+        key, observed = "no-quorum", tr("{node} accepts writes without a leader key from etcd", node=writable[0])
+    elif not lab.patroni.node_status(writable[0], timeout=3) or lab.patroni.leader() != writable[0]:
         key = "writer-not-leader"
         observed = tr("{node} accepts writes, but its Patroni does not report it as the leader", node=writable[0])
     else:
@@ -63,10 +66,6 @@ _LOGGED_TIMEOUT = (
 """A script that prints the timeout of the leader's last failed call to pg-3, in whole seconds."""
 
 
-def _explain_timeout(lab: Lab, answer: str) -> str:
-    return tr("the call to pg-3, on port 8008, had another timeout; those for port 2379 concern etcd")
-
-
 def _explain_field(lab: Lab, answer: str) -> str | None:
     if answer in ("role", "state", "timeline"):
         return tr("{field} has the same value on a leader that reaches etcd", field=answer)
@@ -89,12 +88,13 @@ CHAPTER = ChapterSpec(
             LookupTask("pg-1", _LOGGED_TIMEOUT),
             LazyText("The leader logged its failed call to pg-3 just before it demoted itself."),
             "journalctl -u $patroni_unit -o cat | grep pg-3",
-            explain=_explain_timeout,
+            explain=lambda lab, answer: tr("the call to pg-3 had another timeout; those for port 2379 concern etcd"),
         ),
         question(
             "failsafe-field",
             LazyText("Find the REST API field that shows failsafe mode in action"),
-            LookupTask("pg-1", api("patroni", lambda status: [name for name in status if "failsafe" in name])),
+            # The field itself disappears when the partition ends.
+            LookupTask("pg-1", "log | grep -q 'failsafe mode is enabled' && echo failsafe_mode_is_active"),
             LazyText("Ask the REST API of the primary, and look for a field that a healthy leader does not report."),
             "curl -s http://pg-1:8008/patroni | jq",
             explain=_explain_field,

@@ -11,19 +11,21 @@ from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
+from labhelpers.course.chapters.ch11_synchronous_replication import (
+    WITHOUT_STANDBY,
+    commit_level,
+    expect_synchronous_mode,
+)
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import current_leader, dynamic_setting
+from labhelpers.course.toolkit.conditions import expect_leader
+from labhelpers.course.toolkit.probes import rest_api, script_output
 from labhelpers.course.toolkit.questions import LookupTask, question
-from labhelpers.course.toolkit.rest_conditions import api, primary_among
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.settings import Settings
-
-_WEAK = ("off", "local")
-"""Values of ``synchronous_commit`` with which a commit waits for no standby; with ``off``, not even for the disk."""
 
 _AWAITED_STANDBYS = """\
 select current_setting('synchronous_standby_names') where current_setting('synchronous_standby_names') <> ''
@@ -40,8 +42,7 @@ An unresponsive standby stays in ``pg_stat_replication`` for a minute; a healthy
 @check("15.commits", title=LazyText("No commit waits for a standby that does not answer"))
 def commits(lab: Lab) -> Findings:
     """Check that commits on the leader do not wait for a standby that is absent or unresponsive."""
-    leader = leader_or_first(lab)
-    facts = yield from probe(lab, [leader], names=f'{AS_POSTGRES} psql -XAtc "{_AWAITED_STANDBYS}"')
+    facts = yield from probe(lab, [leader_or_first(lab)], names=f'{AS_POSTGRES} psql -XAtc "{_AWAITED_STANDBYS}"')
     for node, fact in facts.items():
         if fact.require("names"):
             observed = tr("commits wait for: {names}", names=fact["names"])
@@ -58,17 +59,11 @@ def commits(lab: Lab) -> Findings:
             yield Finding("commits-wait", node, observed, tr("a standby that answers, or none"), hint, remedy, command)
 
 
-def _commit_level(lab: Lab, node: str) -> str:
-    _, rows = lab.postgres.query(node, "show synchronous_commit")
-    return str(rows[0][0])
-
-
 @check("15.promise", title=LazyText("The application's sessions have the expected synchronous_commit"))
 def promise(lab: Lab) -> Findings:
     """Check that ``synchronous_commit`` is neither ``off`` nor ``local`` in the application's sessions."""
     leader = leader_or_first(lab)
-    value = _commit_level(lab, leader)
-    if value in _WEAK:
+    if (value := commit_level(lab, leader)) in WITHOUT_STANDBY:
         observed = f"synchronous_commit = {value}"
         hint = tr("This is what the application's sessions get. The cluster's configuration may say something else.")
         remedy = tr("A role and a database can have settings of their own. Reset those.")
@@ -113,7 +108,6 @@ ASYNCHRONOUS_COMMIT = RepairableFault(
 """The application's commits are acknowledged before they are on any disk."""
 
 _SYNC_KEY = "/postgresql-common/$instance/sync"
-_SYNCHRONOUS_MODE_IS_ON = api("config", lambda config: Settings.from_config(config).synchronous != "off")
 
 
 def _explain_wait_event(lab: Lab, answer: str) -> str | None:
@@ -124,13 +118,44 @@ def _explain_wait_event(lab: Lab, answer: str) -> str | None:
     return None
 
 
-def _synchronous_settings(lab: Lab) -> str:
-    if (level := _commit_level(lab, "pg-1")) in _WEAK:
-        return tr("app has synchronous_commit = {level}, so its commits would never wait for a replica", level=level)
-    _, rows = lab.postgres.query("pg-1", "show synchronous_standby_names")
-    if rows[0][0]:
-        return tr("commits still wait for a standby (synchronous_standby_names: {names})", names=rows[0][0])
-    return tr("commits wait for no standby, and {setting}", setting=dynamic_setting("synchronous_mode")(lab))
+def expect_sole_leader(lab: Lab, node: str) -> Problems:
+    """Expect that a member leads an unpaused cluster, while the other PostgreSQL nodes are still down."""
+    for other in lab.topology.postgres:
+        if other != node and lab.containers.state(other) == "running":
+            yield tr("{other} is running again, but in this task only {node} may run", other=other, node=node)
+    status = rest_api(lab, node)
+    if status.get("pause"):
+        yield tr("the cluster is paused, so Patroni would not react to a failure")
+    if status.get("role") == "replica":
+        yield tr("{node} is still a read-only replica", node=node)
+    yield from expect_leader(lab, node)
+
+
+@task(
+    "leader-commits-alone",
+    LazyText("The leader commits alone until a replica returns"),
+    LazyText("Two settings begin with synchronous_. Only one of them forbids the leader to commit alone."),
+    "patronictl edit-config --force -s …=null",
+    holds_until="task.pg-1-frozen",
+)
+def leader_commits_alone(lab: Lab) -> Problems:
+    yield from expect_sole_leader(lab, "pg-1")
+    patroni_settings = Settings.from_config(lab.patroni.config())
+    yield from expect_synchronous_mode(lab, patroni_settings)
+    if (names := script_output(lab, "pg-1", "sql 'show synchronous_standby_names'")) or patroni_settings.strict:
+        yield tr("commits still wait for a standby (synchronous_standby_names: {names})", names=names or "—")
+
+
+@task(
+    "new-leader",
+    LazyText("The last replica is the leader"),
+    LazyText("A switchover needs a running leader. patronictl --help lists a command that does not."),
+    "patronictl failover --candidate … --force",
+)
+def new_leader(lab: Lab) -> Problems:
+    yield from expect_sole_leader(lab, "pg-3")
+    if Settings.from_config(lab.patroni.config()).synchronous == "off":
+        yield tr("pg-3 is the leader, but synchronous mode has been turned off")
 
 
 def _explain_key(lab: Lab, answer: str) -> str | None:
@@ -159,38 +184,17 @@ CHAPTER = ChapterSpec(
             "psql -c 'select usename, state, … from pg_stat_activity'",
             explain=_explain_wait_event,
         ),
-        task(
-            "leader-commits-alone",
-            LazyText("The leader commits alone until a replica returns"),
-            on(
-                "pg-1",
-                "shows synchronous_standby_names ''",
-                _SYNCHRONOUS_MODE_IS_ON,
-                lambda lab, node: _commit_level(lab, node) not in _WEAK,
-            ),
-            LazyText("Two settings begin with synchronous_. Only one of them forbids the leader to commit alone."),
-            "patronictl edit-config --force -s …=null",
-            observe=_synchronous_settings,
-        ),
+        leader_commits_alone,
         shared_tasks.pg_1_frozen,
         question(
             "excluding-key",
             LazyText("Find the key in etcd that excludes pg-3"),
-            LookupTask(
-                "e1", f"etcdctl get --keys-only {_SYNC_KEY} | grep -q . && printf '%s\\n' sync /sync {_SYNC_KEY}"
-            ),
+            LookupTask("e1", f"etcdctl get {_SYNC_KEY} | grep -q . && printf '%s\\n' sync /sync {_SYNC_KEY}"),
             LazyText("Look for a key that exists only in synchronous mode, and whose value names members."),
             "etcdctl get --prefix /postgresql-common/$instance/",
             explain=_explain_key,
         ),
-        task(
-            "new-leader",
-            LazyText("The last replica is the leader"),
-            on("e1", primary_among("pg-2", "pg-3")),
-            LazyText("A switchover needs a running leader. patronictl --help lists a command that does not."),
-            "patronictl failover --candidate … --force",
-            observe=current_leader,
-        ),
+        new_leader,
     ),
     challenges=(
         Challenge(

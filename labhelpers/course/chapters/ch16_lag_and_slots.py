@@ -6,19 +6,24 @@ At its end a node accepts writes, every replication slot on the leader is active
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import ch14_failsafe_mode
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
+from labhelpers.course.chapters.ch11_synchronous_replication import expect_no_alter_system
+from labhelpers.course.chapters.ch15_quorum_commit import expect_sole_leader
 from labhelpers.course.chapters.shared_faults import UNREAD_SLOT, UNREAD_SLOT_GUIDANCE
 from labhelpers.course.chapters.shared_tasks import explain_slot
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config
-from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, postgres_cell, probe, query_rows
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.observations import misplaced_parameter
+from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
+from labhelpers.course.toolkit.conditions import expect_not_misplaced
+from labhelpers.course.toolkit.probes import script_outputs
 from labhelpers.course.toolkit.questions import LookupTask, question
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.settings import Settings
 
 KEEP = "max_slot_wal_keep_size"
@@ -26,25 +31,33 @@ _LAG = "maximum_lag_on_failover"
 _UNUSED = "select string_agg(slot_name, ', ' order by slot_name) from pg_replication_slots where not active"
 
 
-@check("16.writer", title=LazyText("A PostgreSQL node accepts writes"))
+def _promotion_problems(lab: Lab) -> Problems:
+    yield from expect_sole_leader(lab, "pg-2")
+    default = Settings().maximum_lag_bytes
+    if str(limit := lab.patroni.config().get(_LAG, default)) != str(default):
+        yield tr("{name} has been changed from {default} to {limit}", name=_LAG, default=default, limit=limit)
+
+
+@check("16.writer", title=LazyText("A leader accepts writes"))
 def writer(lab: Lab) -> Findings:
-    """Check that a PostgreSQL node accepts writes, ignoring nodes that are not running."""
-    states = lab.containers.states()
-    running = [node for node in lab.topology.postgres if states.get(node) == "running"]
-    if not any(accepts_writes(lab, node) for node in running):
-        observed = tr("no PostgreSQL node accepts writes")
-        expected = tr("a leader that accepts writes")
-        hint = tr("What does Patroni's log on a running replica say about its WAL position?")
+    """Check that the leader accepts writes. During the first experiment, that must be the lagging replica."""
+    from labhelpers.recording.session import latest_session  # slow to import
+
+    session = latest_session(lab.name)
+    is_recorded = session and not session.stopped and session.name == "16-thin-line"
+    if not is_recorded and lab.containers.state("pg-1") != "frozen":
+        yield from ch14_failsafe_mode.writer.body(lab)
+    elif problem := next(_promotion_problems(lab), None):
+        hint = tr("Keep pg-1 and pg-3 frozen (lxc-freeze), and undo any change to the configuration.")
         remedy = tr("If Patroni promotes no replica automatically, an operator can: patronictl has a command for it.")
         command = "patronictl failover --help"
-        yield Finding("no-writer", (running or lab.topology.postgres)[0], observed, expected, hint, remedy, command)
+        yield Finding("not-promoted", "", problem, tr("a leader that accepts writes"), hint, remedy, command)
 
 
 @check("16.slots", title=LazyText("Each slot of the leader has a consumer"))
 def slots(lab: Lab) -> Findings:
     """Check that every replication slot on the leader is active."""
-    leader = leader_or_first(lab)
-    facts = yield from probe(lab, [leader], unused=f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"')
+    facts = yield from probe(lab, [leader_or_first(lab)], unused=f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"')
     for node, fact in facts.items():
         if fact.require("unused"):
             observed = tr("slots without a consumer: {slots}", slots=fact["unused"])
@@ -54,9 +67,8 @@ def slots(lab: Lab) -> Findings:
                 "section slots of the dynamic configuration: remove it there, or Patroni creates it again."
             )
             command = postgres_cell(node, "psql -c 'select * from pg_replication_slots'\npatronictl show-config")
-            yield Finding(
-                "slot-unused", node, observed, tr("a connected consumer for each slot"), hint, remedy, command
-            )
+            expected = tr("a connected consumer for each slot")
+            yield Finding("slot-unused", node, observed, expected, hint, remedy, command)
 
 
 @check("16.settings", title=LazyText("The limits are as they were before"))
@@ -93,16 +105,36 @@ TIGHT_LIMIT = RepairableFault(
 def _explain_setting(lab: Lab, answer: str) -> str | None:
     if answer in ("ttl", "loop_wait", "retry_timeout"):
         return tr("{name} decides when the leader key expires, and that has already happened", name=answer)
-    if answer.isdecimal():
-        return tr("the answer is the name of the setting, not its value")
+    if answer.isdecimal() or "replication lag" in answer:
+        return tr("the answer is the name of the setting, not its value or the log's message")
     return None
 
 
-def _slot_limits(lab: Lab) -> str:
-    """Say what each member allows a slot to retain, without naming the parameter that the trainee has to find."""
-    limits = query_rows(lab, lab.topology.postgres, f"show {KEEP}")
-    limits_text = ", ".join(f"{node}: {tr('no limit') if limit == '-1' else limit}" for node, limit in limits)
-    return tr("WAL retention of a slot: {limits}", limits=limits_text)
+@task(
+    "slots-limited",
+    LazyText("On every member, a slot retains 128 MB at most"),
+    LazyText("Search pg_settings for names that contain slot. Then set the parameter for the whole cluster."),
+    "patronictl edit-config --force -p …=128MB",
+    holds_until="16.cluster",
+)
+def slots_limited(lab: Lab) -> Problems:
+    from patroni.utils import parse_bool  # slow to import
+
+    config = lab.patroni.config()
+    if not parse_bool(section(config, "postgresql").get("use_slots", True)):
+        yield tr("use_slots is off, so Patroni does not keep the slots")
+    if "member_slots_ttl" in config:
+        yield tr("member_slots_ttl has been set: it limits how long a slot is kept, not its size")
+    yield from expect_no_alter_system(lab, "postgres", KEEP)
+    yield from expect_not_misplaced(lab, KEEP)
+    if (value := parameters_of(config).get(KEEP)) is None:
+        yield tr("no parameter in the dynamic configuration limits the WAL that a slot retains")
+    limits = script_outputs(lab, "postgres", f"sql \"select setting from pg_settings where name = '{KEEP}'\"")
+    for node, limit in limits.items():
+        if not limit.isdecimal():
+            yield tr("{node} has no limit: {value} is not a valid size, or not applied yet", node=node, value=value)
+        if not 1 <= int(limit) <= 128:
+            yield tr("the limit on {node} is {limit} MB, not between 1 and 128 MB", node=node, limit=limit)
 
 
 CHAPTER = ChapterSpec(
@@ -126,19 +158,9 @@ CHAPTER = ChapterSpec(
             LookupTask("pg-1", "sql 'select slot_name from pg_replication_slots order by restart_lsn limit 1'"),
             LazyText("A slot retains all WAL from its restart_lsn on."),
             "psql -c 'select slot_name, … from pg_replication_slots'",
-            explain=explain_slot,
+            explain=lambda lab, answer: explain_slot(lab, answer) or tr("another slot has the oldest restart_lsn"),
         ),
-        task(
-            "slots-limited",
-            LazyText("On every member, a slot retains 128 MB at most"),
-            on("postgres", f"holds \"select setting::int between 1 and 128 from pg_settings where name = '{KEEP}'\""),
-            LazyText(
-                "Search pg_settings for names that contain slot. Then set the parameter for the whole cluster. "
-                "If a value has no effect, Patroni has rejected it (see its log), or ALTER SYSTEM overrides it."
-            ),
-            "patronictl edit-config --force -p …=128MB",
-            observe=lambda lab: misplaced_parameter(lab, KEEP) or _slot_limits(lab),
-        ),
+        slots_limited,
     ),
     challenges=(
         Challenge(

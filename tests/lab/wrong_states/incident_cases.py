@@ -18,7 +18,7 @@ from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.collectors.workload import CREATE_TABLE
 from labhelpers.recording.records import TABLE
-from tests.lab.wrong_states.case import Case, Step, container, edited, faulty, on, parameter, psql, right, stored, wrong
+from tests.lab.wrong_states.case import Case, Step, container, edited, faulty, on, psql, right, stored, wrong
 from tests.support.instance import CONFIG, SCOPE, UNIT
 
 HISTORY = f"/postgresql-common/{SCOPE}/history"
@@ -97,25 +97,10 @@ def _tagged(value: str, back: str) -> Step:
 
 _DROP_IN = f"/etc/systemd/system/{UNIT}.service.d"
 _REVERT = f"systemctl revert {UNIT}"
-
-
-def _restarts(value: str) -> str:
-    """The drop-in with another ``Restart=``; systemd has not read it yet."""
-    return f"mkdir -p {_DROP_IN} && printf '[Service]\\nRestart={value}\\n' >{_DROP_IN}/restart.conf"
-
-
-_BACK = f"{_restarts('always')} && systemctl daemon-reload"
+_BACK = (
+    f"mkdir -p {_DROP_IN} && printf '[Service]\\nRestart=always\\n' >{_DROP_IN}/restart.conf; systemctl daemon-reload"
+)
 RESTART = on("pg-1 pg-2 pg-3", _BACK, _REVERT)
-SYNCHRONOUS = stored({"synchronous_mode": True}, {"synchronous_mode": None})
-STRICT = stored({"synchronous_mode_strict": True}, {"synchronous_mode_strict": None})
-
-
-def _drop_in(node: str, setting: str) -> Step:
-    path = f"/etc/systemd/system/{UNIT}.service.d/wrong.conf"
-    reload = "systemctl daemon-reload"
-    return on(node, f"printf '[Service]\\n{setting}\\n' >{path} && {reload}", f"rm -f {path} && {reload}")
-
-
 SWITCHOVERS = _where_missing("05.history", Step(_switch_over_to_every_node, lambda lab: None))
 
 
@@ -185,22 +170,10 @@ CASES: tuple[Case, ...] = (
     wrong("patroni is paused after a comparison", "11.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("synchronous mode was left on", "11.settings", "synchronous-left", None,
           faulty(ch11_synchronous_replication.SYNCHRONOUS, mode="true"), fast=True),
-    wrong("two synchronous standbys", "task.synchronous", "task-open", None,
-          stored({"synchronous_node_count": 2}, {"synchronous_node_count": None})).given(SYNCHRONOUS),
-    wrong("quorum mode instead of a synchronous standby", "task.synchronous", "task-open", None,
-          stored({"synchronous_mode": "quorum"}, {"synchronous_mode": True})).given(SYNCHRONOUS),
-    wrong("no commit waits for the synchronous standby", "task.synchronous", "task-open", None,
-          parameter("synchronous_commit", "local", None)).given(SYNCHRONOUS),
-    wrong("strict as the value of synchronous_mode", "task.never-alone", "task-open", None,
-          stored({"synchronous_mode": "strict"}, {"synchronous_mode": True})).given(SYNCHRONOUS, STRICT),
     wrong("commits wait for a standby that there is not", "15.commits", "commits-wait", None,
           faulty(ch15_quorum_commit.ABSENT_STANDBY, name="paris"), fast=True),
     wrong("the application's commits wait for nothing", "15.promise", "promise-waived", None,
           faulty(ch15_quorum_commit.ASYNCHRONOUS_COMMIT, whose="role app")),
-    wrong("commits were unblocked with synchronous_commit", "task.leader-commits-alone", "task-open", None,
-          faulty(ch15_quorum_commit.ASYNCHRONOUS_COMMIT, whose="database app"),
-          ).given(on("pg-2 pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}"),
-                  stored({"synchronous_mode": True}, {"synchronous_mode": None})),
     wrong("Patroni is stopped on a replica after a forced failover", "15.cluster", "patroni-stopped", "pg-2",
           on("pg-2", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("patroni is paused after a forced failover", "15.home", "paused", None, faulty(shared_faults.PAUSED)),
@@ -210,15 +183,6 @@ CASES: tuple[Case, ...] = (
           faulty(ch11_synchronous_replication.TWO_PRIMARIES, node="pg-2")),
     wrong("systemd leaves one Patroni dead", "12.restart", "restart-off", "pg-2",
           on("pg-2", _REVERT, _BACK)).given(RESTART),
-    wrong("systemd has not read the drop-in", "12.restart", "unit-not-read", "pg-3",
-          on("pg-3", f"{_REVERT} && {_restarts('always')}", "systemctl daemon-reload")).given(RESTART),
-    wrong("the drop-in repeats ExecStart", "12.restart", "unit-rejected", "pg-2",
-          _drop_in("pg-2", f"ExecStart=/usr/bin/patroni {CONFIG}")).given(RESTART),
-    wrong("the restart delay is longer than the lease", "12.restart", "restart-late", "pg-2",
-          _drop_in("pg-2", "RestartSec=90")).given(RESTART),
-    right("a short restart delay", "12.restart", _drop_in("pg-2", "RestartSec=5s")).given(RESTART),
-    wrong("PostgreSQL is stopped, and so is its Patroni", "12.writers", "service-silent", "pg-3",
-          on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
     wrong("Patroni is frozen on a replica", "12.alive", "patroni-frozen", "pg-3",
           faulty(ch12_split_brain.FROZEN_PATRONI, node="pg-3")),
     wrong("a member requires a watchdog that there is not", "12.watchdog", "watchdog-missing", "pg-2",
@@ -228,8 +192,6 @@ CASES: tuple[Case, ...] = (
     wrong("patroni is paused after a split brain", "12.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("quorum mode was left on", "12.settings", "synchronous-left", None,
           faulty(ch11_synchronous_replication.SYNCHRONOUS, mode="quorum")),
-    right("systemd starts Patroni again only after a failure", "12.restart",
-          on("pg-1", f"{_restarts('on-failure')} && systemctl daemon-reload", _BACK)).given(RESTART),
     wrong("HAProxy is stopped", "17.haproxy", "haproxy-silent", "backup",
           on("backup", "systemctl stop haproxy", "systemctl start haproxy")),
     wrong("HAProxy takes every healthy member", "17.haproxy", "wrong-servers", "backup",

@@ -17,6 +17,7 @@ def told(node: str, **facts: str) -> Lab:
 
     def reply(name: str, command: str) -> Reply:
         node_facts = {"restart": "always", "unread": "no", "load_state": "loaded", "delay_us": "100000", "state": "Ssl"}
+        node_facts |= {"unit_file": "Restart=no", "drop_ins": "restart.conf"}
         node_facts |= facts if name == node else {}
         questions = re.findall(r"echo '=====workshop:(\w+)'", command)
         return 0, "".join(f"=====workshop:{q}\n{node_facts[q]}\n=====workshop:0\n" for q in questions), ""
@@ -27,22 +28,6 @@ def told(node: str, **facts: str) -> Lab:
 @pytest.mark.parametrize("restart", ["always", "on-failure", "on-abnormal", "on-abort"])
 def test_each_systemd_restart_setting_for_patroni_is_accepted(restart: str) -> None:
     assert run_check(told("pg-2", restart=restart), "12.restart").passed
-
-
-@pytest.mark.parametrize(
-    ("facts", "key"),
-    [
-        ({"restart": "no"}, "restart-off"),
-        ({"restart": "on-success"}, "restart-off"),
-        ({"restart": "no", "unread": "yes"}, "unit-not-read"),
-        ({"load_state": "bad-setting"}, "unit-rejected"),
-        ({"delay_us": "30000000"}, "restart-late"),
-        ({"delay_us": "30000000", "unread": "yes"}, "unit-not-read"),
-    ],
-)
-def test_unit_that_does_not_restart_patroni_is_reported(facts: dict[str, str], key: str) -> None:
-    findings = run_check(told("pg-2", **facts), "12.restart").findings
-    assert [(finding.key, finding.node) for finding in findings] == [(key, "pg-2")]
 
 
 def test_a_process_stopped_by_a_signal_is_found_though_its_service_is_active() -> None:

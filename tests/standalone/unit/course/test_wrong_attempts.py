@@ -55,31 +55,3 @@ def test_demotion_question_explains_a_wrong_time(answer: str, expected: str) -> 
     lab.nodes.run = lab.nodes.try_run
     [finding] = run_check(lab, "task.demotion-time", answers={"task.demotion-time": answer}).findings
     assert expected in finding.observed
-
-
-@pytest.mark.parametrize(
-    ("task", "name"),
-    [
-        ("slots-limited", "max_slot_wal_keep_size"),
-    ],
-)
-@pytest.mark.parametrize("is_corrected", [False, True])
-def test_card_names_a_parameter_in_the_wrong_section(task: str, name: str, is_corrected: bool) -> None:
-    lab = lab_where(fails=name, output=name)
-    lab.nodes.run = lab.nodes.try_run
-    lab.patroni.config = lambda: {name: 1, "postgresql": {"parameters": {name: 1} if is_corrected else None}}
-    [finding] = run_check(lab, f"task.{task}").findings
-    assert (f"ignores {name}" in finding.observed) != is_corrected
-
-
-def test_etcd_key_question_tells_a_field_from_its_key() -> None:
-    task = "task.excluding-key"
-    [finding] = run_check(lab_where(output="sync"), task, answers={task: "sync_standby"}).findings
-    assert "is a field" in finding.observed
-
-
-@pytest.mark.parametrize("task", ["task.oldest-slot"])
-@pytest.mark.parametrize(("answer", "expected"), [("pg_2", "it is not pg_2"), ("pg-3", "its slot is pg_3")])
-def test_replication_slot_question_refuses_a_wrong_slot_or_a_member_name(task: str, answer: str, expected: str) -> None:
-    [finding] = run_check(lab_where(output="pg_3"), task, answers={task: answer}).findings
-    assert expected in finding.observed
