@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import UTC, datetime, time, timedelta
 
 from labhelpers.common.i18n import LazyText, tr
@@ -12,9 +12,9 @@ from labhelpers.course.chapters.shared_faults import PAUSED, PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import postgres_cell
-from labhelpers.course.toolkit.legacy import task
-from labhelpers.course.toolkit.questions import LookupTask, question
-from labhelpers.course.toolkit.rest_conditions import api, evaluate, members_with
+from labhelpers.course.toolkit.probes import rest_api
+from labhelpers.course.toolkit.questions import LookupTask, members_with, question
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.lab import Lab
 
@@ -134,36 +134,35 @@ def _why_not_this_timeline(lab: Lab, answer: str) -> str | None:
     return tr("timeline {timeline} had not begun yet when the row was written", timeline=answer)
 
 
-def schedule_problem(switchover: Mapping[str, str] | None, now: datetime) -> str:
-    """Say why a scheduled switchover does not go to pg-3 tomorrow between 09:30 and 10:00 UTC.
+def is_tomorrow(moment: datetime, now: datetime) -> bool:
+    """Return whether a time is on the next day. A request made just before midnight stays right for an hour."""
+    return moment.date() in {(now + timedelta(hours=hours)).date() for hours in (23, 24)}
 
-    Args:
-        switchover: The value of ``scheduled_switchover`` in Patroni's answer to ``GET /cluster``, if there is one.
-        now: The present time, in UTC.
 
-    Returns:
-        A translated clause, or "" if the switchover is right.
-    """
-    if not switchover:
-        return tr("no change of leader is planned")
+@task(
+    "scheduled-switchover",
+    LazyText("Patroni will move the leader role to a suitable node between 09:30 and 10:00 UTC"),
+    LazyText("A switchover does not have to take place at once. Give its time with a time zone."),
+    "patronictl switchover --candidate … --scheduled YYYY-MM-DDTHH:MM+00:00 --force",
+)
+def scheduled_switchover(lab: Lab) -> Problems:
+    if lab.patroni.leader() != "pg-1":
+        yield tr("pg-1 is no longer the leader, but should keep that role until tomorrow morning")
+    cluster = rest_api(lab, "pg-1", "cluster")
+    if not (switchover := cluster.get("scheduled_switchover")):
+        yield tr("no change of leader is planned")
     candidate = switchover.get("to") or tr("any replica")
-    scheduled_at = datetime.fromisoformat(switchover["at"]).astimezone(UTC)
+    scheduled_at, now = datetime.fromisoformat(switchover["at"]).astimezone(UTC), datetime.now(UTC)
     utc_time = f"{scheduled_at:%Y-%m-%d %H:%M} UTC"
     plan = tr("a switchover to {candidate} is scheduled for {time}", candidate=candidate, time=utc_time)
     if candidate != "pg-3":
-        return tr("{plan}, so the leader role may go to a node that is busy", plan=plan)
+        yield tr("{plan}, so the leader role may go to a node that is busy", plan=plan)
     if not time(9, 30) <= scheduled_at.time() < time(10):
-        return tr("{plan}, but it must be at 09:30 UTC or later, and before 10:00", plan=plan)
-    tomorrow = now + timedelta(days=1)
-    # A request made just before midnight stays right for an hour.
-    if scheduled_at.date() not in (tomorrow.date(), (tomorrow - timedelta(hours=1)).date()):
-        return tr("{plan}, but the maintenance is on {date}", plan=plan, date=tomorrow.date().isoformat())
-    return ""
-
-
-def _scheduled_switchover_problem(lab: Lab) -> str:
-    switchover = evaluate(api("cluster", lambda cluster: cluster["scheduled_switchover"]), lab, "pg-1")
-    return schedule_problem(switchover, datetime.now(UTC))
+        yield tr("{plan}, but it must be at 09:30 UTC or later, and before 10:00", plan=plan)
+    if not is_tomorrow(scheduled_at, now):
+        yield tr("{plan}, but the maintenance is on {date}", plan=plan, date=str(now.date() + timedelta(days=1)))
+    if cluster.get("pause"):
+        yield tr("{plan}, but Patroni will not perform it while the cluster is paused", plan=plan)
 
 
 LEADER_ELSEWHERE = RepairableFault(
@@ -203,14 +202,7 @@ CHAPTER = ChapterSpec(
             "psql app -c 'select min(at) from tick'; patronictl history",
             explain=_why_not_this_timeline,
         ),
-        task(
-            "scheduled-switchover",
-            LazyText("Patroni will move the leader role to a suitable node between 09:30 and 10:00 UTC"),
-            lambda lab: ["pg-1"] if _scheduled_switchover_problem(lab) else [],
-            LazyText("A switchover does not have to take place at once. Give its time with a time zone."),
-            "patronictl switchover --candidate … --scheduled YYYY-MM-DDTHH:MM+00:00 --force",
-            observe=_scheduled_switchover_problem,
-        ),
+        scheduled_switchover,
     ),
     challenges=(
         Challenge(

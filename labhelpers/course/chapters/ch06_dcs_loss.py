@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from datetime import datetime
 
-from labhelpers.common.errors import EtcdUnreachableError
+from labhelpers.common.errors import EtcdUnreachableError, failure_reason
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.course.chapters import shared_tasks
@@ -15,9 +15,8 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, all_running, on_cell, output_lines
 from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
-from labhelpers.course.toolkit.legacy import describe_leader, task
 from labhelpers.course.toolkit.questions import LookupTask, question
-from labhelpers.course.toolkit.rest_conditions import api, evaluate
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_membership import statuses_of
 from labhelpers.lab.lab import Lab
@@ -63,10 +62,11 @@ def writers(lab: Lab) -> Findings:
     writable = [node for node in lab.topology.postgres if not lab.postgres.is_in_recovery(node)]
     if leader is not None and writable == [leader]:
         return
-    observed = tr("{leader}, and no PostgreSQL node accepts writes", leader=describe_leader(leader))
+    leader_clause = tr("{found} is the leader", found=leader) if leader else tr("there is no leader")
+    observed = tr("{leader}, and no PostgreSQL node accepts writes", leader=leader_clause)
     if writable:
         nodes = ", ".join(writable)
-        observed = tr("{leader}, but writes are accepted by {nodes}", leader=describe_leader(leader), nodes=nodes)
+        observed = tr("{leader}, but writes are accepted by {nodes}", leader=leader_clause, nodes=nodes)
     expected = tr("only the leader accepts writes")
     hint = tr("What does each Patroni say of its own instance?")
     remedy = tr(
@@ -105,49 +105,61 @@ def _demotion_times(lab: Lab) -> list[str]:
     return [f"{datetime.fromisoformat(timestamp):%H:%M:%S}" for timestamp in timestamps]
 
 
-def _why_not_this_time(lab: Lab, answer: str) -> str | None:
+def _why_not_this_time(lab: Lab, answer: str) -> str:
     if not re.search(r"\d\d:\d\d:\d\d", answer):
         return tr("give the time alone, as HH:MM:SS")
     if any(time in answer for time in _demotion_times(lab)[:-1]):
         return tr("that demotion belongs to an earlier outage")
-    return None
+    return tr("Patroni did not decide to stop the writes at that time")
 
 
 REPORTS_NODE = "pg-3"
 _TRY_REPORTS = """\
 set -e; conninfo=$(sed -E "$EDIT" ~postgres/reports.conninfo)
-psql -XwAt "$conninfo" -c 'select inet_server_addr()'"""
+psql -XwAt "$conninfo" -c 'select inet_server_addr(), count(*) from commits'"""
 
 
-def _reports_problem(lab: Lab) -> str:
-    """Connect as the reports do, then without the node that answered. Say what fails; "" if nothing does."""
-
+@task(
+    "reports-connect",
+    LazyText("The reports can connect without a primary, and depend on no single node"),
+    LazyText("The connection string asks for a session that can write. libpq knows other kinds of session."),
+    "target_session_attrs=any | read-only | standby | prefer-standby",
+)
+def reports_connect(lab: Lab) -> Problems:
     def connect(edit: str = "") -> CommandResult:
         environment = {"PGPASSWORD": lab.secret("app"), "PGCONNECT_TIMEOUT": "2", "EDIT": edit}
         return lab.nodes[REPORTS_NODE].try_run(_TRY_REPORTS, user="postgres", env=environment, timeout=PROBE_SECONDS)
 
-    first = connect()
-    if not first.ok:
-        return tr("the connection fails: {reason}", reason=first.stderr.strip().partition("\n")[0])
-    nodes = {node.address: node.name for node in map(lab.topology.node, lab.topology.postgres)}
-    address = first.stdout.strip()
-    names = f"{nodes[address]}|{address}" if address in nodes else f"{REPORTS_NODE}|localhost|127.0.0.1"
+    def server(result: CommandResult) -> str:
+        nodes = {node.address: node.name for node in lab.topology.nodes}
+        return nodes.get(result.stdout.partition("|")[0], REPORTS_NODE)  # a loopback address, or the Unix socket
+
+    if (first := connect()).failed:
+        yield tr("the reports fail: {reason}", reason=first.stderr.strip().partition("\n")[0] or failure_reason(first))
+    node = lab.topology.node(server(first))
+    names = f"{node.name}|{node.address}" + ("|localhost|127.0.0.1" if node.name == REPORTS_NODE else "")
     # The backup server stands for the lost node, because it has no PostgreSQL.
-    second = connect(f"s/{names}/{lab.topology.node('backup').address}/g")
-    if not second.ok or second.stdout == first.stdout:
-        return tr("the connection works, but only to one node")
-    return ""
+    second = connect(f"s/{names}/{lab.topology.node('backup').address}/gI")
+    if second.failed or server(second) == node.name:
+        yield tr("the reports work on {node}, but cannot connect to another node if it stops", node=node.name)
 
 
-def _why_leader_demotes(lab: Lab) -> str:
-    """Say why the leader would not stay primary without the DCS; "" if it would."""
-    config = evaluate(api("config", dict), lab, "pg-1") or {}
+@task(
+    "survives-without-dcs",
+    LazyText("The leader would stay primary without the DCS"),
+    LazyText("Patroni has a maintenance mode, in which it demotes no instance. It also has a failsafe mode."),
+    "patronictl pause",
+)
+def survives_without_dcs(lab: Lab) -> Problems:
+    config = lab.patroni.config()
     settings = Settings.from_config(config)
     if settings.paused or settings.failsafe:
-        return ""
-    if re.search("fail.?safe", str(config), re.IGNORECASE):
-        return tr("failsafe mode is off: it needs failsafe_mode: true, at the top level of the dynamic configuration")
-    return tr("the leader demotes itself if it cannot renew its lease")
+        if lab.patroni.leader() is None:
+            yield tr("there is no leader")
+    elif re.search("fail.?safe", str(config), re.IGNORECASE):
+        yield tr("failsafe mode is off: it needs failsafe_mode: true, at the top level of the dynamic configuration")
+    else:
+        yield tr("with this dynamic configuration, the leader demotes itself if it cannot renew its lease")
 
 
 CHAPTER = ChapterSpec(
@@ -166,22 +178,8 @@ CHAPTER = ChapterSpec(
             "journalctl -u $patroni_unit | grep demoting",
             explain=_why_not_this_time,
         ),
-        task(
-            "reports-connect",
-            LazyText("The reports can connect without a primary, and depend on no single node"),
-            lambda lab: [REPORTS_NODE] if _reports_problem(lab) else [],
-            LazyText("The connection string asks for a session that can write. libpq knows other kinds of session."),
-            "target_session_attrs=any | read-only | standby | prefer-standby",
-            observe=_reports_problem,
-        ),
-        task(
-            "survives-without-dcs",
-            LazyText("The leader would stay primary without the DCS"),
-            lambda lab: ["pg-1"] if _why_leader_demotes(lab) else [],
-            LazyText("Patroni has a maintenance mode, in which it demotes no instance. It also has a failsafe mode."),
-            "patronictl pause",
-            observe=_why_leader_demotes,
-        ),
+        reports_connect,
+        survives_without_dcs,
     ),
     challenges=(
         Challenge(

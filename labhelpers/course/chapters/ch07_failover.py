@@ -19,13 +19,14 @@ from labhelpers.course.chapters.shared_faults import (
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
-from labhelpers.course.toolkit.check_helpers import Facts, on_cell, output_lines, postgres_cell, probe
-from labhelpers.course.toolkit.legacy import on, task
-from labhelpers.course.toolkit.probes import script_output
+from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, output_lines, postgres_cell, probe
+from labhelpers.course.toolkit.conditions import expect_members, expect_streaming
+from labhelpers.course.toolkit.probes import script_outputs
 from labhelpers.course.toolkit.questions import LookupTask, question
-from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, api, evaluate
+from labhelpers.course.toolkit.tasks import END, Problems, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.settings import Settings
 
 HOME = "pg-1"
@@ -221,39 +222,73 @@ REWIND_LOGIN = RepairableFault(
     repair=_rewind_login(f'$(runuser -u postgres -- psql -XAtc "{_FIND_REWIND_ROLE}")'),
 )
 
-_ONE_TIMELINE = api("cluster", lambda cluster: len({member.get("timeline") for member in cluster["members"]}) == 1)
+
+@task(
+    "pg-1-thawed",
+    LazyText("pg-1 is thawed"),
+    LazyText("Work on the host. lxc-unfreeze takes the same arguments as lxc-freeze."),
+    "sudo lxc-unfreeze -n …",
+)
+def pg_1_thawed(lab: Lab) -> Problems:
+    if (state := lab.containers.state(HOME)) == "frozen":
+        yield tr("pg-1 is still frozen")
+    if state != "running":
+        yield tr("{node} is stopped instead of frozen (lxc-start starts it)", node=HOME)
 
 
-def _rescue_problem(lab: Lab) -> str:
-    """Say how the table ``rescued`` differs from the rows that only the old primary has; "" if it does not."""
-    leader = lab.patroni.leader()
-    if leader is None:
-        return tr("there is no leader")
+def _rows(lab: Lab, node: str, table: str) -> list[tuple[tuple[object, ...], str]]:
+    """Return each row of a table like ``commits``, with the ID of the transaction that wrote it."""
+    _, rows = lab.postgres.query(node, f"select client::text, sequence::bigint, at::timestamptz, xmin from {table}")
+    return [(row[:3], row[3]) for row in rows]
+
+
+@task(
+    "rescued-rows",
+    LazyText("The table rescued holds the rows that only the old primary has"),
+    LazyText(
+        "The old primary still answers queries: copy its table "
+        "commits to the leader, and subtract the leader's rows with EXCEPT."
+    ),
+    "psql -h … -U app -c 'copy commits to stdout' | psql -h … -U app -c 'copy … from stdin'",
+)
+def rescued_rows(lab: Lab) -> Problems:
+    leader = leader_or_first(lab)
     try:
-        rescued = _times_by_key(lab, leader, "rescued")
+        rescued = [row for row, _ in _rows(lab, leader, "rescued")]
     except SqlError as error:
         if error.sqlstate == UNDEFINED_TABLE:
-            return tr("the database app on {leader} has no table rescued", leader=leader)
-        return str(error)
-    on_leader, on_old_primary = _times_by_key(lab, leader, "commits"), _times_by_key(lab, HOME, "commits")
+            yield tr("the database app on {leader} has no table rescued", leader=leader)
+        yield tr("the role app cannot read client, sequence and at from rescued ({error})", error=error)
+    on_leader, on_old_primary = dict(_rows(lab, leader, "commits")), dict(_rows(lab, HOME, "commits"))
+    # Replication preserves a row's transaction ID, whereas a copy gets a new one.
+    if copies := [on_leader[row] for row, xmin in on_old_primary.items() if on_leader.get(row, xmin) != xmin]:
+        yield tr("rows of pg-1 were inserted into commits on the leader (where xmin = {xmin})", xmin=copies[0])
     lost = on_old_primary.keys() - on_leader.keys()
-    if missing := lost - rescued.keys():
-        return tr("rows that are on one node only, and not in rescued: {count}", count=len(missing))
-    if surplus := rescued.keys() & on_leader.keys():
-        return tr("rows in rescued that the leader already has in commits: {count}", count=len(surplus))
-    if any(rescued[key] != on_old_primary[key] for key in lost):
-        return tr("rescued has the right rows, but not their original values in the column at")
-    return ""
+    if missing := {row[:2] for row in lost} - {row[:2] for row in rescued}:
+        yield tr("rows that only pg-1 has, and that are not in rescued: {count}", count=len(missing))
+    if surplus := on_leader.keys() & rescued:
+        yield tr("rows in rescued that the leader already has in commits: {count}", count=len(surplus))
+    if not lost.issubset(rescued):
+        yield tr("rescued has the right rows, but not their original values in the column at")
+    if lost and len(rescued) > len(lost):  # once pg-1 is repaired, there is nothing to compare with
+        yield tr("rows in rescued that are duplicates, or not from pg-1: {count}", count=len(rescued) - len(lost))
 
 
-def _times_by_key(lab: Lab, node: str, table: str) -> dict[tuple[str, int], object]:
-    _, rows = lab.postgres.query(node, f"select client::text, sequence::bigint, at::timestamptz from {table}")
-    return {(client, sequence): written_at for client, sequence, written_at in rows}
-
-
-def _timelines(lab: Lab) -> str:
-    members = lab.patroni.cluster().members
-    return ", ".join(f"{member.node}: {member.state}, TL {member.timeline or '?'}" for member in members)
+@task(
+    "pg-1-follows",
+    LazyText("pg-1 streams on the leader's timeline"),
+    LazyText("A restart does not help: pg-1 needs a new copy of the leader's data."),
+    "patronictl reinit $instance … --force",
+)
+def pg_1_follows(lab: Lab) -> Problems:
+    yield from expect_members(lab)
+    timelines = {member.node: member.timeline for member in lab.patroni.cluster().members}
+    actual, expected = timelines.get(HOME), timelines.get(leader_or_first(lab))
+    if actual and expected and actual != expected:
+        yield tr("pg-1 is on timeline {actual}, and the leader on {expected}", actual=actual, expected=expected)
+    yield from expect_streaming(lab, HOME)
+    if not (actual and expected):
+        yield tr("the list of members does not show all timelines yet")
 
 
 _LOGINS_WITHOUT_PASSWORD = """\
@@ -261,7 +296,7 @@ for host in {hosts}; do
   [ $host = "$(hostname)" ] || echo $host "$(PGCONNECT_TIMEOUT=3 psql -Xw -h $host {options} -c '' 2>&1 | tr '\\n' ' ')"
 done"""
 _HBA_ERROR = "sql 'select error from pg_hba_file_rules where error is not null limit 1'"
-_NO_RULE = "no pg_hba.conf entry"
+_EXISTING_LOGINS = {"app": "-U app -d app", "replicator": "-U replicator -d replication=true"}
 
 
 def _login_errors(lab: Lab, options: str) -> list[tuple[str, str]]:
@@ -271,31 +306,41 @@ def _login_errors(lab: Lab, options: str) -> list[tuple[str, str]]:
     return [(server, error.strip()) for server, _, error in lines]
 
 
-def _rewind_rule_problem(lab: Lab) -> str:
-    """Say why pg_hba does not admit rewind with a password, besides the application; "" if it does."""
-    rewind_rules = api("config", lambda config: [rule for rule in config["postgresql"]["pg_hba"] if "rewind" in rule])
-    if not (rules := evaluate(rewind_rules, lab, HOME)):
-        return tr("no rule in the dynamic configuration names the role rewind")
-    if refusing := [node for node, error in _login_errors(lab, "-U app -d app") if _NO_RULE in error]:
-        return tr(
-            "{node} now refuses app: a new pg_hba list replaces the old one, so put the earlier rules back "
-            "(edit-config has printed them)",
-            node=refusing[0],
-        )
-    for node, error in _login_errors(lab, "-U rewind -d postgres"):
-        if "no password supplied" in error:
-            continue
+@task(
+    "rewind-rule",
+    LazyText("The rule for rewind is in effect on the three nodes"),
+    LazyText(
+        "The rules are listed below postgresql, pg_hba. Each has five fields: host, the database, the role, "
+        "the clients' network, and the authentication method."
+    ),
+    "sudo -iu postgres patronictl edit-config",
+    holds_until=END,
+)
+def rewind_rule(lab: Lab) -> Problems:
+    if not isinstance(rules := section(lab.patroni.config(), "postgresql").get("pg_hba", []), list):
+        yield tr("postgresql.pg_hba is no longer a list of rules (edit-config has printed the earlier ones)")
+    if not (rule := next((" ".join(line.split()) for line in map(str, rules) if "rewind" in line), "")):
+        yield tr("no rule under postgresql.pg_hba in the dynamic configuration names the role rewind")
+    rewind_errors = _login_errors(lab, "-U rewind -d postgres")  # first, or the old rules might admit the other roles
+    for role, options in _EXISTING_LOGINS.items():
+        if refusing := [node for node, error in _login_errors(lab, options) if "pg_hba.conf" in error]:
+            yield tr(
+                "{node} now refuses {role}: a new pg_hba list replaces the old one, so put the earlier rules back "
+                "(edit-config has printed them)",
+                node=refusing[0],
+                role=role,
+            )
+    for reason in filter(None, script_outputs(lab, "postgres", _HBA_ERROR).values()):
+        yield tr("PostgreSQL cannot load pg_hba.conf: {reason}", reason=reason)
+    for node, error in rewind_errors:
         if not error:
-            return tr("{node} admits rewind without asking for a password", node=node)
-        if _NO_RULE not in error:
-            return tr("the connection fails: {reason}", reason=quoted(error))
-        if reason := script_output(lab, node, _HBA_ERROR):
-            return tr("PostgreSQL cannot load pg_hba.conf: {reason}", reason=reason)
-        return tr(
-            "rewind is not yet admitted to the database postgres from all nodes; its rule reads: {rule}",
-            rule=" ".join(rules[0].split()),
-        )
-    return ""
+            yield tr("{node} admits rewind without asking for a password", node=node)
+        if "pg_hba.conf" in error:
+            yield tr(
+                "rewind is not yet admitted to the database postgres from all nodes; its rule reads: {rule}", rule=rule
+            )
+        if "no password supplied" not in error:
+            yield tr("the connection fails: {reason}", reason=quoted(error))
 
 
 CHAPTER = ChapterSpec(
@@ -307,50 +352,16 @@ CHAPTER = ChapterSpec(
         question(
             "candidate-lag",
             LazyText("Find the largest lag with which a replica may be promoted, in bytes"),
-            LookupTask("pg-2", api("config", lambda config: [Settings.from_config(config).maximum_lag_bytes])),
+            LookupTask("pg-2", lambda lab, _: [Settings.from_config(lab.patroni.config()).maximum_lag_bytes]),
             LazyText("One command of patronictl shows the dynamic configuration. Look for lag in its output."),
             "patronictl show-config",
         ),
         shared_tasks.pg_1_frozen,
         shared_tasks.PROMOTION_LINE,
-        task(
-            "pg-1-thawed",
-            LazyText("pg-1 is thawed"),
-            lambda lab: [] if lab.containers.state(HOME) == "running" else [HOME],
-            LazyText("Work on the host. lxc-unfreeze takes the same arguments as lxc-freeze."),
-            "sudo lxc-unfreeze -n …",
-            observe=lambda _: tr("pg-1 is not running yet"),
-        ),
-        task(
-            "rescued-rows",
-            LazyText("The table rescued holds the rows that only the old primary has"),
-            lambda lab: [HOME] if _rescue_problem(lab) else [],
-            LazyText(
-                "The old primary still answers queries: copy its table "
-                "commits to the leader, and subtract the leader's rows with EXCEPT."
-            ),
-            "psql -h … -U app -c 'copy commits to stdout' | psql -h … -U app -c 'copy … from stdin'",
-            observe=_rescue_problem,
-        ),
-        task(
-            "pg-1-follows",
-            LazyText("pg-1 streams on the leader's timeline"),
-            on("pg-1", STREAMS, THREE_MEMBERS, _ONE_TIMELINE),
-            LazyText("A restart does not help: pg-1 needs a new copy of the leader's data."),
-            "patronictl reinit $instance … --force",
-            observe=_timelines,
-        ),
-        task(
-            "rewind-rule",
-            LazyText("The rule for rewind is in effect on the three nodes"),
-            lambda lab: [HOME] if _rewind_rule_problem(lab) else [],
-            LazyText(
-                "The rules are listed below postgresql, pg_hba. Each has five fields: host, the database, the role, "
-                "the clients' network, and the authentication method."
-            ),
-            "sudo -iu postgres patronictl edit-config",
-            observe=_rewind_rule_problem,
-        ),
+        pg_1_thawed,
+        rescued_rows,
+        pg_1_follows,
+        rewind_rule,
     ),
     challenges=(
         Challenge(

@@ -14,11 +14,13 @@ from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config, run_sql
-from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, output_lines, postgres_cell, probe
-from labhelpers.course.toolkit.legacy import on, task
+from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, postgres_cell, probe
+from labhelpers.course.toolkit.conditions import expect_not_misplaced
+from labhelpers.course.toolkit.probes import failing_nodes, script_outputs
 from labhelpers.course.toolkit.questions import LookupTask, question
-from labhelpers.course.toolkit.rest_conditions import api
+from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.settings import TIMES, dynamic_configuration
 
 PARAMETER = "max_connections"
@@ -41,13 +43,8 @@ def applied(lab: Lab) -> Findings:
     yield from storage_findings
     if storage_findings:
         return
-    overrides = list(_local_overrides(lab, documents))
-    yield from overrides
-    overriding_nodes = {finding.node for finding in overrides}
     pending = {member.name for member in lab.patroni.cluster().members if member.pending_restart}
     for node, fact in facts.items():
-        if node in overriding_nodes:
-            continue
         if fact.require("value") != str(TARGET_VALUE):
             yield _not_in_use(lab, node, fact["value"], node in pending)
         elif node in pending:
@@ -55,19 +52,15 @@ def applied(lab: Lab) -> Findings:
 
 
 def parameters_of(config: Mapping[str, Any] | None) -> Mapping[str, Any]:
-    """Return the section ``postgresql.parameters`` of a configuration.
+    """Return ``postgresql.parameters`` of a configuration by lower-case name, because Patroni ignores the case."""
+    return {str(name).lower(): value for name, value in section(config, "postgresql", "parameters").items()}
 
-    Args:
-        config: A dynamic or local Patroni configuration, or None.
 
-    Returns:
-        The parameters by lower-case name, because Patroni and PostgreSQL ignore case in these names. The mapping is
-        empty if the section is missing.
-    """
-    section: Any = config or {}
-    for key in ("postgresql", "parameters"):
-        section = section.get(key) if isinstance(section, Mapping) else None
-    return {str(name).lower(): value for name, value in section.items()} if isinstance(section, Mapping) else {}
+def _stored_clause(name: str, value: object, wanted: object) -> str:
+    if value is None:
+        return tr("the dynamic configuration does not set {name} to {value}", name=name, value=wanted)
+    key = f"postgresql.parameters.{name}"
+    return tr("the dynamic configuration has {key}: {value} instead of {wanted}", key=key, value=value, wanted=wanted)
 
 
 def _effective_value(config: Mapping[str, Any]) -> Any:
@@ -86,43 +79,24 @@ def _not_stored(lab: Lab, config: Mapping[str, Any], documents: Mapping[str, Map
     effective = None if stored_value is None else _effective_value(config)
     if effective == TARGET_VALUE:
         return
+    observed = _stored_clause(PARAMETER, stored_value, TARGET_VALUE)
     if stored_value is not None and str(effective) != str(stored_value):
         hint = tr("PostgreSQL cannot use this value. According to Patroni's log, which one does it use instead?")
         remedy = tr("At the next restart Patroni would use its own default. Store a number.")
-        yield Finding("config-invalid", leader, f"{PARAMETER}: {stored_value}", expected, hint, remedy, edit)
+        yield Finding("config-invalid", leader, observed, expected, hint, remedy, edit)
         return
     for node, document in documents.items():
-        bootstrap = (document or {}).get("bootstrap")
-        bootstrap_dcs = bootstrap.get("dcs") if isinstance(bootstrap, Mapping) else None
-        if str(parameters_of(bootstrap_dcs).get(PARAMETER)) == str(TARGET_VALUE):
-            observed = f"{lab.topology.patroni_config}: bootstrap.dcs … {PARAMETER}: {TARGET_VALUE}"
+        if str(parameters_of(section(document, "bootstrap", "dcs")).get(PARAMETER)) == str(TARGET_VALUE):
+            observed = tr("the new value is in bootstrap.dcs, but not in the dynamic configuration")
             hint = tr("When is the section bootstrap.dcs read?")
             remedy = tr(
                 "bootstrap.dcs is read only when the cluster is created. Change an existing cluster with edit-config."
             )
             yield Finding("config-in-bootstrap", node, observed, expected, hint, remedy, edit)
             return
-    observed = tr("the dynamic configuration does not set {name} to {value}", name=PARAMETER, value=TARGET_VALUE)
     hint = tr("What does patronictl show-config say below parameters?")
     remedy = tr("Store the value once, for all members.")
     yield Finding("config-not-stored", leader, observed, expected, hint, remedy, edit)
-
-
-def _local_overrides(lab: Lab, documents: Mapping[str, Mapping[str, Any] | None]) -> Findings:
-    path, unit = lab.topology.patroni_config, lab.topology.patroni_unit
-    for node, document in documents.items():
-        value = parameters_of(document).get(PARAMETER)
-        if value is not None and str(value) != str(TARGET_VALUE):
-            observed = f"{path}: {PARAMETER}: {value}"
-            expected = tr("no value of its own on this node")
-            hint = tr("This node differs from the two others. What is set only here?")
-            remedy = tr(
-                "Remove {parameter} from {file} on this node, then reload Patroni there.",
-                parameter=PARAMETER,
-                file=path,
-            )
-            command = on_cell(node, f"sed -i '/^    {PARAMETER}:/d' {path}\nsystemctl reload {unit}")
-            yield Finding("local-override", node, observed, expected, hint, remedy, command)
 
 
 def _not_in_use(lab: Lab, node: str, value: str, pending: bool) -> Finding:
@@ -138,7 +112,7 @@ def _not_in_use(lab: Lab, node: str, value: str, pending: bool) -> Finding:
     else:
         remedy = tr("The value is stored, and takes effect after a restart.")
         command = f"{restart} --force"
-    observed = f"show {PARAMETER}: {value or '—'}"
+    observed = tr("{wanted} is stored, but PostgreSQL still uses {value}", wanted=TARGET_VALUE, value=value)
     expected = str(TARGET_VALUE)
     hint = tr("A stored value is not yet in use. What does patronictl list say in its last columns?")
     cell = postgres_cell("leader", command)
@@ -220,28 +194,60 @@ ALTERED_SYSTEM = RepairableFault(
 )
 """A setting made by ALTER SYSTEM, only on the leader."""
 
-_STORES_WORK_MEM = api("config", lambda config: "work_mem" in parameters_of(config))
-_NO_WORK_MEM_OVERRIDE = on(
-    "postgres",
-    "shows work_mem 8MB",
-    "! grep -E '^ *work_mem' $patroni_config $data_dir/postgresql.auto.conf",
+_NO_ROLE_SETTING = "select count(*) = 0 from pg_db_role_setting, unnest(setconfig) as entry where entry ~ '^work_mem='"
+_SYSTEM_SETTING = "select setting from pg_file_settings where name = 'work_mem' and sourcefile like '%.auto.conf'"
+
+
+def _expect_dynamic_work_mem(lab: Lab) -> Problems:
+    """Expect that every instance uses 8 MB, and takes that value from the dynamic configuration."""
+    from patroni.utils import parse_int  # slow to import
+
+    yield from expect_not_misplaced(lab, "work_mem")
+    if parse_int(stored_value := parameters_of(lab.patroni.config()).get("work_mem"), "kB") != 8192:
+        yield _stored_clause("work_mem", stored_value, "8MB")
+    if failing_nodes(lab, "postgres", f'holds "{_NO_ROLE_SETTING}"'):
+        yield tr("a role or a database has its own work_mem, which overrides the dynamic configuration")
+    files = script_outputs(lab, "postgres", "cat $patroni_config")
+    system_settings = script_outputs(lab, "postgres", f'sql "{_SYSTEM_SETTING}"')
+    for node, value in script_outputs(lab, "postgres", "sql 'show work_mem'").items():
+        document, error = read_yaml(files[node])
+        if error:
+            yield tr("Patroni cannot read its configuration file on {node}: {error}", node=node, error=error)
+        is_local = "work_mem" in parameters_of(document)
+        if value != "8MB" and (is_local or system_settings[node]):  # finding the node and the source is the task
+            yield tr("a node still overrides the dynamic configuration, and uses {value}", value=value)
+        if system_settings[node]:
+            yield tr("on {node}, ALTER SYSTEM still overrides the dynamic configuration", node=node)
+        if is_local:
+            yield tr("on {node}, the local configuration still overrides the dynamic configuration", node=node)
+        if value != "8MB":
+            yield tr("{node} still uses {value}: Patroni has not reloaded its settings", node=node, value=value)
+
+
+@task(
+    "work-mem",
+    LazyText("All three instances use a work_mem of 8 MB"),
+    LazyText(
+        "A value under postgresql.parameters in the dynamic configuration reaches all members within "
+        "loop_wait. Units are case-sensitive: Patroni ignores an invalid value, and logs a warning."
+    ),
+    "patronictl edit-config --force -p …=…",
 )
+def work_mem(lab: Lab) -> Problems:
+    yield from _expect_dynamic_work_mem(lab)
 
 
-def _work_mem_values(lab: Lab) -> str:
-    if not on("postgres", "shows work_mem 8MB")(lab):
-        return tr("each instance has its own setting; the dynamic configuration does not have it")
-    values = output_lines(lab, lab.topology.postgres, "psql -XAtc 'show work_mem'", "postgres")
-    return tr(
-        "work_mem is {values}",
-        values=", ".join(tr("{value} on {node}", value=value, node=node) for node, value in values),
-    )
-
-
-def _work_mem_override_count(lab: Lab) -> str:
-    """Count the correct nodes without naming any, because finding the wrong one is part of the task."""
-    count = len(lab.topology.postgres) - len(_NO_WORK_MEM_OVERRIDE(lab))
-    return tr("nodes that take work_mem from the dynamic configuration: {count} of 3", count=count)
+@task(
+    "work-mem-restored",
+    LazyText("No node overrides work_mem"),
+    LazyText(
+        "pg_settings shows which source wins. After you have removed one, reload and look again. Patroni "
+        "writes postgresql.conf from both the dynamic and the local configuration."
+    ),
+    "select setting, sourcefile from pg_settings where name = 'work_mem'",
+)
+def work_mem_restored(lab: Lab) -> Problems:
+    yield from _expect_dynamic_work_mem(lab)
 
 
 def _explain_connections(lab: Lab, answer: str) -> str | None:
@@ -257,34 +263,12 @@ CHAPTER = ChapterSpec(
     requires=("start.nodes", "start.healthy", "start.default-connections"),
     checks=(applied, one_source, timeouts),
     tasks=(
-        task(
-            "work-mem",
-            LazyText("All three instances use a work_mem of 8 MB"),
-            on("postgres", "shows work_mem 8MB", _STORES_WORK_MEM),
-            LazyText(
-                "A value under postgresql.parameters in the dynamic configuration reaches all members within "
-                "loop_wait. Units are case-sensitive: Patroni ignores an invalid value, and logs a warning."
-            ),
-            "patronictl edit-config --force -p …=…",
-            observe=_work_mem_values,
-        ),
-        task(
-            "work-mem-restored",
-            LazyText("No node overrides work_mem"),
-            _NO_WORK_MEM_OVERRIDE,
-            LazyText(
-                "pg_settings shows which source wins. After you have removed one, reload and look again. Patroni "
-                "writes postgresql.conf from both the dynamic and the local configuration."
-            ),
-            "select setting, sourcefile from pg_settings where name = 'work_mem'",
-            observe=_work_mem_override_count,
-        ),
+        work_mem,
+        work_mem_restored,
         question(
             "connections-after-restart",
             LazyText("Find the max_connections that a restart would apply"),
-            LookupTask(
-                "pg-2", api("patroni", lambda status: [status["pending_restart_reason"][PARAMETER]["new_value"]])
-            ),
+            LookupTask("pg-2", lambda lab, _: [_effective_value(lab.patroni.config())]),
             LazyText(
                 "Each Patroni logs how it handles a new value, and patronictl list shows the "
                 "reason for a pending restart."

@@ -89,7 +89,7 @@ STANDBY = question(
 
 @task("pg-1-frozen", LazyText("pg-1 is frozen"), FREEZE_HINT, "sudo lxc-freeze -n …")
 def pg_1_frozen(lab: Lab) -> Problems:
-    is_over = set(lab.containers.states().values()) == {"running"} and _freeze_replaced_pg_1(lab)
+    is_over = set(map(lab.containers.state, lab.topology.names)) == {"running"} and _freeze_replaced_pg_1(lab)
     if not is_over:
         yield from expect_frozen(lab, "pg-1")
 
@@ -112,6 +112,7 @@ def dcs_frozen(lab: Lab) -> Problems:
 )
 def pg_2_leads(lab: Lab) -> Problems:
     yield from expect_leader(lab, "pg-2")
+    yield from expect_members(lab)
 
 
 @task(

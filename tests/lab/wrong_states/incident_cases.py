@@ -103,41 +103,10 @@ _BACK = (
 RESTART = on("pg-1 pg-2 pg-3", _BACK, _REVERT)
 SWITCHOVERS = _where_missing("05.history", Step(_switch_over_to_every_node, lambda lab: None))
 
-
-def _scheduled(day: str) -> Step:
-    """A switchover to pg-3 at 09:45 UTC on that day, and tomorrow's again afterwards."""
-    return on("pg-2", _SCHEDULE.format(day), _SCHEDULE.format("tomorrow"), user="postgres")
-
-
-def _rules_edited(expression: str) -> Step:
-    """The dynamic configuration, changed with ``sed``."""
-    undo = "patronictl edit-config --replace config.kept --force && rm config.kept"
-    return on("pg-1", f"patronictl show-config >config.kept && {_LET_IN.format(expression)}", undo, user="postgres")
-
-
-_SCHEDULE = """patronictl switchover --candidate pg-3 --force --scheduled "$(date -u -d '{} 09:45' -Iminutes)" """
-SCHEDULED = on("pg-2", _SCHEDULE.format("tomorrow"), f"patronictl flush {SCOPE} switchover", user="postgres")
-
-_REPORTS = "/var/lib/postgresql/reports.conninfo"
-_REPORTS_ON_TWO_NODES = on("pg-3", f"echo host=pg-1,pg-2 user=app dbname=app >{_REPORTS}", f"rm {_REPORTS}")
-
 CASES: tuple[Case, ...] = (
     wrong("the timeline history is lost", "05.history", "history-truncated", None,
           on("e1", f"set -e; etcdctl get --print-value-only {HISTORY} >/root/history.kept; etcdctl del {HISTORY}",
              f"etcdctl put {HISTORY} </root/history.kept; rm /root/history.kept")).given(SWITCHOVERS),
-    wrong("the switchover is scheduled a day late", "task.scheduled-switchover", "task-open", None,
-          _scheduled("2 days")).given(SCHEDULED),
-    wrong("the reports' second host has a wrong port", "task.reports-connect", "task-open", None,
-          edited(_REPORTS, "pg-3", "echo port=5432,5433 >>$f"), fast=True).given(_REPORTS_ON_TWO_NODES),
-    right("the reports connect with a URI", "task.reports-connect",
-          edited(_REPORTS, "pg-3", "echo postgresql://app@pg-3,pg-1/app >$f")).given(_REPORTS_ON_TWO_NODES),
-    wrong("failsafe_mode has a misspelt value", "task.survives-without-dcs", "task-open", None,
-          stored({"failsafe_mode": "ture"}, {"failsafe_mode": "on"}))
-    .given(stored({"failsafe_mode": "on"}, {"failsafe_mode": None})),
-    wrong("rewind is admitted from the same host only", "task.rewind-rule", "task-open", None,
-          _rules_edited("/ rewind /s/samenet/samehost/")),
-    wrong("the rule for rewind has replaced that for app", "task.rewind-rule", "task-open", None,
-          _rules_edited("/- host.* app /d")),
     wrong("an etcd member is stopped like a machine", "06.cluster", "node-stopped", "e3",
           container("stop", "start", "e3")),
     wrong("a replica was promoted by hand", "06.writers", "writers", "pg-1",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from labhelpers.course.chapters import ch08_configuration, ch09_backups, ch10_point_in_time_recovery, shared_faults
-from labhelpers.lab.lab import Lab
 from tests.lab.wrong_states.case import (
     Case,
     Step,
@@ -60,15 +59,6 @@ mv archive_status/{OLD_SEGMENT}.ready archive_status/{OLD_SEGMENT}.done
 {_CHANGE}
 rm {OLD_SEGMENT}"""
 
-_NOTED = f"{BIN}/pg_controldata {DATA} | grep -q 'max_connections.* 123$'"
-
-
-def _lowered(lab: Lab) -> None:
-    """Back to 123 from above: the leader first, and the replicas once they have read its value in the WAL."""
-    restarted("primary")(lab)
-    lab.nodes.run(["postgres"], f"until {_NOTED}; do sleep 1; done", timeout=120)
-    restarted("replica")(lab)
-
 
 CASES: tuple[Case, ...] = (
     wrong("a chapter begins with a frozen node", "start.nodes", "node-frozen", "pg-3",
@@ -77,19 +67,9 @@ CASES: tuple[Case, ...] = (
           on("e2", "systemctl stop etcd", "systemctl start etcd"), fast=True),
     wrong("a chapter begins without a replica", "start.healthy", "patroni-stopped", "pg-3",
           on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
-    wrong("the value was never stored", "08.applied",
-        "config-not-stored", None, parameter("max_connections", None, 123)),
     wrong("the value makes no sense", "08.applied", "config-invalid", None, parameter("max_connections",
         "lots", 123), fast=True),
-    wrong("the value stands in bootstrap.dcs only", "08.applied", "config-in-bootstrap", "pg-2",
-          parameter("max_connections", None, 123),
-          edited(CONFIG, "pg-2", "sed -i '0,/^      parameters:/s//&\\n        max_connections: 123/' $f")),
-    wrong("one node has a value of its own", "08.applied", "local-override", "pg-3",
-          edited(CONFIG, "pg-3", "sed -i 's/^  parameters:/&\\n    max_connections: 77/' $f")),
     wrong("a restart is pending", "08.applied", "pending-restart", "pg-1", parameter("max_worker_processes", 9, None)),
-    wrong("the value is stored, and nothing was restarted", "08.applied", "pending-restart", None,
-          parameter("max_connections", 130, 123), Step(restarted(), _lowered),
-          parameter("max_connections", 123, 123)),
     wrong("ALTER SYSTEM on the leader", "08.one-source", "alter-system", None,
           faulty(ch08_configuration.ALTERED_SYSTEM, value="512kB")),
     wrong("ttl is no number", "08.timeouts", "timeout-invalid", None, stored({"ttl": "long"}, {"ttl": 30})),

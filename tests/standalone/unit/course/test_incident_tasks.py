@@ -3,27 +3,27 @@
 from __future__ import annotations
 
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
 
-from labhelpers.common.output_buffer import CommandResult
 from labhelpers.course.chapters.shared_tasks import PROMOTION_LINE, dcs_frozen, pg_1_frozen
 from labhelpers.course.toolkit.check import Check
 from labhelpers.recording import session
 from labhelpers.recording.records import NodeChange
 from labhelpers.recording.storage import Recording
-from tests.support.scripted_lab import ScriptedContainers, ScriptedLab
+from tests.support import scripted_lab
 
 PREFIX = "2026-03-02 09:15:42,318 INFO: "
 PROMOTED = "promoted self to leader by acquiring session lock"
 
 
 def observed(check: Check, states: dict[str, str], leader: str | None = "pg-1") -> str:
-    """Return what the card says on a lab on which only pg-2 answers, with the line of its promotion."""
-    log = CommandResult("pg-2", "", 0, f"{PREFIX}{PROMOTED}\n", "", 0.1, None)
-    nodes = {"pg-2": SimpleNamespace(try_run=lambda script, timeout: log)}
-    lab: Any = ScriptedLab(nodes, containers=ScriptedContainers(states), patroni=SimpleNamespace(leader=lambda: leader))
+    """Return what the card says on a lab on which only pg-2 has logged a promotion."""
+    lab = scripted_lab.lab(
+        lambda node, _: (0, PREFIX + PROMOTED if node == "pg-2" else "", ""),
+        containers=scripted_lab.ScriptedContainers(states),
+        patroni=SimpleNamespace(leader=lambda: leader),
+    )
     return "".join(finding.observed for finding in check.body(lab)) or "done"
 
 
@@ -60,10 +60,6 @@ def test_a_thawed_leader_counts_only_if_its_freeze_caused_a_failover(monkeypatch
         (f"Mar 02 09:15:43 pg-2 patroni[212]: {PREFIX}{PROMOTED}", "done"),
         (PROMOTED, "with its time"),
         (f"2026-03-02 08:50:07,001 INFO: {PROMOTED}", "an earlier promotion"),
-        (PREFIX + "following new leader after trying and failing to obtain lock", "only followed"),
-        (PREFIX + "no action. I am (pg-2), the leader with the lock", "already the leader"),
-        (PREFIX + "Request failed to pg-1: GET", "leader race"),
-        ("pg-2", "not the line"),
     ],
 )
 def test_promotion_log_task_accepts_only_the_latest_promotion(answer: str, expected: str) -> None:

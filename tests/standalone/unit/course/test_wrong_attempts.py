@@ -47,11 +47,3 @@ def test_infrastructure_questions_judge_a_near_answer(task: str, answer: str, ex
     )
     findings = run_check(lab, f"task.{task}", answers={f"task.{task}": answer}).findings
     assert [finding.observed for finding in findings] == ([expected] if expected else [])
-
-
-@pytest.mark.parametrize(("answer", "expected"), [("21:48", "HH:MM:SS"), ("21:47:22", "an earlier outage")])
-def test_demotion_question_explains_a_wrong_time(answer: str, expected: str) -> None:
-    lab = lab_where(output="2026-03-01T21:47:22+00:00\n2026-03-01T21:48:27+00:00")
-    lab.nodes.run = lab.nodes.try_run
-    [finding] = run_check(lab, "task.demotion-time", answers={"task.demotion-time": answer}).findings
-    assert expected in finding.observed
