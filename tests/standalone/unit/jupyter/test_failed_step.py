@@ -10,6 +10,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.catalogue import chapter_files, choose
 from labhelpers.course.authoring.source import read_chapter
+from labhelpers.course.checks import find_check
 from labhelpers.course.toolkit.check import Check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.jupyter.magics import failed_step
@@ -82,6 +83,7 @@ def test_hidden_step_shows_its_command_and_patronictls_error(monkeypatch: pytest
 
     texts: list[str] = []
     monkeypatch.setattr("IPython.display.display", lambda bundle, **_: texts.append(bundle["text/plain"]))
+    monkeypatch.setattr(failed_step, "checks_above", lambda *_: [find_check("04.packages"), find_check("04.dcs")])
     session = NotebookSession(chapter="04", lab=lambda: scripted_lab.lab(reply))
     explain_failure(session, cell_id("04", "until psql -h"), LabError("timeout"))
     assert "until psql -h" in texts[0]
