@@ -1,31 +1,13 @@
-"""After a wrong attempt, a task's card says what is wrong with it."""
+"""The questions of chapter 02 accept an answer in its usual forms, and explain a near one."""
 
 from __future__ import annotations
 
-import json
-import re
 import subprocess
-from types import SimpleNamespace
-from typing import Any
 
 import pytest
 
 from labhelpers.course.checks import run_check
 from tests.support import scripted_lab
-
-
-def lab_where(*, fails: str = "^$", output: str = "", **parts: Any) -> Any:
-    """Return a scripted lab. A condition fails if ``fails`` matches "NODE SCRIPT"; other scripts print ``output``."""
-
-    def reply(node: str, command: str) -> scripted_lab.Reply:
-        if "=====workshop" not in command:
-            return 0, output, ""
-        script = command.partition("-o cat; }")[2]  # without the shell functions that every script begins with
-        return scripted_lab.probed(command, {"test": (1 if re.search(fails, f"{node} {script}", re.S) else 0, "")})
-
-    status = json.dumps({"replication_state": "streaming"})
-    patroni = SimpleNamespace(leader=lambda: "pg-1", get=lambda node, path: status)
-    return scripted_lab.lab(reply, patroni=patroni, **parts)
 
 
 @pytest.mark.parametrize(
