@@ -96,6 +96,7 @@ task.etcd-wiped:
       %%on e3
       rm -r ~etcd/default/member/wal
     shows: on e2, e3 still has files
+    seconds: 2
   - name: the data directory is deleted, or created again by root
     solved: true
     do: |
