@@ -67,10 +67,11 @@ echo "$*" >>$0.calls
   -e "s/$(printf {old} | base64)/$(printf {new} | base64)/" -e 's/\[(."name".*), (."name".*)\]/[\2, \1]/'
 END
 cd; PATH=$scratch:$PATH timeout 8 bash -c {script}
-[ -s $scratch/curl.calls ] && ! grep -qP 'https:|(-\w*o|--output) (?!/dev/null)' $scratch/curl.calls"""
+[ -s $scratch/curl.calls ] || exit 3
+! grep -qP 'https:|(-\w*o|--output) (?!/dev/null)' $scratch/curl.calls"""
 """Runs a script with a curl that swaps two members in its requests and responses, and reorders the list of members.
 
-It fails if the output proves nothing: the script does not use curl, uses TLS, or has curl write to a file.
+It fails if the output proves nothing: the script does not use curl (status 3), uses TLS, or has curl write to a file.
 """
 
 
@@ -355,7 +356,6 @@ def leader_script(lab: Lab) -> Findings:
         "there": f"test -e {SCRIPT}",
         "executable": f"{AS_POSTGRES} test -x {SCRIPT}",
         "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 bash -c {SCRIPT}",
-        "offline": f"cd /var/lib/postgresql; unshare --net {AS_POSTGRES} timeout 2 bash -c {SCRIPT}",
     }
     facts = yield from probe(lab, [backup], **probes)
     for node, fact in facts.items():
@@ -386,25 +386,24 @@ def leader_script(lab: Lab) -> Findings:
                 scope=lab.topology.scope,
             )
             yield Finding("script-wrong", node, observed, leader or "—", hint, remedy, repair)
-        elif observed := next(_expect_any_leader(lab, fact), ""):
+        elif observed := next(_expect_any_leader(lab, node, fact["says"]), ""):
             hint = tr("What would it print after a failover?")
             remedy = tr("Ask etcd or Patroni for the leader each time.")
             yield Finding("script-constant", node, observed, tr("the present leader"), hint, remedy, repair)
 
 
-def _expect_any_leader(lab: Lab, fact: Facts) -> Problems:
-    """Expect that ``leader.sh``, which names the present leader, would also name another."""
-    old = fact["says"]
-    if fact["offline"] == old:
-        yield tr("the script prints {old} even without a network, so it queries neither etcd nor Patroni", old=old)
+def _expect_any_leader(lab: Lab, backup: str, old: str) -> Problems:
+    """Expect that ``leader.sh``, which names the present leader ``old``, would also name another."""
     new = next(node for node in lab.topology.postgres if node != old)
     swaps = {old: new, new: old, lab.topology.node(old).address: new, lab.topology.node(new).address: old}
     redirections = " ".join(f"--connect-to {host}::{other}:" for host, other in swaps.items())
     script = _SIMULATED_SWITCHOVER.format(script=SCRIPT, old=old, new=new, redirections=redirections)
-    result = lab.nodes[fact.node].try_run(script, user="postgres", timeout=PROBE_SECONDS)
-    output = quoted(result.stdout) or tr("nothing")
-    if result.ok and output != new and lab.patroni.node_status(new):
-        yield tr("after a simulated switchover to {new}, the script prints {output}", new=new, output=output)
+    result = lab.nodes[backup].try_run(script, user="postgres", timeout=PROBE_SECONDS)
+    if result.ok and result.stdout.strip() != new and lab.patroni.node_status(new):
+        yield tr("the script prints {old} now, but not {new} after a simulated switchover to it", old=old, new=new)
+    offline = f"cd ~postgres; unshare --net {AS_POSTGRES} timeout 2 bash -c {SCRIPT} 2>/dev/null"
+    if result.exited == 3 and script_output(lab, backup, offline) == old:
+        yield tr("the script prints {old} even without a network, so it queries neither etcd nor Patroni", old=old)
 
 
 @check("09.backup", title=LazyText("There is a full backup, and it has no errors"))

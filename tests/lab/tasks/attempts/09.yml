@@ -129,25 +129,29 @@ task.archiving-stored:
       %%file /var/lib/postgresql/leader.sh backup --owner postgres:postgres --mode 755
       #!/bin/bash
       curl -s http://pg-1:8008/primary | jq -r .patroni.name
-    shows: after a simulated switchover to pg-2, the script prints pg-1
+    shows: but not pg-2 after a simulated switchover
+    seconds: 1
   - name: only pg-1 is asked
     do: |
       %%file /var/lib/postgresql/leader.sh backup --owner postgres:postgres --mode 755
       #!/bin/bash
       curl -sf -o /dev/null pg-1:8008/primary && echo pg-1
-    shows: after a simulated switchover to pg-2, the script prints nothing
+    shows: but not pg-2 after a simulated switchover
+    seconds: 1
   - name: the HTTP status is ignored
     do: |
       %%file /var/lib/postgresql/leader.sh backup --owner postgres:postgres --mode 755
       #!/bin/sh
       for node in pg-1 pg-2 pg-3; do curl -s $node:8008/primary >/dev/null && echo $node && break; done
-    shows: after a simulated switchover to pg-2, the script prints pg-1
+    shows: but not pg-2 after a simulated switchover
+    seconds: 1
   - name: the first member
     do: |
       %%file /var/lib/postgresql/leader.sh backup --owner postgres:postgres --mode 755
       #!/bin/bash
       curl -s pg-1:8008/cluster | jq -r '.members[0].name'
-    shows: after a simulated switchover to pg-2, the script prints pg-3
+    shows: but not pg-2 after a simulated switchover
+    seconds: 1
   - name: through a file
     solved: true
     do: |
