@@ -129,7 +129,8 @@ def quick(lab: Lab) -> Findings:
         edit = f"sed -i 's/default-server inter .*/default-server inter 1s fall 2 rise 1/' {HAPROXY}"
         command = on_cell(node, f"{edit}\nsystemctl reload haproxy")
         if not fact.ok("valid"):
-            observed = tr("HAProxy rejects its file: {reason}", reason=fact.errors.get("valid", ""))
+            notices, *alerts = re.split(r" ?\[ALERT\] \(\d+\) : ", fact.errors.get("valid", ""))
+            observed = tr("HAProxy rejects its file: {reason}", reason=alerts[0] if alerts else notices)
             hint = tr("After a failed reload, HAProxy continues with its former configuration.")
             remedy = tr("Correct the line that the message names, then reload HAProxy.")
             command = on_cell(node, f"{validation} && systemctl reload haproxy")
