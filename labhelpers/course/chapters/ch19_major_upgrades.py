@@ -128,7 +128,7 @@ def shop_sequence(lab: Lab) -> Problems:
 )
 def shop_upgraded(lab: Lab) -> Problems:
     if failing_nodes(lab, "pg-2", f"test -f {_OLD_DATA}/global/pg_control"):
-        yield tr("pg-2 has lost its data in {path}; only the backup on pg-3 still has it", path=_OLD_DATA)
+        yield tr("pg-2 has lost its data in {path}; the backup on pg-3 has a copy", path=_OLD_DATA)
     if failing_nodes(lab, "pg-2", f"test -f {_OLD_DATA}/standby.signal"):
         # Once pg-1 is upgraded, there is no leader to switch back to.
         yield tr(
