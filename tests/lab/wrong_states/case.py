@@ -130,17 +130,16 @@ def parameter(name: str, value: Any, back: Any) -> Step:
     return stored(patch(value), patch(back))
 
 
-def restarted(role: str = "any") -> Callable[[Lab], object]:
-    """PostgreSQL started again on the members of a role once they all wait for it, and the cluster whole afterwards."""
+def restarted() -> Callable[[Lab], object]:
+    """PostgreSQL started again on the members once they all wait for it, and the cluster whole afterwards."""
 
     def flagged(lab: Lab) -> bool:
-        members = [m for m in lab.patroni.cluster().members if role == "any" or m.is_leader == (role == "primary")]
-        return all(member.pending_restart for member in members)
+        return all(member.pending_restart for member in lab.patroni.cluster().members)
 
     def restart(lab: Lab) -> None:
         lab.patroni.wait_for_healthy(timeout=90)
         wait_until(lambda: flagged(lab), goal="pending restarts", timeout=60, every=1.0)
-        command = f"patronictl restart {lab.topology.scope} --role {role} --force"
+        command = f"patronictl restart {lab.topology.scope} --force"
         lab.nodes.run(_names(lab, "leader"), command, user="postgres", login=True, timeout=180)
         lab.patroni.wait_for_healthy(timeout=90)
 
