@@ -45,12 +45,11 @@ def test_no_check_task_fault_or_watch_condition_has_a_fixed_endpoint() -> None:
 @pytest.mark.parametrize(
     ("source", "is_rejected"),
     [
-        ("task(name, title, on('e1', 'curl -sf pg-2:8008/primary'), hint, 'patronictl list')", True),
+        ("failing_nodes(lab, 'e1', 'curl -sf pg-2:8008/primary')", True),
         ("Script('node', f'until curl -s http://{node}:8008/patroni; do sleep 1; done')", True),
         ("Script('node', 'curl -sf http://127.0.0.1:2379/v3/maintenance/alarm')", True),
-        ("task(name, title, on('pg-2', LEADS), hint, 'curl pg-2:8008/primary')", False),
-        ("task(name, title, goal, hint, 'curl pg-2:8008/primary', observe=current_leader)", False),
-        ("task(name, title, goal, hint, 'patronictl list', observe=output('curl pg-2:8008/primary'))", True),
+        ("task(name, title, hint, 'curl pg-2:8008/primary', holds_until=END)", False),
+        ("question(name, title, LookupTask('e1', 'curl pg-2:8008/primary'), hint, 'patronictl list')", True),
     ],
 )
 def test_hard_coded_request_is_allowed_only_in_hints(source: str, is_rejected: bool) -> None:
