@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, Page, Route, expect
 
 from labhelpers.common.paths import LabPaths
 from tests.support.jupyterlab import SCREENSHOTS, JupyterLab, command, opened, page_of, serving
@@ -100,3 +101,17 @@ def test_only_a_batch_that_needs_no_nodes_passes(tmp_path: Path) -> None:
     assert batch.returncode == 0, batch.stdout + batch.stderr
     assert workshop("run", "01", "05", "--output", str(tmp_path / "with")).returncode == 1
     assert "can't run the lab" in json.loads(workshop("up", "--json").stdout)["error"]
+
+
+def test_chapter_that_is_chosen_while_jupyterlab_starts_stays_in_front(page: Page, jupyterlab: JupyterLab) -> None:
+    page.goto("about:blank")
+    requests: list[Route] = []
+    lookup = re.compile(r"/api/contents/fr/99_glossary\.ipynb\?.*content=0")
+    page.route(lookup, lambda route: requests.append(route), times=1)
+    page.goto(jupyterlab.url("lab/workspaces/workshop-fr/tree/fr/99_glossary.ipynb"))
+    page.locator(f"{FRONT} .workshop-no-lab button").click()
+    expect(page.locator(f"{FRONT} h1")).to_contain_text("27")
+    assert page.evaluate("window.isOpeningPath")
+    requests[0].continue_()
+    opened(page)
+    expect(page.locator(f"{FRONT} h1")).to_contain_text("27")

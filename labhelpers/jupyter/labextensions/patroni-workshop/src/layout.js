@@ -52,6 +52,27 @@ function leaveTerminalPane(notebook) {
 }
 
 /**
+ * JupyterLab opens the file in the page's address last, when the restored tabs can already be used (`restoreBrowser` in
+ * its filebrowser-extension). That would cover a chapter that the trainee has chosen meanwhile.
+ * @param {App} app
+ * @param {NotebookTracker} notebooks
+ */
+function keepEarlyChoiceInFront(app, notebooks) {
+  /** @type {unknown[]} */
+  let chosenPaths = [];
+  void app.restored.then(() => (chosenPaths = []));
+  app.commands.commandExecuted.connect(async function watch(_, { id, args, result }) {
+    if (["docmanager:open", "rendermime:handle-local-link"].includes(id)) chosenPaths.unshift(args.path);
+    if (id !== "filebrowser:open-path" || !args.dontShowBrowser) return;
+    await Promise.all([result, app.restored]);
+    app.commands.commandExecuted.disconnect(watch);
+    const chosenPath = chosenPaths.find(path => path !== args.path);
+    const choice = notebooks.find(notebook => notebook.context.path === chosenPath);
+    if (choice) app.shell.activateById(choice.id);
+  });
+}
+
+/**
  * @param {ImportShared} importShared
  * @returns {Promise<AppPlugin>}
  */
@@ -110,6 +131,7 @@ export async function createPlugin(importShared) {
    */
   function activate(app, shell, notebooks) {
     addButtons(app, shell, notebooks);
+    keepEarlyChoiceInFront(app, notebooks);
     notebooks.widgetAdded.connect(async (_, notebook) => {
       await notebook.context.ready;
       // The two languages of a chapter have the same file name: style.css tells their tabs apart.
