@@ -63,6 +63,7 @@ def test_secret_scan_finds_secrets_and_ignores_public_keys(tmp_path: Path) -> No
     assert {leak.split(": ")[1].split(",")[0] for leak in leaks(secrets, [place])} == {"host/pg-1"}
 
 
+@pytest.mark.slow
 def test_secret_scan_searches_tracked_files() -> None:
     repository = Path(__file__).parents[4]
     assert "LICENSE" in leaks_in_git(

@@ -48,6 +48,7 @@ def unpack(home: Path, course: Path) -> None:
     subprocess.run(["sh", "-c", step("Unpack the course", commit=git(course, "rev-parse", "HEAD"))], check=True)
 
 
+@pytest.mark.slow
 def test_course_update_keeps_a_trainees_changes_and_commits(course: Path, tmp_path: Path) -> None:
     unpack(tmp_path, course)
     checkout = tmp_path / "patroni-workshop"
@@ -63,6 +64,7 @@ def test_course_update_keeps_a_trainees_changes_and_commits(course: Path, tmp_pa
     assert git(checkout, "show", "stash@{0}^3:notes") == "my notes"
 
 
+@pytest.mark.slow
 def test_set_up_that_was_killed_in_the_middle_continues(course: Path, tmp_path: Path) -> None:
     checkout, partial_checkout = tmp_path / "patroni-workshop", tmp_path / ".patroni-workshop.new"
     for directory, text in ((partial_checkout, "third"), (checkout, "fourth")):
@@ -76,6 +78,7 @@ def test_set_up_that_was_killed_in_the_middle_continues(course: Path, tmp_path: 
     assert not partial_checkout.exists()
 
 
+@pytest.mark.slow
 def test_shallow_clone_is_refused_before_it_is_copied(
     course: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -99,6 +99,7 @@ def test_token_is_only_in_private_files_and_never_printed(machines: Machines) ->
     assert files == {"links.json": 0o600, "links.html": 0o600}
 
 
+@pytest.mark.slow
 def test_git_ignores_the_tokens_whatever_the_inventory_is_called(machines: Machines, tmp_path: Path) -> None:
     machines.classroom = Classroom(tmp_path / "monday.yml", (ADA,), GATEWAY)
     machines.links(*FIRST)
@@ -113,6 +114,7 @@ def test_revoking_all_includes_a_machine_that_has_left_the_inventory(machines: M
     assert machines.played[0][2]["labels"] == ["ada", "host-2"]
 
 
+@pytest.mark.slow
 def test_the_trainers_ssh_agent_is_not_forwarded_to_a_trainee(tmp_path: Path) -> None:
     config = tmp_path / "config"
     config.write_text("ForwardAgent yes\n")
