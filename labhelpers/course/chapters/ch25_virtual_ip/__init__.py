@@ -75,14 +75,14 @@ def callback(lab: Lab) -> Findings:
             yield Finding("callback-fails", node, observed, expected, hint, remedy, command)
 
 
-def _expect_sole_holder(lab: Lab, mover: str, holder: str, nodes: str = "postgres") -> Problems:
+def _expect_sole_holder(lab: Lab, mover: str, holder: str) -> Problems:
     vip = f"{lab.topology.network}.{HOST_NUMBERS[mover]}"
-    addresses = {node: output.split() for node, output in script_outputs(lab, nodes, _VIRTUAL_ADDRESSES).items()}
+    addresses = {node: output.split() for node, output in script_outputs(lab, "all", _VIRTUAL_ADDRESSES).items()}
     if others := ", ".join(node for node in addresses if node != holder and vip in addresses[node]):
         yield tr("{address} is on {nodes}, but only {node} should have it", address=vip, nodes=others, node=holder)
     if vip not in addresses[holder]:
         found = ", ".join(addresses[holder]) or "—"
-        yield tr("{node} lacks {vip} on eth0 (its virtual addresses: {found})", node=holder, vip=vip, found=found)
+        yield tr("{node} lacks {vip} on eth0 (virtual addresses there: {found})", node=holder, vip=vip, found=found)
 
 
 def _address_follows_each_switchover(lab: Lab) -> None:
@@ -143,6 +143,8 @@ NO_SUDO_RULE = RepairableFault(
 def callback_address(lab: Lab) -> Problems:
     yield from expect_leader(lab, "pg-1")
     for problem in _expect_sole_holder(lab, "callback", "pg-1"):
+        if not failing_nodes(lab, "pg-1", f"{_VIRTUAL_ADDRESSES} | grep -Fx {_CALLBACK_ADDRESS}"):
+            yield problem  # a duplicate, which the script's last call does not explain
         if not (call := script_output(lab, "pg-1", _LAST_CALL)):
             yield tr("{problem}; the script has not run on pg-1", problem=problem)
         if not call.startswith("user=root "):
@@ -163,19 +165,23 @@ def callback_address(lab: Lab) -> Problems:
 )
 def vip_manager(lab: Lab) -> Problems:
     unit = lab.topology.fill("vip-manager@$instance")
-    errors = f"systemctl is-failed -q {unit} && journalctl -qo cat -u {unit} -t vip-manager -n 2 | uniq"
-    for node, error in script_outputs(lab, "postgres", errors).items():
+    errors = rf"systemctl is-failed -q {unit} && log {unit} | grep -aoP 'FATAL\S*\s\K.*|Setting \S+ is mandatory'"
+    for node, error in script_outputs(lab, "postgres", f"{errors} | tail -n 1").items():
         if error:
             yield tr("{service} on {node} reports: {error}", service=unit, node=node, error=quoted(error))
     if nodes := failing_nodes(lab, "postgres", f"active {unit}"):
         yield tr("{service} is not running on {nodes}", service=unit, nodes=nodes)
-    environments = script_outputs(lab, "postgres", f"xargs -0 -n 1 </proc/$(systemctl show -P MainPID {unit})/environ")
-    for node, environment in environments.items():  # a corrected file takes effect only at a restart
-        trigger = dict(re.findall(r"(?m)^VIP_TRIGGER_(\w+)=(.*)", environment))
-        if (key := trigger.get("KEY", "—")) != patroni_key(lab.topology.scope, "leader"):
+    pid, vip = f"$(systemctl show -P MainPID {unit})", f"{lab.topology.network}.{HOST_NUMBERS['vip-manager']}"
+    for node, environment in script_outputs(lab, "postgres", f"xargs -0 -n 1 </proc/{pid}/environ").items():
+        settings = dict(re.findall(r"(?m)^(VIP_\w+)=(.*)", environment))  # a file takes effect only at a restart
+        if (key := settings.get("VIP_TRIGGER_KEY", "—")) != patroni_key(lab.topology.scope, "leader"):
             yield tr("vip-manager on {node} was started with {key}, which is not the leader key", node=node, key=key)
-        if (value := trigger.get("VALUE", node)) != node:
-            yield tr("vip-manager on {node} waits for the value {value}, not its own name", node=node, value=value)
+        for name, value in (("VIP_TRIGGER_VALUE", node), ("VIP_IP", vip)):
+            if settings.get(name, value) != value:
+                found = f"{name}={settings[name]}"
+                yield tr("vip-manager on {node} runs with {found}, not {value}", node=node, found=found, value=value)
+    if nodes := failing_nodes(lab, "postgres", f"ss -tnp state established dport :2379 | grep pid={pid},"):
+        yield tr("vip-manager on {nodes} is not connected to etcd", nodes=nodes)
     yield from _expect_sole_holder(lab, "vip-manager", leader_or_first(lab))
 
 
@@ -208,7 +214,7 @@ def track_haproxy(lab: Lab) -> Problems:
         yield tr("the tests differ: “{first}” on e1, “{second}” on e2", first=first, second=second)
     if first and "State = MASTER" in states["e1"]:
         yield tr("the test fails on e1, but e1 is still MASTER: compare the test's weight with the priorities")
-    yield from _expect_sole_holder(lab, "keepalived", "e2", "e1 e2")
+    yield from _expect_sole_holder(lab, "keepalived", "e2")
 
 
 CHAPTER = ChapterSpec(

@@ -36,6 +36,16 @@ task.callback-address:
       %%on pg-1 --user postgres
       sudo /usr/local/sbin/move-vip on_stop primary
     shows: event=on_stop role=primary; with these arguments it removes
+  - name: by hand on the leader and on a node that is no member
+    do: |
+      %%on backup
+      ip address add $(hostname -i | cut -d. -f1-3).210/24 dev eth0
+      %%on pg-1
+      ip address add $(hostname -i | cut -d. -f1-3).210/24 dev eth0
+    shows: is on backup, but only pg-1 should have it
+    undo: |
+      %%on pg-1 backup
+      ip address del $(hostname -i | cut -d. -f1-3).210/24 dev eth0
   - name: a member has not applied the callbacks
     solved: true
     do: |
@@ -76,22 +86,38 @@ task.vip-manager:
       %%on pg-2 pg-3
       sed -i s/VALUE=.*/VALUE=pg-2/ /etc/patroni/${{ instance }}.vip
       systemctl restart vip-manager@${{ instance }}
-    shows: pg-3 waits for the value pg-2
-  - name: another address on the leader
+    shows: pg-3 runs with VIP_TRIGGER_VALUE=pg-2
+  - name: another address on a replica
     do: |
-      %%on pg-1
-      sed -i 's/[.]211$/.221/' /etc/patroni/${{ instance }}.vip
-      systemctl restart vip-manager@${{ instance }}
-      ip address flush dev eth0 to $(hostname -i | cut -d. -f1-3).211/32
       %%on pg-3
-      sed -i s/VALUE=.*/VALUE=pg-3/ /etc/patroni/${{ instance }}.vip
-      systemctl restart vip-manager@${{ instance }}
-    shows: pg-1 lacks
+      sed -i 's/VALUE=.*/VALUE=pg-3/; s/[.]211$/.221/' /etc/patroni/${{ instance }}.vip
+      systemctl reset-failed vip-manager@${{ instance }} && systemctl restart vip-manager@${{ instance }}
+    shows: pg-3 runs with VIP_IP=
+  - name: another interface on a replica
+    do: |
+      %%on pg-3
+      sed -i 's/[.]221$/.211/; s/=eth0/=lo/' /etc/patroni/${{ instance }}.vip
+      systemctl reset-failed vip-manager@${{ instance }} && systemctl restart vip-manager@${{ instance }}
+    shows: Cannot run vip-manager on the loopback device
+  - name: the wrong port of etcd on a replica
+    do: |
+      %%on pg-3
+      sed -i 's/=lo$/=eth0/; s/:2379/:2397/g' /etc/patroni/${{ instance }}.vip
+      systemctl reset-failed vip-manager@${{ instance }} && systemctl restart vip-manager@${{ instance }}
+    shows: on pg-3 is not connected to etcd
     undo: |
-      %%on pg-1
+      %%on pg-3
       systemctl stop vip-manager@${{ instance }}
-      sed -i 's/[.]221$/.211/' /etc/patroni/${{ instance }}.vip
-      ip address flush dev eth0 to $(hostname -i | cut -d. -f1-3).221/32
+      sed -i s/:2397/:2379/g /etc/patroni/${{ instance }}.vip
+  - name: the address also added by hand
+    solved: true
+    do: |
+      %%on backup
+      ip address add $(hostname -i | cut -d. -f1-3).211/24 dev eth0
+    shows: is on backup, but only pg-1 should have it
+    undo: |
+      %%on backup
+      ip address del $(hostname -i | cut -d. -f1-3).211/24 dev eth0
 
 task.track-haproxy:
   - name: nothing yet
