@@ -118,7 +118,7 @@ def _explain_setting(lab: Lab, answer: str) -> str | None:
     holds_until="16.cluster",
 )
 def slots_limited(lab: Lab) -> Problems:
-    from patroni.utils import parse_bool  # slow to import
+    from patroni.utils import parse_bool, parse_int  # slow to import
 
     config = lab.patroni.config()
     if not parse_bool(section(config, "postgresql").get("use_slots", True)):
@@ -133,8 +133,10 @@ def slots_limited(lab: Lab) -> Problems:
     for node, limit in limits.items():
         if not limit.isdecimal():
             yield tr("{node} has no limit: {value} is not a valid size, or not applied yet", node=node, value=value)
-        if not 1 <= int(limit) <= 128:
-            yield tr("the limit on {node} is {limit} MB, not between 1 and 128 MB", node=node, limit=limit)
+        if limit != "128":
+            yield tr("the limit on {node} is {limit} MB, not 128 MB", node=node, limit=limit)
+    if (parse_int(size := parameters_of(config).get("wal_keep_size"), "MB") or 0) > 128:
+        yield tr("wal_keep_size retains {size} of WAL, whatever the limit of the slots", size=size)
 
 
 CHAPTER = ChapterSpec(

@@ -68,16 +68,24 @@ task.slots-limited:
       %%on pg-1 --user postgres
       patronictl edit-config --force -s max_slot_wal_keep_size=null -p max_slot_wal_keep_size=128mb
     shows: 128mb is not a valid size
-  - name: kilobytes
+  - name: too little
     do: |
       %%on pg-1 --user postgres
-      patronictl edit-config --force -p max_slot_wal_keep_size=128kB
-    shows: is 0 MB
+      patronictl edit-config --force -p max_slot_wal_keep_size=12MB
+    shows: is 12 MB
   - name: too much
     do: |
       %%on pg-1 --user postgres
       patronictl edit-config --force -p max_slot_wal_keep_size=129MB
     shows: is 129 MB
+  - name: wal_keep_size defeats the limit
+    do: |
+      %%on pg-1 --user postgres
+      patronictl edit-config --force -p max_slot_wal_keep_size=128 -p wal_keep_size=1GB
+    shows: wal_keep_size retains 1GB
+    undo: |
+      %%on pg-1 --user postgres
+      patronictl edit-config --force -p max_slot_wal_keep_size=null -p wal_keep_size=null
   - name: ALTER SYSTEM on a replica
     do: |
       %%on pg-3 --user postgres
