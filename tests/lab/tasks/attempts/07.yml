@@ -105,11 +105,12 @@ task.pg-1-follows:
       %%on pg-2 --user postgres
       patronictl reload ${{ instance }} pg-1 --force
     shows: pg-1 is on timeline
-  - name: on the leader's timeline, but unable to stream
+  - name: on the leader's timeline, but unable to log in
     solved: true
     do: |
       %%sql leader --as-postgres
-      alter role replicator nologin;
+      alter role replicator nologin
+      %%sql leader --as-postgres
       select pg_terminate_backend(pid) from pg_stat_replication where application_name = 'pg-1'
     shows: pg-1 is not streaming
     undo: |
