@@ -135,7 +135,10 @@ def paris_writes(lab: Lab) -> Problems:
     if failing_nodes(lab, leader, f'holds "select active {_SLOT_LYON}"'):
         yield tr("Lyon ({settings}) does not stream through the slot lyon on {node}", settings=settings, node=leader)
     yield from expect_streaming(lab, _LYON)
-    slots = section(rest_api(lab, _LYON, "config"), "slots")
+    config = rest_api(lab, _LYON, "config")
+    hosts, slots = str(section(config, "standby_cluster").get("host")), section(config, "slots")
+    if missing := set(_PARIS.split()) - set(map(lab.topology.node_at, hosts.split(","))):
+        yield tr("with the hosts “{hosts}”, Lyon would not follow a failover to {node}", hosts=hosts, node=min(missing))
     if "paris" in slots and section(slots, "paris").get("cluster_type") != "primary":
         yield tr("Lyon still declares the permanent slot paris")
     yield from _expect_no_site_slot(lab, _LYON)

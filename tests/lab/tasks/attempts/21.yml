@@ -114,6 +114,13 @@ task.paris-writes:
       %%on pg-3 --user postgres
       patronictl edit-config ${{ version }}-lyon --force -s slots=null -s 'ignore_slots=[{name: paris}]'
     shows: the slot paris on pg-3 retains WAL
+  - name: one host of Paris is misspelt
+    solved: true
+    do: |
+      %%on pg-3 --user postgres
+      leader=$(curl -s pg-1:8008/cluster | jq -r '.members[] | select(.role == "leader").host')
+      patronictl edit-config ${{ version }}-lyon --force -s standby_cluster.host=$leader,pg2
+    shows: Lyon would not follow a failover to
   - name: no primary_slot_name
     solved: true
     do: |
@@ -130,7 +137,7 @@ task.paris-writes:
     undo: |
       %%on pg-1 --user postgres
       patronictl edit-config --force -s slots.lyon.type=physical
-      patronictl edit-config ${{ version }}-lyon --force -s standby_cluster.primary_slot_name=lyon
+      patronictl edit-config ${{ version }}-lyon --force -s standby_cluster.primary_slot_name=lyon -s standby_cluster.host=pg-1,pg-2
 
 task.lyon-writes:
   - name: nothing yet
