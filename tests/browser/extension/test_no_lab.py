@@ -14,6 +14,7 @@ import pytest
 from playwright.sync_api import Browser, Page, Route, expect
 
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.waiting import wait_until
 from tests.support.jupyterlab import SCREENSHOTS, JupyterLab, command, opened, page_of, serving
 from tests.support.trainee import FRONT, Trainee
 
@@ -111,7 +112,7 @@ def test_chapter_that_is_chosen_while_jupyterlab_starts_stays_in_front(page: Pag
     page.goto(jupyterlab.url("lab/workspaces/workshop-fr/tree/fr/99_glossary.ipynb"))
     page.locator(f"{FRONT} .workshop-no-lab button").click()
     expect(page.locator(f"{FRONT} h1")).to_contain_text("27")
-    assert page.evaluate("window.isOpeningPath")
+    wait_until(lambda: page.evaluate("window.isOpeningPath") and requests, goal="the delayed request", timeout=30)
     requests[0].continue_()
     opened(page)
     expect(page.locator(f"{FRONT} h1")).to_contain_text("27")

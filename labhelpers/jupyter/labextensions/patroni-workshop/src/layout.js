@@ -59,8 +59,8 @@ function leaveTerminalPane(notebook) {
  */
 function keepEarlyChoiceInFront(app, notebooks) {
   /** @type {unknown[]} */
-  let chosenPaths = [];
-  void app.restored.then(() => (chosenPaths = []));
+  const chosenPaths = [];
+  void app.restored.then(() => chosenPaths.splice(0));
   app.commands.commandExecuted.connect(async function watch(_, { id, args, result }) {
     if (["docmanager:open", "rendermime:handle-local-link"].includes(id)) chosenPaths.unshift(args.path);
     if (id !== "filebrowser:open-path" || !args.dontShowBrowser) return;
