@@ -8,8 +8,8 @@ from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, output_lines
-from labhelpers.course.toolkit.conditions import expect_leader, expect_streaming
+from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
+from labhelpers.course.toolkit.conditions import expect_replication
 from labhelpers.course.toolkit.probes import failing_nodes, rest_api, script_output, script_outputs
 from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import Problems, task
@@ -56,12 +56,6 @@ def _explain_version(lab: Lab, answer: str) -> str | None:
     return None
 
 
-def _expect_replication(lab: Lab) -> Problems:
-    leader = leader_or_first(lab)
-    yield from expect_leader(lab, leader)
-    yield from expect_streaming(lab, " ".join(node for node in lab.topology.postgres if node != leader))
-
-
 @task(
     "members-updated",
     LazyText("All members run the new Patroni"),
@@ -69,7 +63,7 @@ def _expect_replication(lab: Lab) -> Problems:
     "systemctl daemon-reload; systemctl restart $patroni_unit; patronictl switchover",
 )
 def members_updated(lab: Lab) -> Problems:
-    yield from _expect_replication(lab)
+    yield from expect_replication(lab)
     if lab.patroni.config().get("pause"):
         yield tr("the cluster is paused, which disables automatic failover")
     prefix = f"{lab.topology.edition.patroni_version}."
@@ -87,7 +81,7 @@ def members_updated(lab: Lab) -> Problems:
     "patronictl pause --wait; dpkg; systemctl restart $patroni_unit",
 )
 def only_patroni_restarted(lab: Lab) -> Problems:
-    yield from _expect_replication(lab)
+    yield from expect_replication(lab)
     times = script_outputs(lab, "postgres", _RESTORED_AT)
     first = min(filter(None, times.values()), default=None)
     kept_running = f'holds "select pg_postmaster_start_time() < to_timestamp({first})"'

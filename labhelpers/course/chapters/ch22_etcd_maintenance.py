@@ -13,8 +13,8 @@ from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findi
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell
-from labhelpers.course.toolkit.conditions import expect_leader, expect_streaming
+from labhelpers.course.toolkit.check_helpers import on_cell
+from labhelpers.course.toolkit.conditions import expect_replication
 from labhelpers.course.toolkit.probes import failing_nodes, rest_api, script_outputs
 from labhelpers.course.toolkit.tasks import Problems, task
 from labhelpers.lab.diagnosis.divergence import leader_history
@@ -75,9 +75,7 @@ def _expect_cluster(lab: Lab, *names: str) -> Problems:
         yield tr("Patroni on {nodes} is stopped", nodes=nodes)
     if nodes := ", ".join(node for node in names if not _reads_etcd(lab, node)):
         yield tr("Patroni on {nodes} does not reach etcd, or rejects it; its log says why", nodes=nodes)
-    leader = leader_or_first(lab)
-    yield from expect_leader(lab, leader)
-    yield from expect_streaming(lab, " ".join(node for node in names if node != leader))
+    yield from expect_replication(lab, " ".join(names))
     for node in names:  # in an empty DCS, this fails until one HA loop cycle after the election (ha.py)
         rest_api(lab, node, "config")
 

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.toolkit.check_helpers import leader_or_first
 from labhelpers.course.toolkit.probes import rest_api
 from labhelpers.course.toolkit.tasks import Problems
 from labhelpers.lab.lab import Lab
@@ -41,6 +42,13 @@ def expect_streaming(lab: Lab, nodes: str) -> Problems:
         if (state := status.get("replication_state") or status.get("state")) != "streaming":
             role = status.get("role")
             yield tr("{node} is not streaming (role: {role}, state: {state})", node=node, role=role, state=state)
+
+
+def expect_replication(lab: Lab, nodes: str = "postgres") -> Problems:
+    """Expect a leader, whichever member that is, and that the others among these members stream."""
+    leader = leader_or_first(lab)
+    yield from expect_leader(lab, leader)
+    yield from expect_streaming(lab, " ".join(node for node in lab.topology.expand(nodes.split()) if node != leader))
 
 
 def expect_members(lab: Lab, nodes: str = "postgres") -> Problems:
