@@ -189,9 +189,9 @@ def _labelled(path: Path) -> Image.Image:
     frame = Image.open(path).convert("RGB")
     draw, font = ImageDraw.Draw(frame), ImageFont.load_default(15 * PIXEL_RATIO)
     height = 27 * PIXEL_RATIO
-    left = frame.width * 0.7
-    draw.rectangle((left, 0, frame.width, height), fill="#1F2328")
-    draw.text(((left + frame.width) / 2, height / 2), f"A real failover, sped up {SPEED} times", "white", font, "mm")
+    left, right = frame.width * 0.46, frame.width * 0.76  # between the menus and the buttons
+    draw.rectangle((left, 0, right, height), fill="#1F2328")
+    draw.text(((left + right) / 2, height / 2), f"A real failover, sped up {SPEED} times", "white", font, "mm")
     return frame
 
 
