@@ -23,8 +23,9 @@ HAS_RECOVERY_TARGET = (
 
 def recovery_target_probe(topology: Topology) -> str:
     """Return a shell command that prints ``AT_RECOVERY_TARGET`` on a node whose server waits there."""
+    # The timeout is inside, because runuser takes two more seconds to end after a signal.
     return (
-        f"pgrep -x postgres >/dev/null && timeout 3 runuser -u postgres -- psql -wXAtp {topology.port} -c "
+        f"pgrep -x postgres >/dev/null && runuser -u postgres -- timeout 3 psql -wXAtp {topology.port} -c "
         f"\"select '{AT_RECOVERY_TARGET}' where pg_is_in_recovery() and pg_is_wal_replay_paused() "
         f'and {HAS_RECOVERY_TARGET}" 2>/dev/null </dev/null'
     )
