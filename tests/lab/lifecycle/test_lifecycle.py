@@ -155,7 +155,9 @@ def test_a_node_that_stops_at_once_is_reported_with_its_first_error(lab: Lab) ->
 def test_doctor_starts_a_node_and_leaves_nothing(lab: Lab) -> None:
     assert workshop("stop", "--lab", LAB).returncode == 0
     assert re.search(r"^✓ node +starts$", workshop("doctor", "--lab", LAB).stdout, re.MULTILINE)
-    assert not [*STATE.glob(".workshop-trial-*"), *Path("/sys/fs/cgroup").rglob("workshop-trial-*")]
+    trials = [*STATE.glob(".workshop-trial-*"), *Path("/sys/fs/cgroup").rglob("workshop-trial-*")]
+    # Each `start` and first `up` of another lab makes a trial too. Its names end with its process id.
+    assert not [path for path in trials if not Path("/proc", path.name.rpartition("-")[2]).exists() and path.exists()]
 
 
 def test_concurrent_up_waits_for_the_first_and_says_so() -> None:

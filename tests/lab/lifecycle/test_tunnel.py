@@ -14,6 +14,7 @@ import pytest
 from labhelpers.cli.start import SERVER
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import wait_until
+from labhelpers.course.authoring.catalogue import OWN
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.sshd import free_port, running, running_sshd
 from tests.support.this_machine import WORKSHOP, leaving_nothing, output_of
@@ -35,11 +36,12 @@ def tunnel_logs(directory: Path) -> str:
 
 
 @pytest.fixture(scope="module")
-def jupyterlab() -> Iterator[int]:
-    """JupyterLab as ``workshop start`` opens it, on a port of its own."""
+def jupyterlab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
+    """JupyterLab as ``workshop start`` opens it, on a port of its own, and away from the clone's notebooks."""
     port = free_port()
     start = [*WORKSHOP, "start", "--lab", LAB, "--no-browser", "--port", str(port)]
-    with leaving_nothing(LAB):
+    with leaving_nothing(LAB), pytest.MonkeyPatch.context() as patch:
+        patch.setenv(OWN, str(tmp_path_factory.mktemp("notebooks")))  # also for the tests' further starts
         ensure_up(LAB)
         with running(start, JUPYTER_TOKEN=TOKEN):
             wait_until(lambda: answers(port, TOKEN) == 200, goal="JupyterLab to answer", timeout=60)
@@ -81,7 +83,7 @@ def test_jupyterlab_listens_on_the_loopback_alone_and_wants_its_token(jupyterlab
 def test_concurrent_starts_run_only_one_server(jupyterlab: int, tmp_path: Path) -> None:
     """Jupyter's own directory hides the fixture's server."""
     start = [*WORKSHOP, "start", "--lab", LAB, "--no-browser", "--port", str(free_port())]
-    pid_file = LabPaths(LAB).root / "jupyter" / SERVER
+    pid_file = LabPaths(LAB).jupyter / SERVER
     fixture_pid = pid_file.read_bytes()
     environment = {"JUPYTER_RUNTIME_DIR": str(tmp_path)}
     try:
