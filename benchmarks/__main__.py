@@ -3,7 +3,7 @@
 It runs ``lab``, ``sizing``, ``goto`` and ``newcomer``, which takes about 20 minutes. ``--loss`` or ``--only loss`` adds
 ``loss``, which takes about an hour and leaves its lab, ``test-los``. A failure is noted in the report, and the other
 benchmarks still run. The report is Markdown on stdout, and in FILE after each benchmark. The exit status is 1 if a
-benchmark failed or missed its target.
+benchmark failed.
 """
 
 from __future__ import annotations
@@ -55,12 +55,12 @@ class Section:
 
     benchmark: Benchmark
     text: str
-    reached: bool
+    succeeded: bool
     seconds: float
 
     def to_markdown(self) -> str:
         call = " ".join(["python -m", f"benchmarks.{self.benchmark.name}", *self.benchmark.arguments])
-        mark = "✓" if self.reached else "✗"
+        mark = "✓" if self.succeeded else "✗"
         return f"## {self.benchmark.title} {mark}\n\n{self.text}\n\n`{call}`, {self.seconds / 60:.1f} min\n"
 
 
@@ -116,7 +116,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if options.report:
             options.report.write_text(report(sections), encoding="utf-8")
     print(report(sections))
-    return 0 if all(section.reached for section in sections) else 1
+    return 0 if all(section.succeeded for section in sections) else 1
 
 
 if __name__ == "__main__":

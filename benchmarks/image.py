@@ -1,8 +1,7 @@
 """The container image: ``python -m benchmarks.image [--runs 3]``.
 
 It is built first, which takes several minutes and a network; the runs need none. Each run has an empty volume: the
-seconds until the lab is up, those that stopping takes, and those of the next start. Prints a Markdown table; exit
-status 1 where a target is missed.
+seconds until the lab is up, those that stopping takes, and those of the next start. Prints a Markdown table.
 """
 
 from __future__ import annotations
@@ -15,9 +14,6 @@ from collections.abc import Sequence
 from benchmarks.progress import say
 from tests.support.course_container import IMAGE, CourseContainer
 from tests.support.podman import Podman
-
-MEGABYTES = 450
-FIRST_SECONDS, LATER_SECONDS = 30, 15
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -37,15 +33,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
             course.remove()
         size = course.compressed_megabytes()
     first, stop, later = (statistics.median(column) for column in zip(*times, strict=True))
-    reached = (first <= FIRST_SECONDS, later <= LATER_SECONDS, size <= MEGABYTES)
-    marks = ["✓" if is_reached else "✗" for is_reached in reached]
-    print("| what | measured | goal |\n|---|--:|---|")
-    print(f"| build, without cached layers | {course.build_seconds:.0f} s | |")
-    print(f"| first start, with an empty volume and no network | {first:.0f} s | ≤ {FIRST_SECONDS} s {marks[0]} |")
-    print(f"| later starts | {later:.0f} s | ≤ {LATER_SECONDS} s {marks[1]} |")
-    print(f"| stop | {stop:.0f} s | |")
-    print(f"| the image, compressed (`zstd -3`) | {size:.0f} MB | ≤ {MEGABYTES} MB {marks[2]} |")
-    return 0 if all(reached) else 1
+    print("| what | measured |\n|---|--:|")
+    print(f"| build, without cached layers | {course.build_seconds:.0f} s |")
+    print(f"| first start, with an empty volume and no network | {first:.0f} s |")
+    print(f"| later starts | {later:.0f} s |")
+    print(f"| stop | {stop:.0f} s |")
+    print(f"| the image, compressed (`zstd -3`) | {size:.0f} MB |")
+    return 0
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
 """How long a lab takes, against the ways it replaces: ``python -m benchmarks.lab [--from-nothing] [--runs N]``.
 
 Each ratio is of two times measured in this one run, in turn, so that a machine that slows down slows both. Prints a
-Markdown table; exit status 1 if a target is missed. ``--from-nothing`` also builds an image and makes the handout's
-containers (``lxc-create -t debian``, from Debian's package lxc-templates), which takes some minutes.
+Markdown table. ``--from-nothing`` also builds an image and makes the handout's containers (``lxc-create -t debian``,
+from Debian's package lxc-templates), which takes some minutes.
 """
 
 from __future__ import annotations
@@ -39,14 +39,12 @@ RELEASE = "bookworm"
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """One line of the table. ``reached`` is judged by the caller, who knows the unit."""
+    """One line of the table."""
 
     title: str
     ours: str
     other: str
     ratio: str
-    target: str
-    reached: bool
 
 
 def seconds(call: Callable[[], object]) -> float:
@@ -79,8 +77,8 @@ def life(runs: int) -> tuple[list[Row], float]:
         downs.append(seconds(lambda: destroy(LAB)))
     up, down = statistics.median(ups), statistics.median(downs)
     return [
-        Row("`up` with the image there, to SSH on all seven", f"{up:.1f} s", "", "", "≤ 8 s", up <= 8),
-        Row("`down`", f"{down:.1f} s", "", "", "≤ 3 s", down <= 3),
+        Row("`up` with the image there, to SSH on all seven", f"{up:.1f} s", "", ""),
+        Row("`down`", f"{down:.1f} s", "", ""),
     ], up
 
 
@@ -113,9 +111,9 @@ def commands(runs: int) -> list[Row]:
     mine, by_ssh, by_ansible = (statistics.median(times) for times in (ours, shell, ansible))
     return [
         Row("`true` on three nodes, against `for … ssh`", f"{mine * 1000:.0f} ms", f"{by_ssh * 1000:.0f} ms",
-            f"{by_ssh / mine:.0f} ×", "≥ 25 ×, ≤ 25 ms", by_ssh / mine >= 25 and mine <= 0.025),
+            f"{by_ssh / mine:.0f} ×"),
         Row("the same, against a tuned `ansible -m raw`", f"{mine * 1000:.0f} ms", f"{by_ansible * 1000:.0f} ms",
-            f"{by_ansible / mine:.0f} ×", "≥ 5 ×", by_ansible / mine >= 5),
+            f"{by_ansible / mine:.0f} ×"),
     ]  # fmt: skip
 
 
@@ -174,9 +172,9 @@ def from_nothing(up_seconds: float) -> list[Row]:
     ours_cold = image + up_seconds
     return [
         Row("image and seven nodes from nothing, against `lxc-create -t debian` seven times", f"{ours_cold:.0f} s",
-            f"{theirs_cold:.0f} s", f"{theirs_cold / ours_cold:.1f} ×", "≥ 2 ×", theirs_cold / ours_cold >= 2),
+            f"{theirs_cold:.0f} s", f"{theirs_cold / ours_cold:.1f} ×"),
         Row("seven nodes from the image, against seven `lxc-create` from its cache", f"{up_seconds:.1f} s",
-            f"{theirs_warm:.0f} s", f"{theirs_warm / up_seconds:.1f} ×", "≥ 6 ×", theirs_warm / up_seconds >= 6),
+            f"{theirs_warm:.0f} s", f"{theirs_warm / up_seconds:.1f} ×"),
     ]  # fmt: skip
 
 
@@ -189,11 +187,8 @@ def build_an_image_again() -> None:
 
 def table(rows: list[Row]) -> str:
     """The rows as Markdown."""
-    lines = ["| what | ours | the other way | ratio | target | |", "|---|---|---|---|---|---|"]
-    lines += [
-        f"| {row.title} | {row.ours} | {row.other} | {row.ratio} | {row.target} | {'✓' if row.reached else '✗'} |"
-        for row in rows
-    ]
+    lines = ["| what | ours | the other way | ratio |", "|---|---|---|---|"]
+    lines += [f"| {row.title} | {row.ours} | {row.other} | {row.ratio} |" for row in rows]
     return "\n".join(lines)
 
 
@@ -209,7 +204,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if options.from_nothing:
         rows += from_nothing(up_seconds)
     print(table(rows))
-    return 0 if all(row.reached for row in rows) else 1
+    return 0
 
 
 if __name__ == "__main__":

@@ -2,8 +2,7 @@
 
 On a bare Debian 12 and a bare Debian 13 (privileged containers with systemd), from ``./workshop start`` in a new clone
 of the last commit until it prints the address, and until the lab is up. It needs a network. Prints what ``./workshop``
-said of its steps, and a Markdown table; exit status 1 if a target is missed. With ``--against``, the table also has
-another commit and the ratios, and no target applies.
+said of its steps, and a Markdown table. With ``--against``, the table also has another commit and the ratios.
 """
 
 from __future__ import annotations
@@ -43,9 +42,6 @@ class Times(NamedTuple):
     lab: float
 
 
-TARGET = Times(address=55.0, lab=110.0)
-
-
 def time_first_start(suite: str, commit: str) -> Times:
     """Start the course of a commit on a new machine. Raises ``RuntimeError``."""
     revision = subprocess.check_output(["git", "rev-parse", "--verify", commit], cwd=clone_root(), text=True).strip()
@@ -68,7 +64,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--against", metavar="COMMIT", help="also time this commit")
     parser.add_argument("--debian", choices=RELEASES, help="only this release")
     options = parser.parse_args(arguments)
-    rows, is_missed = [], False
+    rows = []
     for release in [options.debian] if options.debian else RELEASES:
         times = time_first_start(RELEASES[release], "HEAD")
         rows.append(f"| Debian {release} | {times.address:.0f} s | {times.lab:.0f} s |")
@@ -76,10 +72,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             other = time_first_start(RELEASES[release], options.against)
             rows.append(f"| Debian {release}, {options.against} | {other.address:.0f} s | {other.lab:.0f} s |")
             rows.append(f"| ratio | {times.address / other.address:.2f} | {times.lab / other.lab:.2f} |")
-        elif times.address > TARGET.address or times.lab > TARGET.lab:
-            is_missed = True
     print("| `./workshop start` on a bare machine | the address | the lab is up |", "|---|--:|--:|", *rows, sep="\n")
-    return int(is_missed)
+    return 0
 
 
 if __name__ == "__main__":

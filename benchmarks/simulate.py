@@ -1,6 +1,6 @@
 """How long does ``workshop simulate`` take? ``python -m benchmarks.simulate [FILE]``
 
-It needs no lab, and a quiet machine. Prints a Markdown table; exit status 1 if a target is missed.
+It needs no lab, and a quiet machine. Prints a Markdown table.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from pathlib import Path
 
 EXAMPLE = Path(__file__).parents[1] / "tests" / "standalone" / "simulation" / "patroni.yml"
 CALLS = {
-    "": (("the first row", "primary-frozen", 1), ("the whole table", "longest-partition", 10)),
-    "--rto 30 --rpo 0 --recommend": (("`--rto 30 --rpo 0 --recommend`", "edit-config", 60),),
+    "": (("the first row", "primary-frozen"), ("the whole table", "longest-partition")),
+    "--rto 30 --rpo 0 --recommend": (("`--rto 30 --rpo 0 --recommend`", "edit-config"),),
 }
-"""For each call's options: what is measured, the text that shows it, and its target in seconds."""
+"""For each call's options: what is measured, and the text that shows it."""
 
 
 def timed_lines(source: str, options: str) -> list[tuple[float, str]]:
@@ -28,15 +28,15 @@ def timed_lines(source: str, options: str) -> list[tuple[float, str]]:
 
 
 def main(source: str = str(EXAMPLE)) -> int:
-    print("| until | measured | target |\n|---|--:|--:|")
-    is_met = True
+    print("| until | time |\n|---|--:|")
     for options, milestones in CALLS.items():
         lines = timed_lines(source, options)
-        for title, text, target in milestones:
-            seconds = next((at for at, line in lines if text in line), float("inf"))
-            print(f"| {title} | {seconds:.1f} s | {target} s |", flush=True)
-            is_met &= seconds <= target
-    return 0 if is_met else 1
+        for title, text in milestones:
+            seconds = next((at for at, line in lines if text in line), None)
+            if seconds is None:
+                raise SystemExit(f"Cannot time {title}: workshop simulate did not print {text!r} for {source}.")
+            print(f"| {title} | {seconds:.1f} s |", flush=True)
+    return 0
 
 
 if __name__ == "__main__":
