@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import time
 
-import yaml
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch03_etcd import RESTARTS
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
@@ -146,10 +145,10 @@ def dcs_secured(lab: Lab) -> Problems:
         yield tr("etcd accepts clients without a password")
     # Neither program reports who is logged in. Patroni keeps the user that its file named when it started.
     for node, text in script_outputs(lab, "postgres", "cat $patroni_config").items():
-        try:
-            settings = section(yaml.safe_load(text), "etcd3")
-        except (yaml.YAMLError, ValueError):
+        document, error = read_yaml(text)
+        if error:
             yield tr("Patroni's file on {node} is not valid YAML", node=node)
+        settings = section(document, "etcd3")
         if (user := settings.get("username", tr("not set"))) != "patroni":
             yield tr("on {node}, the username for etcd is {user}; it should be patroni", node=node, user=user)
         keys = ", ".join(key for key, value in _ETCD_ACCESS.items() if settings.get(key) != value)

@@ -34,19 +34,14 @@ class PatroniFault:
 
 
 def read_yaml(text: str) -> tuple[dict[str, Any] | None, str]:
-    """Parse a YAML file that should hold a mapping.
-
-    Args:
-        text: The file's content.
-
-    Returns:
-        The mapping and "", or None and the reason why the text is not a YAML mapping.
-    """
+    """Return the mapping and "", or None and the reason why the text is not a YAML mapping."""
     try:
         document = yaml.safe_load(text)
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         return None, f"{getattr(error, 'problem', None) or 'YAML'}" + (f", line {mark.line + 1}" if mark else "")
+    except ValueError as error:  # a value that looks like a date or a number, and is none
+        return None, str(error)
     return (document, "") if isinstance(document, dict) else (None, "not a mapping")
 
 

@@ -196,6 +196,7 @@ def test_wrong_entry_of_the_etcd_member_list_is_named() -> None:
 
 def test_invalid_yaml_is_reported_with_its_position() -> None:
     assert read_yaml("a: [1\nb")[0] is None
+    assert "month must be in 1..12" in read_yaml("password: 2026-13-01")[1]
     assert read_yaml("- a\n") == (None, "not a mapping")
 
 
