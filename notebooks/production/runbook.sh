@@ -78,15 +78,16 @@ check_archiving() {
   segment=$(psql -Atc "select pg_walfile_name(pg_switch_wal() - 1) from pg_create_restore_point('runbook')")
   wait_for 120 "WAL is archived" is_true "last_archived_wal >= '$segment' collate \"C\" from pg_stat_archiver"
 }
-check_no_links() {
-  check "no tablespace or WAL directory is outside $data" test -z "$(find "$data" -maxdepth 2 -type l -xtype d)"
+check_self_contained() {
+  check "no tablespace or WAL directory is outside $data" \
+    test -z "$(find "$data" -maxdepth 2 -type l -xtype d; findmnt --mountpoint "$data/pg_wal")"
 }
 check_free() {  # KILOBYTES DIRECTORY
   check "$2 has room for $(($1 / 1024 + 1)) MB" test "$1" -lt "$(df -k --output=avail "$2" | tail -n 1)"
 }
 check_room() {
   [ -d "$data" ] || return 0
-  check_no_links
+  check_self_contained
   check "the disk has room for a second copy of $data" \
     test "$(du -sk "$data" | cut -f 1)" -lt "$(df -k --output=avail "$data" | tail -n 1)"
 }
@@ -248,7 +249,7 @@ set_aside() {  # SUFFIX
   check "there is no $data.$1 yet (is this step already done?)" test ! -e "$data.$1"
   save_configuration "$1"
   [ -d "$data" ] || return 0
-  check_no_links
+  check_self_contained
   mv -vT "$data" "$data.$1"
 }
 wait_for_copy() {

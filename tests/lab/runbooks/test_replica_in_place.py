@@ -22,6 +22,15 @@ pg_ctl stop
 """
 
 
+def test_directory_with_a_mounted_pg_wal_is_not_set_aside(lab: Lab) -> None:
+    replica = lab.topology.replicas(lab.patroni.wait_for_leader())[-1]
+    runbook = Runbook(lab, "replace-replica", replica=replica)
+    lab.nodes[replica].run(f"mount --bind {DATA}/pg_wal {DATA}/pg_wal")
+    runbook.assert_stops("Option 1: keep the old data", because="no tablespace or WAL directory")
+    lab.nodes[replica].run(f"umount --lazy {DATA}/pg_wal")
+    runbook.run("Option 1: keep the old data", "Verification")
+
+
 def test_replica_is_rewound_and_copied_in_place(lab: Lab) -> None:
     with cluster_in_use(lab) as cluster:
         leader, _, replica = cluster.roles()
