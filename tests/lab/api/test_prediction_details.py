@@ -30,10 +30,20 @@ def test_switchover_prediction_names_paused_replay_only_on_its_candidate(
         experiment.predict(lab, "switchover", candidate)
         return capsys.readouterr().out
 
+    def call(function: str) -> str:
+        return lab.nodes[paused].run(f"psql -Atc 'select {function}()'", user="postgres").stdout.strip()
+
+    def prediction_during_pause(candidate: str) -> str:
+        def attempt() -> str | None:  # Patroni resumes the replay in each of its cycles
+            call("pg_wal_replay_pause")
+            text = prediction(candidate)
+            return text if call("pg_is_wal_replay_paused") == "t" else None
+
+        return wait_until(attempt, goal="a prediction between two cycles of Patroni", timeout=60)
+
     wait_until(lambda: "Not simulated" not in prediction(paused), goal="a prediction without a caveat", timeout=30)
-    lab.nodes[paused].run("psql -c 'select pg_wal_replay_pause()'", user="postgres")
     try:
-        assert f"paused WAL replay ({paused})" in prediction(paused)
-        assert "paused WAL replay" not in prediction(other)
+        assert f"paused WAL replay ({paused})" in prediction_during_pause(paused)
+        assert "paused WAL replay" not in prediction_during_pause(other)
     finally:
-        lab.nodes[paused].run("psql -c 'select pg_wal_replay_resume()'", user="postgres")
+        call("pg_wal_replay_resume")
