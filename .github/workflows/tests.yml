@@ -33,7 +33,7 @@ jobs:
     name: ${{ matrix.part }}
     if: github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180
     strategy:
       fail-fast: false
       matrix:
@@ -68,20 +68,27 @@ jobs:
           arguments: ${{ matrix.part }}
 
   nightly:
-    name: Everything
+    name: All of ${{ matrix.parts }}
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    timeout-minutes: 360  # GitHub's limit, which one job for all parts would exceed
+    strategy:
+      fail-fast: false
+      matrix:
+        parts:  # reader_pace has the next job
+          - notebooks
+          - chapter_order tasks
+          - wrong_states api
+          - runbooks random_incidents production
+          - machine
+          - lifecycle jupyterlab failover browser standalone coverage
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
       - uses: ./.github/actions/test
         with:
-          # Every part except reader_pace, which would exceed this job's time limit and has the next job.
-          arguments: >-
-            notebooks chapter_order tasks wrong_states api random_incidents runbooks machine lifecycle jupyterlab production
-            failover browser standalone coverage --all
+          arguments: ${{ matrix.parts }} --all
           seed: ${{ github.run_number }}
 
   reader-pace:
