@@ -13,18 +13,15 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks.progress import say
-from labhelpers.common.waiting import wait_until
-from labhelpers.course.authoring.catalogue import OWN
 from labhelpers.lifecycle.down import destroy
 from labhelpers.lifecycle.labs import labs
 from labhelpers.lifecycle.up import ensure_up
-from tests.support.sshd import free_port, running
+from tests.support.jupyterlab import serving
 from tests.support.this_machine import WORKSHOP
 
 LAB = "test-bench"
@@ -60,19 +57,6 @@ def measure_until(is_over: Callable[[], bool]) -> Usage:
     return Usage(peak_bytes, (busy_seconds() - busy_before) / (time.monotonic() - started_at))
 
 
-@contextmanager
-def running_jupyterlab() -> Iterator[None]:
-    """Run ``workshop start`` and wait for its address. Until then, it would restart a lab that ``goto`` has stopped."""
-    argv = [*WORKSHOP, "start", "--no-browser", "--lab", LAB, "--port", str(free_port())]
-    with tempfile.TemporaryDirectory() as directory:
-        log = Path(directory, "start.log")
-        with running(argv, log, **{OWN: directory}) as server:
-            wait_until(lambda: "?token=" in log.read_text(), goal="JupyterLab", timeout=120, last_state=log.read_text)
-            yield
-            if server.poll() is not None:
-                raise SystemExit(f"JupyterLab has ended, so its memory was not counted:\n{log.read_text()}")
-
-
 def measure_lab(chapter: str) -> tuple[Usage, Usage]:
     """Return the usage of the idle lab, and that during the chapter. Raises ``CalledProcessError``."""
     subprocess.run([*WORKSHOP, "goto", chapter, "--lab", LAB], stdout=sys.stderr, check=True)
@@ -98,8 +82,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     bytes_before = used_bytes()
     try:
         ensure_up(LAB)
-        with running_jupyterlab():
+        with tempfile.TemporaryDirectory() as directory, serving(Path(directory), LAB) as jupyterlab:
             idle, working = measure_lab(chapter)
+            if not jupyterlab.answers():
+                raise SystemExit("JupyterLab has ended, so its memory was not counted.")
         [disk_bytes] = [lab.size_bytes for lab in labs() if lab.name == LAB]
     finally:
         destroy(LAB)
