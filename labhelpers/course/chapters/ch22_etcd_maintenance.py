@@ -147,7 +147,7 @@ def dcs_secured(lab: Lab) -> Problems:
     for node, text in script_outputs(lab, "postgres", "cat $patroni_config").items():
         document, error = read_yaml(text)
         if error:
-            yield tr("Patroni's file on {node} is not valid YAML", node=node)
+            yield tr("Patroni's file on {node} is not valid YAML: {error}", node=node, error=error)
         settings = section(document, "etcd3")
         if (user := settings.get("username", tr("not set"))) != "patroni":
             yield tr("on {node}, the username for etcd is {user}; it should be patroni", node=node, user=user)

@@ -24,7 +24,7 @@ def _expect_excluded(lab: Lab, takes_part: Callable[[Mapping[str, Any]], bool], 
         yield tr("a tag excludes {nodes}, but only pg-3 is reserved for reporting", nodes=others)
     document, error = read_yaml(script_output(lab, "pg-3", "cat $patroni_config"))
     if error:
-        yield tr("Patroni's file on pg-3 is not valid YAML: {why}", why=error)
+        yield tr("Patroni's file on {node} is not valid YAML: {error}", node="pg-3", error=error)
     if takes_part(tags := section(document, "tags")):
         if not takes_part(section(lab.patroni.config(), "tags")):
             yield tr("the tag is in the dynamic configuration, where Patroni ignores it")
