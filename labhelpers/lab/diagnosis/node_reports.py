@@ -202,7 +202,7 @@ directory=${from_environment:-$directory}
 echo "setting log.level $level"
 [ -z "$directory" ] || file patroni "$directory/patroni.log"
 if [ ! -e $data/standby.signal ] && port=$(sed -n 4p $data/postmaster.pid 2>/dev/null); then
-  echo "setting in_recovery $(timeout 2 runuser -u postgres -- psql -wXAtp "$port" -c 'select pg_is_in_recovery()')"
+  echo "setting in_recovery $(runuser -u postgres -- timeout 2 psql -wXAtp "$port" -c 'select pg_is_in_recovery()')"
 fi
 date '+now %s.%N %z'
 exit 0

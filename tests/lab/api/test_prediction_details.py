@@ -8,6 +8,7 @@ import pytest
 
 from labhelpers import experiment, incidents
 from labhelpers.common.waiting import wait_until
+from labhelpers.incidents.prediction.inputs import read_member_details
 from labhelpers.lab.lab import Lab
 from tests.support.cluster_lab import cluster_lab
 
@@ -47,3 +48,14 @@ def test_switchover_prediction_names_paused_replay_only_on_its_candidate(
         assert "paused WAL replay" not in prediction_during_pause(other)
     finally:
         call("pg_wal_replay_resume")
+
+
+def test_members_file_is_read_while_its_postgresql_hangs(lab: Lab) -> None:
+    node = lab.patroni.wait_for_healthy().replicas[0].node
+    incidents.inject(lab, "postgres-hung", node)
+    try:
+        details = read_member_details(lab.nodes, lab.topology, [node])[node]
+    finally:
+        assert incidents.heal(lab).ok
+    assert details.config.get("name") == node
+    assert not details.parameters
