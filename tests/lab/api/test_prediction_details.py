@@ -51,8 +51,7 @@ def test_switchover_prediction_names_paused_replay_only_on_its_candidate(
 
 
 def test_members_file_is_read_while_its_postgresql_hangs(lab: Lab) -> None:
-    node = lab.patroni.wait_for_healthy().replicas[0].node
-    incidents.inject(lab, "postgres-hung", node)
+    [node] = incidents.inject(lab, "postgres-hung").nodes
     try:
         details = read_member_details(lab.nodes, lab.topology, [node])[node]
     finally:
