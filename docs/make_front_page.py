@@ -138,9 +138,10 @@ def _type_freeze(task: Locator) -> None:
     page.keyboard.press("Control+A")
     page.keyboard.insert_text('%%host\nsudo lxc-freeze -P "$LXC_PATH" -n pg-1')
     page.mouse.move(0, 0)
+    instruction = page.get_by_role("paragraph").filter(has_text="and leave it frozen")
 
     def scroll() -> object:
-        task.evaluate("card => card.scrollIntoView({block: 'center'})")
+        instruction.evaluate("text => { text.style.scrollMarginTop = '12px'; text.scrollIntoView() }")
         return task.bounding_box()
 
     jupyterlab.standing_still(scroll)
