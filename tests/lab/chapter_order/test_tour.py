@@ -1,7 +1,6 @@
 """Any chapter, in any order, on a new lab; and a tour from chapter to chapter that ends well each time.
 
-On two cores, beside another lab, this takes about 80 minutes, of which the chapters take 55. Each chapter is bounded by
-``RUN_SECONDS``.
+On two cores, beside another lab, this takes about 100 minutes. Each chapter is bounded by ``RUN_SECONDS``.
 """
 
 from __future__ import annotations
