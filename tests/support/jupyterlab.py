@@ -7,7 +7,6 @@ import os
 import re
 import secrets
 import shutil
-import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -27,6 +26,7 @@ from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.authoring.catalogue import chapter_files, clone_root
 from labhelpers.course.authoring.installer import deliver
 from labhelpers.jupyter.settings import course_arguments, ensure_settings, ensure_workspaces
+from tests.support.sshd import free_port
 
 T = TypeVar("T")
 CHROMIUM = Path(__file__).with_name("chromium")
@@ -104,13 +104,6 @@ class JupyterLab:
         )
 
 
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
-
-
 @contextmanager
 def serving(directory: Path, lab: str, *options: str) -> Iterator[JupyterLab]:
     """``workshop start`` from a copy of the course in ``directory``, so that the clone's notebooks stay as they are."""
@@ -145,7 +138,7 @@ def _serving(directory: Path, arguments: list[str], variables: dict[str, str]) -
     configuration = directory / "configuration"
     configuration.mkdir()
     (configuration / "jupyter_lab_config.json").write_text(json.dumps({"LabApp": {"expose_app_in_browser": True}}))
-    port, token = _free_port(), secrets.token_hex(8)
+    port, token = free_port(), secrets.token_hex(8)
     environment = {
         **os.environ,
         **variables,
