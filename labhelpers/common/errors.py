@@ -171,17 +171,14 @@ class WaitTimeoutError(LabError):
     Attributes:
         goal: The awaited condition, as a noun phrase.
         timeout: Seconds that were waited.
-        last_seen: A description of the last observed state.
+        last_seen: A description of the last observed state; None if there is none.
     """
 
-    def __init__(self, goal: str, timeout: float, last_seen: str) -> None:
+    def __init__(self, goal: str, timeout: float, last_seen: str | None) -> None:
         self.goal, self.timeout, self.last_seen = goal, timeout, last_seen
-        message = tr(
-            "Timed out after {within:g} s waiting for {what}. Last seen: {state}.",
-            within=timeout,
-            what=goal,
-            state=last_seen,
-        )
+        message = tr("Timed out after {within:g} s waiting for {what}.", within=timeout, what=goal)
+        if last_seen:
+            message += " " + tr("Last seen: {state}.", state=last_seen.removesuffix("."))
         super().__init__(message)
 
 

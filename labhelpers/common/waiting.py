@@ -1,6 +1,6 @@
 """Polls for a condition with a timeout, which is extended on slow machines.
 
-Every wait has a timeout. When it expires, the error names the timeout and the last observed state.
+Every wait has a timeout. When it expires, the error names the timeout and, if known, the last observed state.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ def wait_until(
         goal: The awaited condition as a noun phrase, for the error message.
         timeout: Seconds to wait, which are multiplied by ``timeout_factor``.
         every: Seconds to sleep between two calls.
-        last_state: Returns a description of the state, for the error message. By default the last value is quoted.
+        last_state: Returns a description of the state, for the error message.
 
     Returns:
         The first true value that ``condition`` returned.
@@ -83,5 +83,5 @@ def wait_until(
             return value
         remaining = deadline - time.monotonic()
         if remaining <= 0:
-            raise WaitTimeoutError(goal, scaled_timeout, last_state() if last_state else repr(value))
+            raise WaitTimeoutError(goal, scaled_timeout, last_state() if last_state else None)
         time.sleep(min(every, remaining))

@@ -96,7 +96,7 @@ def start(
     Raises:
         BusyError: Another process is recording this lab.
         UnknownNodeError: A client names a node that does not exist.
-        WaitTimeoutError: A client has not made its first commits after 60 seconds.
+        WaitTimeoutError: A client has not made its first commits after 60 seconds. The message quotes its last error.
     """
     specs = [_ordinary] + ([ClientSpec(pinned_to=pinned_to, rate=PINNED_CLIENT_RATE)] if pinned_to else [])
     specs += [ClientSpec(pinned_to=node, rate=RATE) for node in waiting_at]
@@ -106,16 +106,24 @@ def start(
     session = Session(lab, name, specs).start()
     charts.show(session)
 
-    def writing() -> bool:
+    def clients_behind() -> list[str]:
         session.check()
         attempts = session.recording.attempts
         commits = Counter(attempt.client for attempt in attempts if attempt.outcome == "acknowledged")
-        return all(
-            commits[client.name] >= FIRST_COMMITS for client in session.clients if client.pinned_to not in waiting_at
-        )
+        names = (client.name for client in session.clients if client.pinned_to not in waiting_at)
+        return [name for name in names if commits[name] < FIRST_COMMITS]
+
+    def last_errors() -> str:
+        errors = {attempt.client: attempt.error for attempt in session.recording.attempts if attempt.error}
+        return "; ".join(f"{name}: {errors[name]}" for name in clients_behind() if name in errors)
 
     try:
-        wait_until(writing, goal=tr("a commit from every client"), timeout=FIRST_COMMITS_TIMEOUT_SECONDS)
+        wait_until(
+            lambda: not clients_behind(),
+            goal=tr("a commit from every client"),
+            timeout=FIRST_COMMITS_TIMEOUT_SECONDS,
+            last_state=last_errors,
+        )
     except BaseException:
         session.stop()
         raise

@@ -107,6 +107,7 @@ def test_kernel_is_needed_while_a_recording_or_an_incident_is_active(notebook: N
     def is_needed() -> str:
         return notebook.run("from labhelpers.jupyter import activity; activity.is_kernel_needed(get_ipython())").text
 
+    cluster_lab.ensure_app(lab)
     assert is_needed() == "False"
     assert notebook.run("from labhelpers import experiment; recording = experiment.start(lab, 'needed')").error is None
     assert is_needed() == "True"

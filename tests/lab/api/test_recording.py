@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from labhelpers import incidents, recording
-from labhelpers.common.errors import BusyError, LabError, UnknownNodeError
+from labhelpers.common.errors import BusyError, LabError, UnknownNodeError, WaitTimeoutError
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.lab.lab import Lab
@@ -232,6 +232,13 @@ def test_second_concurrent_recording_is_refused(lab: Lab) -> None:
 def test_experiment_that_is_tried_again_ends_its_earlier_recording(lab: Lab) -> None:
     with experiment.start(lab, "first") as first, experiment.start(lab, "second") as second:
         assert first.stopped and not second.stopped
+
+
+def test_experiment_quotes_the_error_of_a_client_that_cannot_commit(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(experiment, "FIRST_COMMITS_TIMEOUT_SECONDS", 5)
+    replica = others(lab, lab.patroni.wait_for_leader(timeout=30))[0]
+    with pytest.raises(WaitTimeoutError, match="read-only"):
+        experiment.start(lab, "on-a-replica", pinned_to=replica)
 
 
 def test_client_in_its_own_network_namespace_can_be_partitioned_alone(lab: Lab) -> None:
