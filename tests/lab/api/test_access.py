@@ -120,7 +120,7 @@ def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
     finally:
         lab.nodes.run(members, f"systemctl stop {UNIT}", timeout=60)
         lab.nodes.run(etcd_nodes, "mv /root/before-test /etc/default/etcd; systemctl restart etcd", timeout=90)
-        lab.nodes["e1"].run("etcdctl --user root:p --command-timeout 30s auth disable && etcdctl user delete root")
+        lab.nodes["e1"].run("etcdctl --user root:p --dial-timeout 30s auth disable && etcdctl user delete root")
         lab.nodes.run(members, RESTORE, timeout=60)
         lab.nodes.run((*etcd_nodes, *members), f"rm {ETCD_PEM}")
     assert incidents.heal(lab).ok

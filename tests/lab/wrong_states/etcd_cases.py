@@ -82,7 +82,8 @@ CASES: tuple[Case, ...] = (
           faulty(ch06_dcs_loss.NO_SPACE, etcd_member="e1")),
     wrong("etcd asks for a password", "03.cluster", "etcd-auth", "e1",
           on("e1", "etcdctl user add root:secret; etcdctl user grant-role root root; etcdctl auth enable",
-             "etcdctl --user root:secret auth disable; etcdctl user delete root; etcdctl role delete root; true")),
+             "etcdctl --user root:secret --dial-timeout 10s auth disable; "
+             "etcdctl user delete root; etcdctl role delete root; true")),
     wrong("etcd does not start with its node", "03.enabled", "etcd-not-enabled", "e1",
           on("e1", "systemctl disable etcd", "systemctl enable etcd")),
 )  # fmt: skip

@@ -164,7 +164,7 @@ task.dcs-secured:
     solved: true
     do: |
       %%on e1
-      etcdctl --user root:root-pass auth disable
+      etcdctl --user root:root-pass --dial-timeout 10s auth disable
     shows: etcd accepts clients without a password
   - name: TLS is disabled on one member
     solved: true
