@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 
 from bs4 import BeautifulSoup
 
+from labhelpers.course.authoring.catalogue import clone_root
 from tests.support.labs import session_lab
 from tests.support.own_chapter import COMMANDS, clone_with_chapter, type_in
 
 
 def test_guides_commands_make_a_run_its_slides_and_its_handout(tmp_path: Path) -> None:
     clone, lab = clone_with_chapter(tmp_path), session_lab("test-own")
+    # The copy needs an environment of its own: kernels ignore PYTHONPATH, and would import this clone's package.
+    for name in ("workshop", "pyproject.toml", "README.md", "LICENSE"):
+        shutil.copy(clone_root() / name, clone)
     for command in COMMANDS:
         result = type_in(clone, command, WORKSHOP_LAB=lab)
         assert result.returncode == 0, result.stdout + result.stderr
