@@ -8,6 +8,7 @@ import socket
 import ssl
 import threading
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -34,6 +35,10 @@ SECRET = "not-to-be-seen"
 
 class Answers(BaseHTTPRequestHandler):
     """Patroni's ``/patroni`` for everybody, its other paths for ``u:p``, and etcd's gateway with authentication."""
+
+    def handle(self) -> None:
+        with suppress(ssl.SSLError):  # the tests first send plain HTTP to a TLS server, on purpose
+            super().handle()
 
     def do_GET(self) -> None:
         self._say(200, {"role": "primary"})
