@@ -115,6 +115,8 @@ mkdir -p "$root/etc/systemd/system.conf.d"
 printf '[Manager]\nDefaultEnvironment=GOMAXPROCS=1\n' >"$root/etc/systemd/system.conf.d/workshop.conf"
 mkdir -p "$root/etc/ssh/sshd_config.d"
 printf 'MaxSessions 100\nMaxStartups 100:30:200\nUseDNS no\nHostKey /etc/ssh/ssh_host_ed25519_key\n' >"$root/etc/ssh/sshd_config.d/workshop.conf"
+# Debian's ssh sends the user's LANG and LC_*. A node lacks those locales: psql would warn, and pg_createcluster fail.
+sed -i '/^AcceptEnv /d' "$root/etc/ssh/sshd_config"
 rm -f "$root"/etc/ssh/ssh_host_* "$root/etc/hostname" "$root/etc/resolv.conf" "$root/etc/machine-id" "$root/var/lib/dbus/machine-id"
 : >"$root/etc/machine-id"
 rm -rf "$root"/var/log/*.log "$root"/var/log/apt/* "$root"/tmp/*
