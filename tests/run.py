@@ -90,8 +90,9 @@ def plan(parts: Sequence[str], everything: bool, language: str | None, shard: st
             jobs.append(Job(part, (*folders, "-m", "not fast and not long", *XDIST, *DUMP_STACKS)))
         elif part == "coverage":
             jobs.append(Job(part, ("-m", "fast", "--cov", "--cov-report=", *XDIST, *DUMP_STACKS)))
-        elif part == "release":  # these two take longest
-            jobs += jobs_of("runbooks", "tasks")
+        elif part == "release":
+            jobs.append(Job(part, ("tests/release",)))
+            jobs += jobs_of("runbooks", "tasks")  # these two take longest
             jobs += _notebook_jobs("nbval", "en", shard) + _notebook_jobs("papermill", "fr", shard)
             jobs += jobs_of(*(folder for folder in FOLDERS if folder not in (*NIGHTLY_FOLDERS, "notebooks")))
         elif part in GROUPS:

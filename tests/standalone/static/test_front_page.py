@@ -1,4 +1,4 @@
-"""The README's executed chapter is current, and a forge can show it. ``docs/make_front_page.py`` makes it."""
+"""A forge can show the README's executed chapter. ``docs/make_front_page.py`` makes it."""
 
 from __future__ import annotations
 
@@ -15,11 +15,6 @@ EXAMPLE = ROOT / "docs/examples" / CHAPTER.name
 
 def cells_of(path: Path, cell_type: str) -> list[Any]:
     return [cell for cell in nbformat.read(path, as_version=4).cells if cell.cell_type == cell_type]
-
-
-def test_example_has_the_code_of_the_chapter() -> None:
-    example, chapter = ([cell.source for cell in cells_of(path, "code")] for path in (EXAMPLE, CHAPTER))
-    assert example == chapter, "execute it again: see docs/contributing/publishing.md"
 
 
 def test_example_ran_to_its_end_and_has_only_text_and_pictures() -> None:
