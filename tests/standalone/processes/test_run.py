@@ -143,9 +143,16 @@ def test_without_a_lab_asking_for_its_tests_fails_at_once(argument: str) -> None
 
 def test_all_runs_every_folder_and_both_tools_in_both_languages() -> None:
     names = {job.name for job in plan([], everything=True, language=None, shard=None)}
-    folders = {path.relative_to(ROOT).parts[2] for path in (ROOT / "tests").rglob("test_*.py")} - {"notebooks"}
-    assert folders <= names & set(PARTS)
+    folders = {path.relative_to(ROOT).parts[2] for path in (ROOT / "tests").glob("*/*/**/test_*.py")}
+    assert folders - {"notebooks"} <= names & set(PARTS)
     assert {"nbval-en", "nbval-fr", "papermill-en", "papermill-fr"} <= names
+
+
+def test_only_the_release_check_asks_for_a_current_example() -> None:
+    job = Job("release", ("tests/release",))
+    assert job in plan(["release"], everything=False, language=None, shard=None)
+    assert job not in plan([], everything=True, language=None, shard=None)
+    assert {path.parent.name for path in (ROOT / "tests").glob("*/test_*.py")} == {"release"}
 
 
 def test_long_tests_run_only_with_all() -> None:
