@@ -1,7 +1,7 @@
 """Generates the two notebooks of each chapter, reproducibly and without outputs.
 
 ``notebooks/en/05_switchover.ipynb`` and ``notebooks/fr/05_switchover.ipynb`` are generated and committed; a
-check generates them again and names those that differ. A link at each section, and the navigation at the end,
+check generates them again and names those that differ. A link above the title, and the navigation at the end,
 lead to the same place in the other language: both notebooks give the same ID to the same cell, and
 JupyterLab follows ``#cell-id=…``. French prose gets its no-break spaces here
 (:mod:`labhelpers.common.typography`).
@@ -96,12 +96,15 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
 
 
 def _notebook_cell(chapter: Chapter, cell: Cell, language: Language) -> dict[str, Any]:
-    metadata = {name: value for name, value in cell.metadata.items() if name not in ("anchor", "awaits")}
+    metadata = {name: value for name, value in cell.metadata.items() if name not in ("advice", "anchor", "awaits")}
     text = french(cell.text) if cell.lang == "fr" else cell.text
     if text and "exercise" in metadata.get("tags", ()):
         text = with_prompt(text, language)
     if text.startswith("%%predict "):  # the first line is all that a folded cell shows
         text = text.replace("\n", f"  # {PREDICT_CAPTION.translate(language)}\n", 1)
+    if advice := cell.metadata.get("advice"):
+        sentence = french(advice["fr"]) if language == "fr" else advice["en"]
+        text = text.replace("\n", f' --advice "{sentence}"\n', 1)
     if cell.is_automatic:
         metadata["tags"] = _automatic_tags(cell)
     if labels := metadata.get("button"):
@@ -115,7 +118,7 @@ def _notebook_cell(chapter: Chapter, cell: Cell, language: Language) -> dict[str
             "outputs": [],
             "execution_count": None,
         }
-    if cell.heading_level in (1, 2) and not chapter.only_language:
+    if cell.heading_level == 1 and not chapter.only_language:
         text = f"{_language_switch(chapter, cell, language)}\n\n{text}"
     return _markdown(cell.id, with_figures(text, cell, chapter), metadata)
 

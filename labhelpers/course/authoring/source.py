@@ -482,12 +482,16 @@ def _task_errors(path: Path, cells: Sequence[Cell]) -> Iterator[SourceError]:
 
 
 def _label_errors(path: Path, cells: Sequence[Cell]) -> Iterator[SourceError]:
-    for option, name in (("button", "a button"), ("awaits", "a wait")):
+    for option, name in (("button", "a button"), ("awaits", "a wait"), ("advice", "advice")):
         for cell in (cell for cell in cells if option in cell.metadata):
             if not _is_translated(cell.metadata[option]):
                 yield SourceError(path, cell.line, f'{name} has a label in each language: {{en: "…", fr: "…"}}')
             elif not cell.is_automatic:
                 yield SourceError(path, cell.line, f"a cell with {name} needs the tag hide-input")
+            elif option == "advice" and (
+                not cell.text.startswith("%%wait ") or '"' in "".join(cell.metadata[option].values())
+            ):
+                yield SourceError(path, cell.line, "advice belongs to a %%wait cell, and has no double quotes")
 
 
 def _slide_errors(path: Path, cells: Sequence[Cell], slides: Sequence[Cell]) -> Iterator[SourceError]:

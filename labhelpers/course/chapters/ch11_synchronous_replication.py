@@ -69,7 +69,7 @@ WITHOUT_STANDBY = frozenset({"local", "off", "false", "no", "0"})
 
 def commit_level(lab: Lab, node: str) -> str:
     """Return ``synchronous_commit`` in a new session of the application."""
-    return str(lab.postgres.query(node, "show synchronous_commit")[1][0][0])
+    return str(lab.postgres.value(node, "show synchronous_commit"))
 
 
 def expect_no_alter_system(lab: Lab, nodes: str, name: str) -> None:

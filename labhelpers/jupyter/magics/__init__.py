@@ -2,6 +2,7 @@
 
     %chapter NN                     open the lab for a chapter
     %%on NODE…    %%host            the cell is a shell script
+    %%wait NODE…                    the cell is a shell command, repeated until it succeeds
     %%file PATH NODE…               the cell is a file
     %%sql NODE…                     the cell is SQL
     %watch NODE … -- COMMAND        a command again and again, in place, until something holds
@@ -68,11 +69,12 @@ def magic_classes() -> tuple[Any, ...]:
     from labhelpers.jupyter.magics.practice import ChallengeMagics
     from labhelpers.jupyter.magics.predict import PredictionMagics
     from labhelpers.jupyter.magics.shell.magic import CommandMagics
+    from labhelpers.jupyter.magics.shell.wait import WaitMagics
     from labhelpers.jupyter.magics.sql.magic import SqlMagics
     from labhelpers.jupyter.magics.task import ExerciseMagics
     from labhelpers.jupyter.magics.watch import WatchMagics
 
-    node_magics = (CommandMagics, FileMagics, SqlMagics, WatchMagics)
+    node_magics = (CommandMagics, WaitMagics, FileMagics, SqlMagics, WatchMagics)
     course_magics = (CourseMagics, ExerciseMagics, ChallengeMagics, PredictionMagics)
     return (*node_magics, *course_magics)
 

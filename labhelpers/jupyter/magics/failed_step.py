@@ -21,7 +21,7 @@ from labhelpers.jupyter.widgets.display import NotebookCanvas, card, escape
 from labhelpers.lab.nodes.topology import load_topology
 
 _SELF_EXPLANATORY = (KeyboardInterrupt, CellInterruptedError, TaskNotDoneError, NameError, SyntaxError)
-_COMMAND_MAGICS = ("%%on ", "%%host", "%%sql ", "%%file ")
+_COMMAND_MAGICS = ("%%on ", "%%host", "%%wait ", "%%sql ", "%%file ")
 """``%watch`` and a solution show their commands themselves."""
 
 

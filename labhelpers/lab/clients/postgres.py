@@ -163,6 +163,41 @@ class Postgres:
                 raise SqlError(node, error.diag.message_primary or str(error), error.sqlstate) from error
         return columns, rows
 
+    def value(self, node: str, sql: str) -> Any:
+        """Run a query that returns a single value, as the role ``app``.
+
+        Args:
+            node: The name of a PostgreSQL node.
+            sql: A query with one row and one column, such as ``show work_mem``.
+
+        Returns:
+            The value, in psycopg's Python type for it; None for NULL.
+
+        Raises:
+            PostgresUnreachableError: The node refuses the connection, or stops answering.
+            SqlError: The query failed, or did not return exactly one row and one column.
+        """
+        columns, rows = self.query(node, sql)
+        if len(rows) != 1 or len(columns) != 1:
+            raise SqlError(node, tr("the query did not return a single value: {sql}", sql=sql), None)
+        [(value,)] = rows
+        return value
+
+    def values(self, sql: str) -> list[Any]:
+        """Run a query that returns a single value on each PostgreSQL node, as the role ``app``.
+
+        Args:
+            sql: A query with one row and one column, such as ``show work_mem``.
+
+        Returns:
+            Each node's value, in node order.
+
+        Raises:
+            PostgresUnreachableError: A node refuses the connection, or stops answering.
+            SqlError: The query failed on a node, or did not return exactly one row and one column.
+        """
+        return [self.value(node, sql) for node in self._topology.postgres]
+
     def is_in_recovery(self, node: str) -> bool:
         """Query ``pg_is_in_recovery()``.
 
@@ -175,8 +210,18 @@ class Postgres:
         Raises:
             PostgresUnreachableError: The node refuses the connection, or stops answering.
         """
-        _, rows = self.query(node, "select pg_is_in_recovery()")
-        return bool(rows[0][0])
+        return bool(self.value(node, "select pg_is_in_recovery()"))
+
+    def primaries(self) -> list[str]:
+        """Ask each PostgreSQL node whether it is a primary, whatever Patroni says.
+
+        Returns:
+            The names of the nodes that are not in recovery, in node order; more than one in a split brain.
+
+        Raises:
+            PostgresUnreachableError: A node refuses the connection, or stops answering, so its role is unknown.
+        """
+        return [node for node in self._topology.postgres if not self.is_in_recovery(node)]
 
 
 @contextmanager

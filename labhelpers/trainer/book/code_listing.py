@@ -109,12 +109,12 @@ def _magic_listing(line: str, body: str) -> Listing:
     options = dict(zip(words, [*words[1:], ""], strict=False))
     if magic == "%%host":
         return Listing(tr("On {nodes}", nodes=_nodes(["host"])) + _input(options), body, "bash")
-    if magic in ("%%on", "%watch") and targets:
+    if magic in ("%%on", "%%wait", "%watch") and targets:
         if targets == ["host"]:
             caption = tr("On {nodes}", nodes=_nodes(targets))
         else:
             caption = tr("On {nodes}, as {user}", nodes=_nodes(targets), user=options.get("--user", "root"))
-        if magic == "%watch":
+        if magic != "%%on":
             caption += " · " + tr("repeated; its last output is shown")
         return Listing(caption + _input(options), body, "bash")
     if magic == "%%sql" and targets:

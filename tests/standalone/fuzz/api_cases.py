@@ -164,6 +164,8 @@ def _services(lab: Lab) -> dict[str, Any]:
         "etcd.get": (lab.etcd.get, (raw_words, node)),
         "etcd.contents": (lab.etcd.contents, (node,)),
         "postgres.is_in_recovery": (lab.postgres.is_in_recovery, (node,)),
+        "postgres.value": (lab.postgres.value, (node, raw_words)),
+        "postgres.values": (lab.postgres.values, (raw_words,)),
         "postgres.query": (lab.postgres.query, (node, raw_words)),
         "postgres.connect": (lambda name, database: lab.postgres.connect(name, dbname=database), (node, raw_words)),
         "postgres.conninfo": (lambda name, database: lab.postgres.conninfo([name], dbname=database), (node, raw_words)),

@@ -16,7 +16,7 @@ from labhelpers.jupyter.magics import load
 from tests.support.fuzz_values import raw_words
 from tests.support.fuzz_verdict import BrokenError, check_sentence
 
-CELL = ("on", "host", "file", "sql", "predict", "solution")
+CELL = ("on", "host", "wait", "file", "sql", "predict", "solution")
 LINE = ("chapter", "watch", "check", "hint", "goto", "outcome", "challenge", "task", "answer", "case_study", "shift")
 
 _line = st.lists(raw_words, max_size=4).map(" ".join)
@@ -40,6 +40,7 @@ def _options(name: str) -> st.SearchStrategy[str]:
     shapes = {
         "on": ["pg-1 --timeout {}", "pg-1 --user {}", "pg-1 --secret A=../{}", "pg-1 --secret {}", "{} --quiet"],
         "host": ["--timeout {}", "--input"],
+        "wait": ["pg-1 --timeout {}", "pg-1 --user {}", "pg-1 --advice {}", "pg-1 --secret {}", "{} --quiet"],
         "file": ["/etc/{} pg-1", "{} pg-1", "/tmp/x pg-1 --mode {}", "/tmp/x pg-1 --owner {}", "/tmp/x {}"],
         "sql": ["pg-1 --user {}", "pg-1 --database {}", "pg-1 --into {}", "{} --as-postgres"],
         "watch": [
@@ -59,10 +60,11 @@ def _options(name: str) -> st.SearchStrategy[str]:
 
 
 def strategies() -> dict[str, st.SearchStrategy[tuple[str, str]]]:
-    """The line and the cell for each magic. A script of ``%%host`` does nothing: it would really run."""
+    """The line and the cell for each magic. A script that can run on the host does nothing: it would really run."""
     by_magic = {}
     for name in (*CELL, *LINE):
-        cell = {"predict": _yaml, "host": st.just(":\n"), "solution": st.just("pass\n")}.get(name, raw_words)
+        nothing = st.just(":\n")
+        cell = {"predict": _yaml, "host": nothing, "wait": nothing, "solution": st.just("pass\n")}.get(name, raw_words)
         line = _options(name) if name in ("host", "watch", "outcome") else st.one_of(_line, _options(name))
         if name in ("chapter", "goto"):
             line = line.filter(lambda text: not any(chapter_number(word) for word in text.split()))

@@ -1,1 +1,1 @@
-"""The magics ``%%on`` and ``%%host``, which run shell commands."""
+"""The magics ``%%on``, ``%%host`` and ``%%wait``, which run shell commands."""

@@ -32,6 +32,14 @@ CONCEALED = "••••••••"
 INPUT = argument(
     "--input", type=answers_of, metavar="TEXT", help=r"what you would type at the prompts; \n is the return key"
 )
+USER = argument("--user", help="run as this user, as after a login (default: root)")
+SECRET = argument(
+    "--secret",
+    action="append",
+    default=[],
+    metavar="VAR=NAME",
+    help="give the script a secret of the lab as $VAR; it is never shown",
+)
 EXPECT_FAILURE = argument("--expect-failure", action="store_true", help="the failure is the lesson")
 QUIET = argument("--quiet", action="store_true", help="show only what fails")
 
@@ -141,7 +149,7 @@ class CommandMagics(WorkshopMagics):
         metavar="NODE",
         help="nodes or groups (etcd postgres backup all), leader, replicas, or $variable",
     )
-    @argument("--user", help="run as this user, as after a login (default: root)")
+    @USER
     @argument(
         "--timeout",
         type=duration,
@@ -151,13 +159,7 @@ class CommandMagics(WorkshopMagics):
     )
     @INPUT
     @EXPECT_FAILURE
-    @argument(
-        "--secret",
-        action="append",
-        default=[],
-        metavar="VAR=NAME",
-        help="give the script a secret of the lab as $VAR; it is never shown",
-    )
+    @SECRET
     @QUIET
     @cell_magic
     def on(self, line: str, cell: str) -> None:

@@ -98,17 +98,12 @@ def test_same_cells_have_the_same_identity_in_both_languages(course: Path) -> No
     assert len({cell.id for cell in english.cells}) == len(english.cells)
 
 
-def test_each_section_leads_to_the_same_place_in_the_other_language(course: Path) -> None:
+def test_only_the_title_and_the_navigation_link_to_the_other_language(course: Path) -> None:
     generate(read_course(course), course)
-    sections = [c for c in read(course / "en/03_etcd.ipynb").cells if "\n\n#" in c.source]
-    assert len(sections) == 2
-    cell_ids = {cell.id for cell in read(course / "fr/03_etcd.ipynb").cells}
-    for cell in sections:
-        target = cell.source.split('href="')[1].split('"')[0]
-        path, identity = target.split("#cell-id=")
-        assert path == "../fr/03_etcd.ipynb"
-        assert identity == cell.id
-        assert identity in cell_ids
+    cells = read(course / "en/03_etcd.ipynb").cells
+    assert any(cell.source.startswith("## ") for cell in cells)
+    linking = [cell for cell in cells if f"../fr/03_etcd.ipynb#cell-id={cell.id}" in cell.source]
+    assert linking == [cells[0], cells[-1]]
 
 
 def test_navigation_leads_to_neighbours_that_exist(course: Path) -> None:

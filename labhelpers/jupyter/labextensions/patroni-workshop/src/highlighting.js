@@ -2,7 +2,7 @@
 
 /** @type {[RegExp, string][]} The first match decides. */
 const MIME_TYPES = [
-  [/^%%(on|host)\b/, "text/x-sh"],
+  [/^%%(on|host|wait)\b/, "text/x-sh"],
   [/^%%sql\b/, "text/x-pgsql"],
   [/^%%file +\S+\.ya?ml\s/, "text/x-yaml"],
   [/^%%file +(\S+\.(sh|profile)\s|\/etc\/default\/|.*\n#!.*sh\b)/, "text/x-sh"],
