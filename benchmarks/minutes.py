@@ -40,7 +40,7 @@ SAME_AGAIN = re.compile(r"<details><summary>(?:(?:In|Dans) \w+ termina\w+|Soluti
 """What a cell below says too."""
 QUESTION = re.compile(r"<details><summary>\d+\. ")
 """One of those at the end, with its answer folded."""
-CASE_STUDY = re.compile("## Case study|## Étude de cas|%case_study|<details><summary>(Afterwards|Après coup)")
+CASE_STUDY = re.compile('## Case study|## Étude de cas|%case_study|<details class="case-answer">')
 WORD = re.compile(r"\w[\w'’.-]*")
 
 

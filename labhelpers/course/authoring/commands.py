@@ -196,7 +196,7 @@ class _Cells:
         index = self.last_text[language]
         text = self.cells[index].text
         opening = f"<details><summary>{IN_A_TERMINAL.translate(language)}</summary>"
-        if text.endswith(END) and text[text.rfind("<details>") :].startswith((opening, SOLUTION)):
+        if text.endswith(END) and text[text.rfind("<details") :].startswith((opening, SOLUTION)):
             self.cells[index] = replace(self.cells[index], text=text.removesuffix(END).rstrip())
         else:
             self._append(language, opening)

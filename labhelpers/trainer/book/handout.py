@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 ONLY_ON_SCREEN = ".place, .folded, .outcome, .if-right, .if-wrong, .drawn, script, input"
 """Links to headings, the cells that operate the course, and what gives a prediction away."""
 CLOSING_QUESTION = re.compile(r"\d+\. ")
-CASE_STUDY_ANSWER = re.compile(r"Afterwards|Après coup")
 STATUS_CHARACTERS = 60
 """An output of at most this length, without its command, only says that a hidden step has ended."""
 CHAPTER_LINK = re.compile(r"(?:(?P<number>\d\d)_\w+\.html)?(?:#(?P<anchor>.+))?")
@@ -90,13 +89,13 @@ def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
             prediction_count += 1
             title.string = heading = tr("Prediction {number}", number=prediction_count)
             parts = [_tag(soup, "p", place.select("legend")[0].get_text()), *place.select(".result")]
+        elif summary and "case-answer" in classes:
+            heading, parts = tr("Case study"), summary.find_next_siblings(True)
+            place.extract()
         elif summary and CLOSING_QUESTION.match(summary.get_text()):
             heading = tr("Question {number}", number=summary.get_text().partition(".")[0])
             parts = summary.find_next_siblings(True)
             place.name, summary.name = "div", "p"
-        elif summary and CASE_STUDY_ANSWER.match(summary.get_text()):
-            heading, parts = tr("Case study"), summary.find_next_siblings(True)
-            place.extract()
         else:
             continue
         answer = soup.new_tag("div", attrs={"class": "answer prose"})

@@ -17,7 +17,7 @@ from bs4 import BeautifulSoup, Tag
 from labhelpers.cli.main import main
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
-from labhelpers.course.authoring.catalogue import notebooks_directory
+from labhelpers.course.authoring.catalogue import notebooks_directory, read_course
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.predict import PredictionMagics
 from labhelpers.jupyter.widgets.question import parse_question
@@ -415,6 +415,29 @@ def test_handout_has_solutions_and_answers_only_at_the_end_of_their_chapter(book
     assert "Is pg-1 a replica?" in lesson and "How long is the outage?" in lesson
     assert [text for text in ("Ask PostgreSQL itself.", "pg_is_in_recovery", "26.7 s") if text in lesson] == []
     assert [answers.count(text) for text in ("Ask PostgreSQL itself.", "pg_is_in_recovery", "26.7 s")] == [1, 1, 1]
+
+
+def test_handout_finds_the_answer_of_a_case_study_by_its_class(tmp_path: Path) -> None:
+    course = executed_course.write_course(tmp_path / "notebooks")
+    folds = (
+        '<details class="case-answer"><summary>What did it cost?</summary>\n\nA shorter lease.\n</details>\n\n'
+        "<details><summary>Afterwards, in production</summary>\n\nTell your colleagues.\n</details>\n"
+    )
+    source = f"---\ntitle: {{en: Acme}}\n---\n# 50 · Acme\n\n{folds}"
+    (course / "src" / "50_acme.md").write_text(source, encoding="utf-8")
+    runs = executed_course.execute_all(course, tmp_path / "runs")
+    book = build_book(Selection(["05", "50"], ["en"], notebooks=course), [runs], tmp_path / "book")
+    lesson, _, answers = first(soup(book, "en/handout.html"), "#c50").get_text().partition("Solutions and answers")
+    assert "Tell your colleagues." in lesson and "A shorter lease." not in lesson
+    assert "A shorter lease." in answers
+    assert not first(soup(book, "en/50_acme.html"), "details.case-answer").has_attr("open")
+
+
+def test_each_case_study_of_the_course_has_its_answer_marked() -> None:
+    for chapter in read_course():
+        for language in LANGUAGES:
+            text = "\n".join(cell.text for cell in chapter.cells_in(language))
+            assert text.count('<details class="case-answer">') == text.count("\n%case_study "), chapter.name
 
 
 def test_handout_does_not_repeat_a_solution_for_the_terminal(book: Book) -> None:
