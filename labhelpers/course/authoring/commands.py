@@ -161,9 +161,6 @@ class _Cells:
                 blocks = [block] if (block := derived_block(code, topology)) else []
             except ValueError as error:
                 raise _error(self.path, cell.line, f"{error}; write one above this cell") from None
-        if blocks and is_solution and code.startswith("%%file") and not any(block.listing for block in blocks):
-            # The cell with the file's text is hidden.
-            blocks[0] = replace(blocks[0], listing="```\n" + code.partition("\n")[2] + "\n```")
         if blocks and is_solution and not (self.cells and self.cells[-1].text.startswith(SOLUTION)):
             for language in LANGUAGES:
                 self.add_prose(SourceCell("markdown", f"{SOLUTION}\n{END}", {"lang": language}, cell.line), ())

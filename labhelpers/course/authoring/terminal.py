@@ -26,16 +26,16 @@ ROLES = {
     "etcd-leader": LazyText("etcd's leader"),
     "involved": LazyText("each node involved"),
 }
+IN_THE_CELL = LazyText("In the cell, below its first line")
 ON_NODES = LazyText("On {nodes}, as `{user}`")
 LAST_OF_SEVERAL = LazyText("{others} and {last}")
 IN_SECOND_TERMINAL = LazyText("{shell}, in a second terminal")
 CAPTION = LazyText("{shell}:")
 PRINTS_PASSWORD = LazyText("prints the password of {role}")
-PASSWORD_PROMPT = LazyText("Password of {role}:")
-TEXT_IS_BELOW = LazyText("the text of this file is below")
 
 TRANSLATED_COMMENT = re.compile(r"(?<!\S)# (?P<en>(?:(?! # ).)*?) +# fr: (?P<fr>.*)")
 HERE_DOCUMENT = re.compile(r"(?<!<)<<'?(?P<end>\w+)'?[^\n]*\n(?P<text>.*?^(?P=end)$)", re.M | re.S)
+LEXERS = {"%%on": "bash", "%%host": "bash", "%%sql": "sql", "%%file": ""}
 CHANGES_THE_SHELL = re.compile(r"^(set -e|export )", re.M)
 
 
@@ -45,13 +45,13 @@ class Block:
 
     Attributes:
         places: Where the shell runs: the names of nodes, variables that hold such names, or one key of ``MACHINES``
-            or ``ROLES``.
+            or ``ROLES``. Empty for the task's exercise cell.
         script: The commands. A comment may end in its translation: ``# English  # fr: French``.
         user: The user of a node's shell.
         is_second: Whether the shell is in a second terminal, because the first one is busy.
-        secrets: The passwords that the commands need, each as ``ROLE``, or as ``VARIABLE=ROLE`` if they read it from
-            the environment.
+        secrets: The roles whose passwords the commands need.
         listing: Fenced text to show after the commands, such as what to type into an editor.
+        lexer: The language in which the script is highlighted.
     """
 
     places: tuple[str, ...]
@@ -60,6 +60,7 @@ class Block:
     is_second: bool = False
     secrets: tuple[str, ...] = ()
     listing: str = ""
+    lexer: str = "bash"
 
     def markdown(self, language: Language) -> str:
         """Return the caption and the commands, after the blocks that fetch their passwords.
@@ -71,22 +72,19 @@ class Block:
 
     def _password_blocks(self, language: Language) -> list[Block]:
         blocks = []
-        for secret in self.secrets:
-            variable, _, role = secret.rpartition("=")
+        for role in self.secrets:
             show = f"""python -c 'from labhelpers import open_lab; print(open_lab().secret("{role}"))'"""
             blocks.append(Block(("host",), f"{show}     # {PRINTS_PASSWORD.translate(language, role=role)}"))
-            if variable:
-                prompt = PASSWORD_PROMPT.translate(language, role=role)
-                script = f"read -rsp '{prompt} ' {variable} && export {variable}"
-                blocks.append(replace(self, script=script, listing=""))
         return blocks
 
     def _captioned(self, language: Language) -> str:
         script = TRANSLATED_COMMENT.sub(lambda comment: f"# {comment[language]}", self.script)
-        return "\n\n".join(filter(None, [self._caption(language), f"```bash\n{script}\n```", self.listing]))
+        return "\n\n".join(filter(None, [self._caption(language), f"```{self.lexer}\n{script}\n```", self.listing]))
 
     def _caption(self, language: Language) -> str:
-        if self.places[0] in MACHINES:
+        if not self.places:
+            shell = IN_THE_CELL.translate(language)
+        elif self.places[0] in MACHINES:
             shell = MACHINES[self.places[0]].translate(language)
         else:
             *others, last = (ROLES[name].translate(language) if name in ROLES else f"`{name}`" for name in self.places)
@@ -101,7 +99,7 @@ def written_block(arguments: str, script: str, topology: Topology) -> Block:
     """Return the block that a source has as ``{terminal} ARGUMENTS``.
 
     Args:
-        arguments: The shell's place, then ``--user USER``, ``--secret [VARIABLE=]ROLE`` and ``--second`` if needed.
+        arguments: The shell's place, then ``--user USER``, ``--secret ROLE`` and ``--second`` if needed.
             With ``--guarded``, the places are a runbook's variables, such as ``$leader``. The commands then get a
             subshell that checks the host name, and ends at the first failure.
         script: The commands.
@@ -120,7 +118,10 @@ def written_block(arguments: str, script: str, topology: Topology) -> Block:
 
 
 def derived_block(code: str, topology: Topology) -> Block | None:
-    """Return the block that does in a terminal what a code cell does.
+    """Return the block that shows a solution's cell in the form in which the task is typed.
+
+    Plain shell commands are the same in the cell and in a terminal. SQL, a file's text, and commands that get a
+    password from ``--secret`` work only in the cell.
 
     Args:
         code: The cell's text, without a line ``%%solution``.
@@ -133,17 +134,12 @@ def derived_block(code: str, topology: Topology) -> Block | None:
     """
     first_line, _, body = code.partition("\n")
     magic, _, arguments = first_line.partition(" ")
-    if magic not in ("%%on", "%%host", "%%sql", "%%file"):
+    if magic not in LEXERS:
         return None
     words, options = _split_arguments(arguments)
-    if magic == "%%on":
-        return _shell_block(words, options, _for_pasting(body), topology)
-    if magic == "%%host":
-        # A trainee's terminal finds the lab's containers without their path.
-        return _shell_block(["host"], options, _for_pasting(body).replace(' -P "$LXC_PATH" -n', ""), topology)
-    if magic == "%%sql":
-        return _sql_block(_places(words, topology), options, body)
-    return _file_block(_places(words[1:], topology), options, words[0])
+    if magic in ("%%sql", "%%file") or "--secret" in options:
+        return Block((), body, lexer=LEXERS[magic])
+    return _shell_block(["host"] if magic == "%%host" else words, options, _for_pasting(body), topology)
 
 
 def _split_arguments(arguments: str) -> tuple[list[str], dict[str, list[str]]]:
@@ -180,33 +176,6 @@ def _places(words: list[str], topology: Topology) -> tuple[str, ...]:
 def _shell_block(words: list[str], options: dict[str, list[str]], script: str, topology: Topology) -> Block:
     secrets = tuple(options.get("--secret", ()))
     return Block(_places(words, topology), script, _value(options, "--user", "root"), secrets=secrets)
-
-
-def _sql_block(places: tuple[str, ...], options: dict[str, list[str]], sql: str) -> Block:
-    secrets: tuple[str, ...] = ()
-    if "--as-postgres" in options:
-        psql = f"psql -d {_value(options, '--database')}" if "--database" in options else "psql"
-    else:
-        role = _value(options, "--user", "app")
-        psql, secrets = f"psql -h $HOSTNAME -U {role} -d {_value(options, '--database', 'app')}", (role,)
-    script = f"{psql} <<'SQL'\n{sql.rstrip(';')};\nSQL" if "\n" in sql else f"{psql} -c {_quoted(sql)}"
-    return Block(places, script, "postgres", secrets=secrets)
-
-
-def _file_block(places: tuple[str, ...], options: dict[str, list[str]], path: str) -> Block:
-    changes = [
-        f"{command} {_value(options, option)} {path}"
-        for command, option in (("chown", "--owner"), ("chmod", "--mode"))
-        if option in options
-    ]
-    comment = f"# {TEXT_IS_BELOW.translate('en')}  # fr: {TEXT_IS_BELOW.translate('fr')}"
-    # The editor comes last, because it would read the lines pasted after it.
-    return Block(places, "\n".join([*([f"touch {path}"] if changes else []), *changes, f"editor {path}     {comment}"]))
-
-
-def _quoted(text: str) -> str:
-    """Quote a word for the shell as a person would: in double quotes, if it has single ones and that is safe."""
-    return f'"{text}"' if "'" in text and not re.search(r'["$`\\!]', text) else shlex.quote(text)
 
 
 def _for_pasting(script: str) -> str:

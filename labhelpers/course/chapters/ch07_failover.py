@@ -279,7 +279,7 @@ def _rows(lab: Lab, node: str, table: str) -> list[tuple[tuple[object, ...], str
     LazyText("The table rescued holds the rows that only the old primary has"),
     LazyText(
         "The old primary still answers queries: copy its table "
-        "commits to the leader, and subtract the leader's rows with EXCEPT."
+        "commits into rescued on the leader, then delete the rows that the leader has too."
     ),
     "psql -h … -U app -c 'copy commits to stdout' | psql -h … -U app -c 'copy … from stdin'",
 )

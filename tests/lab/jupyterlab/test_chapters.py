@@ -22,9 +22,8 @@ pytestmark = [pytest.mark.usefixtures("restored_lab")]
 AS_POSTGRES = "%%on pg-2 --user postgres\n"
 SWITCH_OVER = AS_POSTGRES + "patronictl switchover --force --candidate "
 FREEZE = '%%host\nsudo lxc-freeze -P "$LXC_PATH" -n pg-1'
-RESCUE = """%%on pg-2 --user postgres --secret PGPASSWORD=app
-export PGUSER=app PGDATABASE=app
-psql -h pg-1 -c 'copy commits to stdout' | psql 'host=pg-2,pg-3 target_session_attrs=read-write' \\
+RESCUE = """%%on leader --user postgres --secret PGPASSWORD=app
+psql -h pg-1 -U app -c 'copy commits to stdout' | psql -h localhost -U app \\
   -c 'create temp table t (like commits)' -c 'copy t from stdin' \\
   -c 'create table rescued as table t except table commits'"""
 ADD_RULE = """patronictl show-config | sed '/pg_hba:/a\\  - host postgres rewind samenet scram-sha-256' |

@@ -21,7 +21,7 @@ EDITOR_BLOCK = re.compile(
     r"(?:\n\n```(?P<lexer>\w*))?",
     re.M,
 )
-WHOLE_INSTRUCTION = re.compile(r"# (the text of this file is below|(add|remove|set|type) .*[:=])")
+WHOLE_INSTRUCTION = re.compile(r"# (add|remove|set|type) .*[:=]")
 
 DESTROYS = re.compile(r"\breinit\b|\brebuilds? (it|the node)|new copy|restore again|Empty it|--replace")
 SAVES = re.compile(r"\b([Ss]ave|rescue|keeps a copy|copy the data|no data worth)\b")

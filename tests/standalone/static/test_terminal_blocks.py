@@ -15,6 +15,7 @@ import pytest
 
 from labhelpers.course.authoring.catalogue import notebooks_directory, read_course
 from labhelpers.course.authoring.runbook_pages import course_pages
+from labhelpers.course.authoring.tasks import tasks_of
 from labhelpers.lab.edition import DEFAULT_EDITION, NEXT_EDITION, Edition
 
 BLOCK = re.compile(r"^ *```(?:bash|sh|shell|console)\n(.*?)^ *```$", re.M | re.S)
@@ -22,11 +23,13 @@ NODE = r"(?:e[123]|pg-[123]|backup|\$\w+)"
 USER = r"`(?:root|postgres)`"
 CAPTION = {
     "en": re.compile(
+        r"In the cell, below its first line:|"
         r"On (the host|your laptop|"
         rf"(the leader|each replica|each node involved|etcd's leader|`{NODE}`((,| and) `{NODE}`)*), as {USER})"
         r"(, in a second terminal)?:"
     ),
     "fr": re.compile(
+        r"Dans la cellule, sous sa première ligne :|"
         r"Sur (l'hôte|votre poste|"
         rf"(le leader|chaque secondaire|chaque nœud concerné|le leader d'etcd"
         rf"|`{NODE}`((,| et) `{NODE}`)*), en tant que {USER})"
@@ -79,6 +82,17 @@ def test_each_block_has_a_caption_and_can_be_pasted_whole(edition: Edition) -> N
     for path, text in course_pages(notebooks_directory(), edition).items():
         problems += [f"{path}: {problem}" for problem in problems_of(text.replace("\xa0", " "), path.parts[0])]
     assert problems == []
+
+
+def test_solution_that_is_shown_for_the_cell_has_the_first_line_of_that_cell() -> None:
+    for chapter in read_course():
+        below = dict(pairwise(cell.id for cell in chapter.cells_in("en")))
+        first_lines = {cell.id: cell.text.partition("\n")[0] for cell in chapter.cells_in("en")}
+        for task in tasks_of(chapter, "en"):
+            exercise = first_lines[below[task.card.id]]
+            is_for_cell = "below its first line" in task.solution_markdown
+            if task.solution and (is_for_cell or re.match("%%sql|%%file|.*--secret", exercise)):
+                assert is_for_cell and task.solution.text.splitlines()[1] == exercise, task.check
 
 
 def test_bash_accepts_the_syntax_of_each_block() -> None:

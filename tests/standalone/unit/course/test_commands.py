@@ -81,21 +81,10 @@ def test_terminal_block_above_a_cell_is_folded_in_each_language() -> None:
     ("cell", "caption", "script"),
     [
         ("%%on etcd\nls", "On `e1`, `e2` and `e3`, as `root`:", "ls"),
-        ('%%host\nsudo lxc-freeze -P "$LXC_PATH" -n e1', "On the host:", "sudo lxc-freeze e1"),
-        ("%%sql leader --as-postgres\nselect 'a'", "On the leader, as `postgres`:", "psql -c \"select 'a'\""),
-        (
-            "%%sql replicas\nselect 1;\nselect 2",
-            "On each replica, as `postgres`:",
-            "psql -h $HOSTNAME -U app -d app <<'SQL'\nselect 1;\nselect 2;\nSQL",
-        ),
-        (
-            "%%file /a e1 --mode 600\ntext",
-            "On `e1`, as `root`:",
-            "touch /a\nchmod 600 /a\neditor /a     # the text of this file is below",
-        ),
+        ('%%host\nsudo lxc-freeze -P "$LXC_PATH" -n e1', "On the host:", 'sudo lxc-freeze -P "$LXC_PATH" -n e1'),
     ],
 )
-def test_each_magic_has_a_terminal_form(cell: str, caption: str, script: str) -> None:
+def test_shell_solution_is_the_same_in_a_terminal(cell: str, caption: str, script: str) -> None:
     assert blocks(solution(cell))[-1] == (caption, script)
 
 
@@ -106,10 +95,22 @@ def test_pasted_script_leaves_an_old_shell_open_and_unchanged() -> None:
     assert (shell.stdout, shell.stderr) == (" text\nopen\n", "")
 
 
-def test_secret_is_shown_on_the_host_and_read_on_the_node() -> None:
-    host, prompt, command = blocks(solution("%%on pg-1 --secret PGPASSWORD=app\npsql -c ''"), language="fr")
+@pytest.mark.parametrize(
+    ("first_line", "lexer", "text"),
+    [
+        ("%%on leader --secret PGPASSWORD=app", "bash", "export PGUSER=app\npsql -c ''"),
+        ("%%sql leader --as-postgres", "sql", "select 'a'"),
+        ("%%file /a e1 --mode 600", "", "text"),
+    ],
+)
+def test_solution_that_needs_its_cell_is_shown_as_typed_there(first_line: str, lexer: str, text: str) -> None:
+    shown = texts(parse(prose(), solution(f"{first_line}\n{text}")))[1]
+    assert shown.endswith(f"</summary>\n\nIn the cell, below its first line:\n\n```{lexer}\n{text}\n```\n</details>")
+
+
+def test_secret_of_a_terminal_block_is_shown_on_the_host() -> None:
+    host, _ = blocks(terminal("pg-1 --secret app", "psql -c ''"), language="fr")
     assert host[0] == "Sur l'hôte :" and 'secret("app")' in host[1]
-    assert prompt == (command[0], "read -rsp 'Mot de passe de app : ' PGPASSWORD && export PGPASSWORD")
 
 
 @pytest.mark.parametrize("cell", ["%%host\nls", "%%on e1\nls", "%%sql leader\nselect 1", "%%file /a e1\ntext"])
