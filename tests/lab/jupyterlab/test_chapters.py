@@ -9,11 +9,23 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Locator, expect
 
+from labhelpers import experiment
+from labhelpers.common import state_files
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.execution.start_states import goto
+from labhelpers.jupyter.learning_paths import Bookmark
 from labhelpers.lab.lab import Lab
 from tests.support.cluster_lab import lxc_state
-from tests.support.jupyterlab import PATIENCE_MILLISECONDS, SCREENSHOTS, dark, page_of, save, serving, standing_still
+from tests.support.jupyterlab import (
+    PATIENCE_MILLISECONDS,
+    SCREENSHOTS,
+    command,
+    dark,
+    page_of,
+    save,
+    serving,
+    standing_still,
+)
 from tests.support.legibility import legibility_problems
 from tests.support.trainee import STEP_MILLISECONDS, Trainee
 
@@ -23,7 +35,7 @@ AS_POSTGRES = "%%on pg-2 --user postgres\n"
 SWITCH_OVER = AS_POSTGRES + "patronictl switchover --force --candidate "
 FREEZE = '%%host\nsudo lxc-freeze -P "$LXC_PATH" -n pg-1'
 RESCUE = """%%on leader --user postgres --secret PGPASSWORD=app
-psql -h pg-1 -U app -c 'copy commits to stdout' | psql -h localhost -U app \\
+psql -h pg-1 -U app -c 'copy commits to stdout' | psql -h $HOSTNAME -U app \\
   -c 'create temp table t (like commits)' -c 'copy t from stdin' \\
   -c 'create table rescued as table t except table commits'"""
 ADD_RULE = """patronictl show-config | sed '/pg_hba:/a\\  - host postgres rewind samenet scram-sha-256' |
@@ -143,6 +155,35 @@ def test_failover_chapter_can_be_completed_in_the_browser(begin: Begin, lab: Lab
     trainee.type(task := trainee.task(7), AS_POSTGRES + ADD_RULE)
     trainee.finish(task)
     repeat_the_failover(trainee)
+
+
+def test_short_cut_ends_the_failover_chapter_and_prepares_chapter_11(begin: Begin, lab: Lab) -> None:
+    trainee = begin("07_failover")
+    page = trainee.page
+    for _ in range(2):  # the predictions
+        trainee.finish(trainee.stop("open"), "Skip")
+    trainee.press("Start the two clients")
+    trainee.give_up(trainee.task(1))
+    trainee.finish(trainee.task(2), "Skip")
+    trainee.give_up(trainee.task(3))
+    trainee.finish(trainee.task(4), "Skip")
+    trainee.stop("due", "forked off")
+    recorded = experiment.recall(lab, "07-freeze")
+    link = trainee.notebook.get_by_role("link", name="skip to chapter 11")
+    photograph(link, "07-short-cut")
+    link.click()
+    page.get_by_role("button", name="Cancel").click()
+    expect(link).not_to_have_attribute("aria-busy", "true")
+    assert "07" not in state_files.read(lab.paths.bookmark, Bookmark).done
+    link.click()
+    page.get_by_role("button", name="Reset the lab").click()
+    expect(trainee.notebook.locator("h1")).to_contain_text("11")
+    expect(page.get_by_text("The lab is ready for chapter 11.")).to_be_visible(timeout=3 * PATIENCE_MILLISECONDS)
+    trainee.stop("due", "Prepare the baseline")
+    recalled = experiment.recall(lab, "07-freeze")
+    assert recorded and recalled and recalled.accounts == recorded.accounts
+    command(page, "docmanager:open", path="en/00_welcome.ipynb")
+    expect(page.locator(".workshop-bookmark")).to_contain_text(re.compile(r"Done: (\d\d, )*07"))
 
 
 def test_switchover_chapter_survives_mistakes_a_closed_tab_and_a_restart(begin: Begin, lab: Lab) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from itertools import pairwise
 
 import pytest
 
@@ -34,6 +35,13 @@ def test_landing_page_links_each_to_its_first_chapter_and_lists_its_chapters(lan
     text = chapter_files()[0].notebook(language).read_text(encoding="utf-8").replace('\\"', '"')
     rows = {name: (first, title, _numbers(listed)) for name, first, title, listed in re.findall(row, text)}
     assert rows == {name: (path[0], PATH_TITLES[name].translate(language), path) for name, path in PATHS.items()}
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_short_cut_of_chapter_07_is_on_the_paths_on_which_11_follows(language: Language) -> None:
+    text = chapter_files()[7].notebook(language).read_text(encoding="utf-8").replace('\\"', '"')
+    [classes] = re.findall(r'<span class="workshop-next ([^"]+)">[^<]*<a class="workshop-start-11" href="11_', text)
+    assert classes.split() == [f"workshop-on-{name}" for name, path in PATHS.items() if ("07", "11") in pairwise(path)]
 
 
 def _numbers(text: str) -> tuple[str, ...]:

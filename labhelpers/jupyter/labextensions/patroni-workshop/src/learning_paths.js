@@ -2,6 +2,7 @@
 //
 // A path is an ordinary link to a notebook, with the class `workshop-start-NAME`. The server's side, with all texts, is
 // labhelpers/jupyter/learning_paths.py. The classes of the "Next" links are set in generator.py.
+// With a chapter's number as its NAME, the link is a short cut: it prepares that chapter, and ends the one it is in.
 
 import { createBanner } from "./banner.js";
 import { PREPARE } from "./preparation.js";
@@ -11,6 +12,7 @@ import { METADATA_KEY, Steps, hasTag, isStep } from "./steps.js";
 
 const START_CLASS = "workshop-start-";
 const FIRST_PAGE = "00";
+const CHAPTER_NUMBER = /^\d\d$/;
 
 /** @param {NotebookPanel} panel */
 const chapterOf = panel => panel.model?.getMetadata("workshop")?.chapter;
@@ -83,16 +85,19 @@ export async function createPlugin(importShared) {
       /** @type {HTMLAnchorElement} */
       const link = /** @type {Element} */ (event.target).closest?.(`a[class^="${START_CLASS}"]`);
       if (!link || !event.isTrusted) return; // the click below is not trusted, and reaches JupyterLab
-      if (!notebooks.find(({ content }) => content.widgets.some(cell => isCourseText(cell, link)))) return;
+      const panel = notebooks.find(({ content }) => content.widgets.some(cell => isCourseText(cell, link)));
+      if (!panel) return;
       event.preventDefault();
       event.stopPropagation();
       if (link.ariaBusy) return;
-      const path = link.classList[0].slice(START_CLASS.length);
+      const name = link.classList[0].slice(START_CLASS.length);
+      const isShortCut = CHAPTER_NUMBER.test(name);
       link.ariaBusy = "true";
       try {
-        if (!(await app.commands.execute(PREPARE, { path }))) return;
+        if (!(await app.commands.execute(PREPARE, isShortCut ? { chapter: name } : { path: name }))) return;
         link.click();
-        await record({ path });
+        if (isShortCut) await record({}, { ...placeIn(panel), is_end: true });
+        else await record({ path: name });
       } catch (error) {
         void showErrorMessage(link.textContent, error);
       } finally {
