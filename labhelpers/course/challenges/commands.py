@@ -9,12 +9,13 @@ from itertools import groupby
 from operator import attrgetter
 from textwrap import TextWrapper
 
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import plural, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.challenges import background, engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.state import read_challenge
+from labhelpers.course.toolkit.challenge import Challenge
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress
@@ -41,10 +42,23 @@ def symptoms(chapter: str) -> str:
     """
     topology, width = load_topology("main"), shutil.get_terminal_size().columns
     wrapper = TextWrapper(width, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False)
-    return "\n".join(
-        f"{challenge.name}\n{wrapper.fill(challenge.symptom(challenge.draw(0, topology, topology.postgres[0])))}"
-        for challenge in CHALLENGES.values()
-        if challenge.chapter == chapter
+    lines = []
+    for challenge in CHALLENGES.values():
+        if challenge.chapter == chapter:
+            symptom = challenge.symptom(challenge.draw(0, topology, topology.postgres[0]))
+            lines += [_heading(challenge), wrapper.fill(symptom)]
+    return "\n".join(lines)
+
+
+def _heading(challenge: Challenge) -> str:
+    if not challenge.needs:
+        return challenge.name
+    return plural(
+        "{name} (also needs chapter {chapters})",
+        "{name} (also needs chapters {chapters})",
+        len(challenge.needs),
+        name=challenge.name,
+        chapters=", ".join(challenge.needs),
     )
 
 

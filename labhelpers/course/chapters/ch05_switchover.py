@@ -222,11 +222,12 @@ CHAPTER = ChapterSpec(
         Challenge(
             "after-the-maintenance",
             LazyText(
-                "Maintenance on pg-1 ended on Monday, and the application still writes to {node}. On Tuesday {node} "
-                "was down for ten minutes, and no other node took over."
+                "pg-1 should be the leader again since its maintenance ended on Monday, but the application still "
+                "writes to {node}. On Tuesday {node} was down for ten minutes, and no other node took over."
             ),
             (LEADER_ELSEWHERE, PAUSED),
             ("05.leader", "04.cluster"),
+            needs=("06",),
         ),
         Challenge(
             "refused-orders",
@@ -243,6 +244,7 @@ CHAPTER = ChapterSpec(
                     "On {node}, remove authentication from the section restapi of $patroni_config, then reload Patroni."
                 ),
             ),
+            needs=("26",),
         ),
     ),
 )

@@ -237,6 +237,7 @@ CHAPTER = ChapterSpec(
                     "Check that etcd's database is below its quota, then run on an etcd member: etcdctl alarm disarm"
                 ),
             ),
+            needs=("22",),
         ),
     ),
 )

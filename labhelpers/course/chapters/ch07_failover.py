@@ -436,6 +436,7 @@ CHAPTER = ChapterSpec(
             ),
             (REPLICATION_PASSWORD, PAUSED, FROZEN_ETCD_MEMBER),
             ("06.etcd", "04.replication", "07.home", "07.cluster"),
+            needs=("04", "06"),
         ),
     ),
     case_study=CaseStudy(

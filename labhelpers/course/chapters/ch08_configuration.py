@@ -364,6 +364,7 @@ CHAPTER = ChapterSpec(
                     "retry_timeout=10"
                 ),
             ),
+            needs=("07",),
         ),
     ),
     case_study=CaseStudy(

@@ -703,6 +703,7 @@ CHAPTER = ChapterSpec(
             (NO_ARCHIVE, ANOTHER_SCOPE, PAUSED),
             ("07.home", "09.config", "09.archiving", "09.leader-script", "04.cluster"),
             ARCHIVE,
+            needs=("06",),
         ),
     ),
 )

@@ -204,6 +204,7 @@ CHAPTER = ChapterSpec(
                     "start Patroni there."
                 ),
             ),
+            needs=("12",),
         ),
     ),
     case_study=CaseStudy(

@@ -139,6 +139,7 @@ CHAPTER = ChapterSpec(
             ),
             (PROTECTED_API, FAILSAFE),
             ("14.settings", "14.cluster"),
+            needs=("26",),
         ),
     ),
     case_study=CaseStudy(

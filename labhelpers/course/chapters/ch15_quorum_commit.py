@@ -236,6 +236,7 @@ CHAPTER = ChapterSpec(
                 ),
             ),
             stops_writes=True,
+            needs=("08",),
         ),
         Challenge(
             "confirmed-and-gone",
@@ -253,6 +254,7 @@ CHAPTER = ChapterSpec(
                 ),
                 repair=LazyText("On the leader, run: alter {whose} reset synchronous_commit"),
             ),
+            needs=("11",),
         ),
     ),
     case_study=CaseStudy(

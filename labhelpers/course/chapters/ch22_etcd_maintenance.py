@@ -226,6 +226,7 @@ CHAPTER = ChapterSpec(
                     "On {node}, add ETCD_AUTO_COMPACTION_RETENTION=1h to /etc/default/etcd, then restart etcd."
                 ),
             ),
+            needs=("03",),
         ),
     ),
 )

@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from labhelpers.common import state_files
 from labhelpers.common.environment import as_child, for_python, python_argv
 from labhelpers.common.errors import LabError, UsageError
-from labhelpers.common.i18n import duration, language, tr
+from labhelpers.common.i18n import duration, language, plural, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
@@ -165,8 +165,10 @@ def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) ->
 
 
 def _news(shift: ShiftState) -> Iterator[str]:
-    yield tr(
+    yield plural(
+        "You are on call for up to {minutes} minutes. Alerts: {pages}, from chapter {chapters} (seed {seed}).",
         "You are on call for up to {minutes} minutes. Alerts: {pages}, from chapters {chapters} (seed {seed}).",
+        len(shift.chapters),
         minutes=shift.minutes,
         pages=shift.planned,
         chapters=", ".join(shift.chapters),

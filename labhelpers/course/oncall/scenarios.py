@@ -113,7 +113,7 @@ _OUTAGES = (
             LazyText("End the pause with patronictl resume. Patroni then starts PostgreSQL and elects a leader."),
         ),
         stops_writes=True,
-        chapter="05",
+        chapter="06",
     ),
     Challenge(
         "read-only-leader",
@@ -136,7 +136,7 @@ _OUTAGES = (
 _SCRIPTED = tuple(
     OnCallScenario(
         spec.name,
-        spec.chapter,
+        max((spec.chapter, *spec.needs)),
         spec.symptom_text,
         tuple(fault.cause for fault in spec.faults),
         spec.guidance,

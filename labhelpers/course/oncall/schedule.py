@@ -31,16 +31,23 @@ def chapters_in(text: str) -> tuple[str, ...]:
         The sorted numbers of those chapters that have scenarios.
 
     Raises:
-        UsageError: A part names no such chapter.
+        UsageError: A part names no chapter, or none of the chapters has a scenario.
     """
-    available, selected = sorted({case.chapter for case in CASES.values()} - {""}), set[str]()
+    numbers = [chapter.number for chapter in all_chapters()]
+    selected: set[str] = set()
     for part in text.split(","):
         first, _, last = part.strip().partition("-")
-        matches = {chapter for chapter in available if f"{first:0>2}" <= chapter <= f"{last or first:0>2}"}
+        matches = {chapter for chapter in numbers if f"{first:0>2}" <= chapter <= f"{last or first:0>2}"}
         if not matches or not (first + last).isdecimal():
-            raise UsageError(tr("{part!r} names no chapter with faults. For example: --chapters 03-09,11", part=part))
-        selected |= matches
+            raise _no_faults_error(part)
+        selected |= {scenario.chapter for scenario in _scenarios_of(matches)}
+    if not selected:
+        raise _no_faults_error(text)
     return tuple(sorted(selected))
+
+
+def _no_faults_error(part: str) -> UsageError:
+    return UsageError(tr("{part!r} names no chapter with faults. For example: --chapters 03-09,11", part=part))
 
 
 def chapters_done(log: Sequence[Line]) -> tuple[str, ...]:
@@ -105,7 +112,7 @@ def choose_minutes(chapters: Sequence[str], minutes: int | None) -> int:
     if not pages:
         message = tr(
             "A shift draws its faults from the chapters that you have done or named ({listed}), and these have too "
-            "few. Do chapter 05 or 07 up to its last check, or name more chapters: {wider}",
+            "few. Do chapter 06 or 07 up to its last check, or name more chapters: {wider}",
             listed=listed,
             wider=wider,
         )

@@ -148,6 +148,7 @@ class Challenge:
         repair_test: The test that the repaired lab must pass.
         guidance: The hints for a shift. None for a challenge with several faults, which takes too long for one page.
         stops_writes: True if a client that is connected to the leader can no longer commit.
+        needs: The numbers of the other chapters that teach something it needs. A shift files it under the latest.
         chapter: The number of the chapter that declares it, set by ``ChapterSpec``.
     """
 
@@ -158,6 +159,7 @@ class Challenge:
     repair_test: RepairTest = SWITCHOVERS
     guidance: Guidance | None = None
     stops_writes: bool = False
+    needs: tuple[str, ...] = ()
     chapter: str = ""
 
     def symptom(self, values: Mapping[str, str]) -> str:

@@ -578,6 +578,7 @@ CHAPTER = ChapterSpec(
                     "existing."
                 ),
             ),
+            needs=("22",),
         ),
     ),
 )

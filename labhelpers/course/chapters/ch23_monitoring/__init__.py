@@ -161,6 +161,7 @@ CHAPTER = ChapterSpec(
                 problem=LazyText("{node} has the tag nofailover, so it never takes part in the leader race."),
                 repair=LazyText("On {node}, remove nofailover from $patroni_config, then reload Patroni."),
             ),
+            needs=("16",),
         ),
         Challenge(
             "yesterdays-report",
@@ -174,6 +175,7 @@ CHAPTER = ChapterSpec(
                     "Remove the delay: patronictl edit-config -s postgresql.recovery_conf.recovery_min_apply_delay=null"
                 ),
             ),
+            needs=("16",),
         ),
     ),
 )

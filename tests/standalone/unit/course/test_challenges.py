@@ -130,6 +130,16 @@ def test_a_chapter_names_its_challenges_at_its_end() -> None:
             )
 
 
+def test_recommendation_names_the_other_chapters_that_a_challenge_needs(english: None) -> None:
+    assert "after-the-maintenance (also needs chapter 06)" in symptoms("05")
+    for chapter in read_course():
+        needs = {name: spec.needs for name, spec in CHALLENGES.items() if spec.chapter == chapter.number and spec.needs}
+        for language in LANGUAGES:
+            *_, last = chapter.cells_in(language)
+            sentences = re.findall(r"`([\w-]+)` (?:also needs|suppose aussi) ([^.]+)", last.text)
+            assert {name: tuple(re.findall(r"\d\d", text)) for name, text in sentences} == needs
+
+
 def test_every_fault_is_in_a_challenge() -> None:
     fault_ids = {id(fault) for challenge in CHALLENGES.values() for fault in challenge.faults}
     assert {id(fault) for fault in FAULTS.values()} == fault_ids

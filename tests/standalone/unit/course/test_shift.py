@@ -47,9 +47,13 @@ def test_each_shift_case_has_a_fault_checks_and_a_cause() -> None:
     assert all(find_check(name) for case in CASES.values() for name in case.checks)
 
 
+def test_alert_is_filed_under_the_chapter_that_teaches_its_repair() -> None:
+    assert [CASES[name].chapter for name in ("forgotten-pause", "carved-in-stone", "all-green")] == ["06", "22", "23"]
+
+
 def test_same_seed_draws_the_same_faults_from_the_chapters_taught() -> None:
     taught = chapters_in("3-05,11")
-    assert taught == ("03", "04", "05", "11")
+    assert taught == ("03", "04", "11")
     assert draw(1, 6, taught) == draw(1, 6, taught) != draw(2, 6, taught)
     assert {case.chapter for call in draw(1, 6, taught) for case in call} == {"", *taught}
     assert [call[0].name for call in draw(1, 6, chapters_in(FIRST_YEAR))].count(FALSE_ALERT) == 1
@@ -64,7 +68,7 @@ def test_each_alert_has_three_self_contained_hints() -> None:
         assert not [hint for hint in hints if re.search(r"chapter|%|[{}]|^(It|They|This is)\b", hint)]
 
 
-@pytest.mark.parametrize("chapters", ["05", "07", "05,07", "05,07,11", "03-06", "06", FIRST_YEAR])
+@pytest.mark.parametrize("chapters", ["07", "05,07", "05,07,11", "03-06", "06", FIRST_YEAR])
 def test_half_of_the_alerts_stop_writes_and_no_fault_repeats(chapters: str) -> None:
     numbers = chapters_in(chapters)
     count = pages_in(choose_minutes(numbers, None))
@@ -78,11 +82,11 @@ def test_half_of_the_alerts_stop_writes_and_no_fault_repeats(chapters: str) -> N
 
 @pytest.mark.usefixtures("english")
 def test_too_few_chapters_shorten_the_shift_or_say_what_to_do() -> None:
-    assert (choose_minutes(("05", "07"), None), choose_minutes(("05", "07", "11"), None)) == (30, 45)
-    with pytest.raises(LabError, match="Use --minutes 30"):
-        choose_minutes(("05", "07"), 45)
+    assert (choose_minutes(("07",), None), choose_minutes(("06", "07"), None)) == (15, 45)
+    with pytest.raises(LabError, match="Use --minutes 15"):
+        choose_minutes(("07",), 45)
     for chapters in ((), ("03",)):
-        with pytest.raises(LabError, match=r"Do chapter 05 .*shift --chapters 03-11"):
+        with pytest.raises(LabError, match=r"Do chapter 06 .*shift --chapters 03-11"):
             choose_minutes(chapters, None)
 
 
@@ -97,7 +101,7 @@ def test_a_chapter_is_done_only_with_its_checks_and_its_tasks() -> None:
             *(CheckEntry(task.name, True, chapter=number) for task in others),
         ]
 
-    assert chapters_done([*checks("05"), *tasks("05"), *checks("06"), *tasks("07"), *checks("07")[1:]]) == ("05",)
+    assert chapters_done([*checks("11"), *tasks("11"), *checks("06"), *tasks("07"), *checks("07")[1:]]) == ("11",)
 
 
 SYNCHRONOUS = Finding(
