@@ -13,6 +13,8 @@ from labhelpers.common.i18n import Language, LazyText
 from labhelpers.common.typography import french
 from labhelpers.course.authoring.source import Cell, Chapter
 
+TASK_GOAL = re.compile(r"Your turn|À vous")
+"""The bold words, or the heading, with which a chapter's text begins the goal of a task."""
 SOLUTION_PROSE = re.compile(r"\s*<details>\s*<summary>Solution</summary>(?P<text>.*)</details>\s*", re.S)
 CARD_CAPTION = LazyText("▶ run this cell (Shift+Enter) to see the task")
 SOLUTION_CAPTION = LazyText("▶ run this cell when you have finished the task")

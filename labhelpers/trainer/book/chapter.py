@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import Language, LazyText, speaking, translator
 from labhelpers.course.authoring.generator import other
+from labhelpers.course.authoring.tasks import TASK_GOAL
 from labhelpers.recording.charts.embedding import PLOTLY_MIME, with_inline_picture
 from labhelpers.trainer.book.cells import is_own, select_cells
 from labhelpers.trainer.book.code_listing import listings
@@ -29,9 +30,6 @@ NOTEBOOK_LINK = re.compile(r"(?P<page>[^:?#]*)\.ipynb(?:#(?:cell-id=)?(?P<anchor
 RUNBOOK_LINK = re.compile(r"runbooks/(?P<name>[\w-]+)\.md(?P<fragment>#.*|)")
 RUNBOOK_PAGE = "runbook-{name}.html"
 TEXT_COLOUR = re.compile(r"(?<![\w-])color:\s*(#[0-9a-fA-F]{6})\b")
-TASK_GOAL = re.compile(r"Your turn|À vous")
-"""The bold words, or the heading, with which a chapter's text begins the goal of a task."""
-
 TERMINAL_CAPTION = re.compile(r"(On|Sur) [^.]*:")
 """The paragraph above a terminal block (``labhelpers.course.authoring.terminal``)."""
 PICTURES = ("image/png", "image/jpeg")

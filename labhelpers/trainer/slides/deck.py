@@ -8,28 +8,27 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from html import escape
 
 from labhelpers.common.i18n import Language, speaking, tr
 from labhelpers.common.typography import french
 from labhelpers.course.authoring.figures import REFERENCE, with_figures
-from labhelpers.course.authoring.tasks import SOLUTION_PROSE, ChapterTask
-from labhelpers.course.authoring.template import topology_of
+from labhelpers.course.authoring.tasks import ChapterTask
 from labhelpers.course.checks import find_check
-from labhelpers.lab.nodes.topology import Topology
+from labhelpers.course.toolkit.questions import QuestionCheck
 from labhelpers.trainer.predictions import Outcome, Predictions
 from labhelpers.trainer.selection import Translation
 from labhelpers.trainer.slides.exhibits import exhibit
 from labhelpers.trainer.slides.lesson import Entry, lesson_of, section_at
+from labhelpers.trainer.slides.notes import notes_of
 from labhelpers.trainer.titles import Question
 
 INVERSION = re.compile(r"(?<=[a-zéè])-(?=(?:t-)?(?:ils?|elles?|on|ce|vous|la|le|en)\b)")
 BODY_PIXELS = 570
 """The height below the heading of a slide that shows an output, as in ``deck.css``."""
 TEXT_LINE_PIXELS, TEXT_CHARACTERS = 50, 62
-LONG_GOALS = {"long": 330, "longer": 620}
-"""The CSS classes that shrink the font, each with the number of characters above which a slide's tasks get it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,23 +58,17 @@ def slides_of(translation: Translation) -> list[Slide]:
     """Return a chapter's slides, in order."""
     lesson = lesson_of(translation.chapter, translation.language)
     with speaking(translation.language):
-        return [_slide(translation, lesson, index) for index in range(len(lesson))]
+        notes = notes_of(translation.chapter, translation.language)
+        return [_slide(translation, lesson, index, notes) for index in range(len(lesson))]
 
 
-def _slide(translation: Translation, lesson: Sequence[Entry], index: int) -> Slide:
+def _slide(translation: Translation, lesson: Sequence[Entry], index: int, notes_by_line: Mapping[int, str]) -> Slide:
     entry, chapter, language = lesson[index], translation.chapter, translation.language
     end = min((other.line for other in lesson if other.line > entry.line), default=math.inf)
-    prose = [
-        cell.text
-        for cell in chapter.cells_in(language)
-        if cell.kind == "markdown" and entry.line < cell.line < end and not SOLUTION_PROSE.fullmatch(cell.text)
-    ]
-    task_notes = [note for task, _ in entry.tasks for note in _task_notes(task, topology_of(chapter.edition))]
-    notes = _html(REFERENCE.sub("", "\n\n".join([entry.trainer_notes, *task_notes, *prose])), language)
+    prose = [text for line, text in notes_by_line.items() if entry.line <= line < end]
+    notes = _html(REFERENCE.sub("", "\n\n".join([entry.trainer_notes, *prose])), language)
     if entry.kind == "turn":
-        characters = sum(len(goal) for _, goal in entry.tasks)
-        style = " ".join(["turn", *(name for name, limit in LONG_GOALS.items() if characters > limit)])
-        return Slide(style, _html(_turn(translation, lesson, index), language), notes)
+        return Slide("turn", _turn(translation, lesson, index), notes)
     if entry.source is None:
         text = f"## {section_at(chapter, language, entry.line) or translation.title}"
     else:
@@ -96,37 +89,40 @@ def _slide(translation: Translation, lesson: Sequence[Entry], index: int) -> Sli
 
 
 def _turn(translation: Translation, lesson: Sequence[Entry], index: int) -> str:
-    """Return the Markdown that tells the trainees where to start, what to do and where to stop."""
-    entry, following = lesson[index], lesson[index + 1] if index + 1 < len(lesson) else None
-    number, section = translation.chapter.number, section_at(translation.chapter, translation.language, entry.line)
-    place = tr("**Chapter {number}**, “{section}”", number=number, section=section or translation.title)
-    goals = [f"{task.number}. " + goal.replace("\n", "\n   ") for task, goal in entry.tasks]
-    if all(later.kind in ("text", "output") for later in lesson[index + 1 :]):
-        end = tr("Then finish the chapter.")
-    elif following and following.kind == "answer":
-        end = tr("Stop at the result of your prediction.")
-    elif following and following.kind == "question":
-        end = tr("Stop at the next question.")
-    elif following and following.kind == "turn":
-        end = tr("Then go on to the next task.")
+    """Return the HTML that tells the trainees where to start, what to do and where to stop."""
+    entry, chapter, language = lesson[index], translation.chapter, translation.language
+    section = section_at(chapter, language, entry.line) or translation.title
+    place = tr("**Chapter {number}**, “{section}”", number=chapter.number, section=section)
+    if entry.tasks:
+        goals = "".join(f"<li>{_goal(task, language)}</li>" for task in entry.tasks)
+        steps = f'<ol start="{entry.tasks[0].number}">{goals}</ol>'
+    elif lesson[index - 1].kind == "question":
+        steps = _html(tr("Give your prediction, and run the steps below it."), language)
     else:
-        end = tr("Stop after task {number}.", number=entry.tasks[-1][0].number)
-    is_asked = lesson[index - 1].kind == "question"
-    steps = "\n".join(goals) or (
-        tr("Give your prediction, and run the steps below it.") if is_asked else tr("Run the next steps.")
-    )
-    return "\n\n".join([f"## {tr('Your turn')}", place, steps, end])
+        steps = _html(tr("Run the next steps."), language)
+    ending = _ending(entry, lesson[index + 1 :])
+    return _html(f"## {tr('Your turn')}\n\n{place}", language) + steps + _html(ending, language)
 
 
-def _task_notes(task: ChapterTask, topology: Topology) -> Iterator[str]:
+def _goal(task: ChapterTask, language: Language) -> str:
+    """Return the title of a task's card in HTML. Unless it asks for an answer, it is a state, which needs a label."""
     check = find_check(task.check)
-    yield f"### {tr('Task {number}', number=task.number)} · {check.title}"
-    if check.hints:
-        hint, tool = (topology.fill(str(text)) for text in check.hints)
-        yield f"**{tr('Hints')}**\n\n1. {hint}\n2. `{tool}`"
-    else:
-        yield tr("Its card has hints for each mistake that it finds.")
-    yield f"**{tr('Solution')}**\n\n{task.solution_markdown}"
+    title = escape(typeset(str(check.title), language))
+    if isinstance(check, QuestionCheck):
+        return title
+    return f"<strong>{typeset(tr('Done when:'), language)}</strong> {title}"
+
+
+def _ending(turn: Entry, later: Sequence[Entry]) -> str:
+    if all(entry.kind in ("text", "output") for entry in later):
+        return tr("Then finish the chapter.")
+    if later[0].kind == "answer":
+        return tr("Stop at the result of your prediction.")
+    if later[0].kind == "question":
+        return tr("Stop at the next question.")
+    if later[0].kind == "turn":
+        return tr("Then go on to the next task.")
+    return tr("Stop after task {number}.", number=turn.tasks[-1].number)
 
 
 def _html(markdown: str, language: Language) -> str:

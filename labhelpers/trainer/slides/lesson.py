@@ -16,12 +16,9 @@ from labhelpers.course.authoring.source import Cell, Chapter
 from labhelpers.course.authoring.tasks import ChapterTask, tasks_of
 from labhelpers.trainer.titles import Question, read_question
 
-GOAL_START = re.compile(r"^(?:\*\*(?:Your turn|À vous)[^*]*\*\*|#+ (?:Your turn|À vous).*\n)\s*", re.M)
-FOLD = re.compile(r"<details>.*?</details>\s*", re.S)
 OUTCOME = re.compile(r"^ *%outcome (\S+)", re.M)
 SECTION = re.compile(r"^###? (.+)", re.M)
-GOALS_CHARACTERS = 420
-"""The most text for which several tasks share a slide."""
+TASKS_PER_SLIDE = 3
 
 
 @dataclass(slots=True)
@@ -34,7 +31,7 @@ class Entry:
         source: Its own text in the source; for an answer, that of its question. None if it is generated.
         code: The cell whose output it shows.
         question: The question that it asks or answers.
-        tasks: The tasks that it sets, each with its goal in Markdown.
+        tasks: The tasks that it sets.
         trainer_notes: The source's lines for the trainer.
     """
 
@@ -43,7 +40,7 @@ class Entry:
     source: Cell | None = None
     code: Cell | None = None
     question: Question | None = None
-    tasks: list[tuple[ChapterTask, str]] = field(default_factory=list)
+    tasks: list[ChapterTask] = field(default_factory=list)
     trainer_notes: str = ""
 
 
@@ -58,9 +55,7 @@ def lesson_of(chapter: Chapter, language: Language) -> list[Entry]:
     for cell in (cell for cell in cells if cell.kind == "code"):
         for asking in filter(None, (asked.pop(key, None) for key in OUTCOME.findall(cell.text))):
             entries.append(Entry("answer", cell.line, asking.source, question=asking.question))
-    entries += [
-        Entry("turn", task.card.line, tasks=[(task, _goal(task, cells))]) for task in tasks_of(chapter, language)
-    ]
+    entries += [Entry("turn", task.card.line, tasks=[task]) for task in tasks_of(chapter, language)]
     lesson: list[Entry] = []
     for entry in _answers_first(sorted(entries, key=lambda entry: entry.line)):
         _add(lesson, entry, cells)
@@ -95,7 +90,7 @@ def _written(chapter: Chapter, language: Language, cells: Sequence[Cell]) -> lis
 def _add(lesson: list[Entry], entry: Entry, cells: Sequence[Cell]) -> None:
     """Add a slide: join tasks that follow each other, and let the trainees work between a question and its answer."""
     last = lesson[-1] if lesson else Entry("text", 0)
-    if entry.kind == "turn" == last.kind and sum(len(goal) for _, goal in last.tasks + entry.tasks) <= GOALS_CHARACTERS:
+    if entry.kind == "turn" == last.kind and len(last.tasks) < TASKS_PER_SLIDE:
         last.tasks += entry.tasks
         return
     if entry.kind == "answer" and last.kind != "turn":
@@ -112,17 +107,6 @@ def _steps_between(cells: Sequence[Cell], begin: int, end: int) -> Iterator[Cell
     for cell in cells:
         if cell.kind == "code" and begin < cell.line <= end and (not cell.is_automatic or "button" in cell.metadata):
             yield cell
-
-
-def _goal(task: ChapterTask, cells: Sequence[Cell]) -> str:
-    """Return the paragraph after "Your turn", or else the last above the card. A heading or a colon adds another."""
-    above = [cell.text for cell in cells if cell.kind == "markdown" and cell.line < task.card.line]
-    *before, text = GOAL_START.split(FOLD.sub("", above[-1]).strip() if above else "")
-    paragraphs = text.split("\n\n")
-    if not before:
-        return paragraphs[-1]
-    continues = paragraphs[0].endswith(":") or GOAL_START.findall(above[-1])[-1].startswith("#")
-    return "\n\n".join(paragraphs[: 2 if continues else 1])
 
 
 def section_at(chapter: Chapter, language: Language, line: int) -> str:

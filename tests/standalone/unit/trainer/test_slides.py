@@ -18,6 +18,7 @@ from labhelpers.trainer.slides import Decks, build, make_decks
 from labhelpers.trainer.slides.build import FILES
 from labhelpers.trainer.slides.exhibits import exhibit
 from labhelpers.trainer.slides.lesson import lesson_of
+from labhelpers.trainer.slides.notes import notes_of
 from tests.support import executed_course
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
@@ -159,6 +160,14 @@ def decks(course: Path, tmp_path_factory: pytest.TempPathFactory) -> Decks:
     return make_decks(Selection(notebooks=course), [runs], tmp_path_factory.mktemp("slides"))
 
 
+def own_decks(directory: Path, source: str) -> Decks:
+    """The decks of this source of chapter 07, from a complete run in English."""
+    course = executed_course.write_course(directory / "notebooks")
+    (course / "src" / "07_loss.md").write_text(source, encoding="utf-8")
+    executed_course.execute(course, directory / "runs", "07_loss", "en")
+    return make_decks(Selection(["07"], notebooks=course), [directory / "runs"], directory / "slides")
+
+
 def slides(decks: Decks, language: str) -> list[Tag]:
     page = (decks.directory / language / "07_loss.html").read_text(encoding="utf-8")
     return list(BeautifulSoup(page, "html.parser").select("section"))
@@ -184,12 +193,20 @@ def test_question_comes_from_its_cell(decks: Decks) -> None:
     assert text_of(question) == "Quel nœud est\N{NON-BREAKING HYPHEN}il leader ? pg-2 <maintenant> personne"
 
 
-def test_task_is_set_on_a_slide_and_solved_only_in_its_notes(decks: Decks) -> None:
-    turn = slides(decks, "en")[2]
-    assert "Is pg-1 a replica?" in text_of(turn.select_one(".page"))
-    assert "pg_is_in_recovery" not in text_of(turn.select_one(".page"))
+def test_task_has_its_title_on_a_slide_and_its_text_and_solution_in_the_notes(decks: Decks) -> None:
+    question, turn = slides(decks, "en")[1:3]
+    assert text_of(turn.select_one(".page")).startswith(
+        "Your turn Chapter 07 , “Loss” Find the version of the kernel on e1 Stop at the result of your prediction."
+    )
     assert "SELECT pg_is_in_recovery();" in turn.select(".notes")[0].get_text()
-    assert "Hints" in text_of(turn.select_one(".notes"))
+    assert "Is pg-1 a replica? Hints" in text_of(turn.select_one(".notes"))
+    assert "Is pg-1 a replica?" not in text_of(question)
+
+
+def test_title_that_is_a_state_reads_as_a_goal(tmp_path: Path) -> None:
+    decks = own_decks(tmp_path, SLIDES.replace("task.kernel", "task.pg-1-frozen"))
+    goals = [text_of(slides(decks, language)[2].select_one(".page li")) for language in ("en", "fr")]
+    assert goals == ["Done when: pg-1 is frozen", "Terminé quand : pg-1 est gelé"]
 
 
 def test_answer_has_what_the_run_measured(decks: Decks) -> None:
@@ -231,10 +248,13 @@ def test_answer_comes_before_an_output_that_would_give_it_away() -> None:
     assert [entry.kind for entry in lesson_of(chapter, "en")][2:] == ["turn", "answer", "output", "output"]
 
 
-def test_goal_is_found_below_a_fold() -> None:
-    source = SLIDES.replace("**Your turn.**", "Intro.\n\n<details><summary>More</summary>x</details>\n\n**Your turn.**")
-    turn = lesson_of(parse_chapter(Path("07_loss.md"), source), "en")[2]
-    assert [goal for _, goal in turn.tasks] == ["Is pg-1 a replica?"]
+@pytest.mark.parametrize("lead", ["**Your turn.** ", "## Your turn\n\n", ""])
+def test_only_the_goal_moves_to_the_notes_of_its_task(lead: str) -> None:
+    introduction = "Intro.\n\n<details><summary>More</summary>x</details>"
+    source = SLIDES.replace("**Your turn.** ", f"{introduction}\n\n{lead}")
+    _, before, task, _ = notes_of(parse_chapter(Path("07_loss.md"), source), "en").values()
+    assert before.strip() == introduction
+    assert f"{lead}Is pg-1 a replica?" in task
 
 
 def test_deck_without_a_run_says_so_and_invents_nothing(decks: Decks) -> None:
