@@ -6,13 +6,13 @@ import secrets
 import shutil
 import textwrap
 import time
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
 from labhelpers.common.errors import BusyError, LabError, LabNotFoundError, UsageError, WaitTimeoutError, did_you_mean
-from labhelpers.common.i18n import tr
-from labhelpers.common.locks import is_locked, take
+from labhelpers.common.i18n import plural, tr
+from labhelpers.common.locks import held, is_locked, take
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
@@ -28,7 +28,7 @@ from labhelpers.course.challenges.state import (
 )
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import run_check
-from labhelpers.course.toolkit.challenge import Challenge, run_scripts
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, run_scripts
 from labhelpers.course.toolkit.check import CheckResult
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.course.toolkit.finding import Finding
@@ -46,6 +46,8 @@ from labhelpers.recording.session import Session
 Say = Callable[[str], None]
 
 LOCK = "challenge.lock"
+TEST_LOCK = "challenge-test.lock"
+"""Held while a repair is tested. The checks fail now and then during that test, through no fault of the trainee."""
 OTHER_LEADER = ("leader-elsewhere", "not-home")
 """The findings that a switchover to the first node repairs."""
 HEALTHY_TIMEOUT_SECONDS = 20.0
@@ -89,6 +91,34 @@ def first_failure(lab: Lab, challenge: Challenge) -> CheckResult | None:
     """
     results = (run_check(lab, name) for name in challenge.checks)
     return next((result for result in results if not result.passed), None)
+
+
+def count_repaired(lab: Lab, challenge: Challenge) -> int:
+    """Return how many of a challenge's faults are known to be repaired; 0 for a challenge with a single fault."""
+    if len(challenge.faults) == 1:
+        return 0
+    return sum(_is_repaired(lab, fault) for fault in challenge.faults)
+
+
+def _is_repaired(lab: Lab, fault: RepairableFault) -> bool:
+    if isinstance(fault.repaired_if, str):
+        return run_check(lab, fault.repaired_if).passed
+    with suppress_and_log(LabError):
+        return fault.repaired_if is not None and fault.repaired_if(lab)
+    return False
+
+
+def _partial_repair(repaired: int, challenge: Challenge) -> str:
+    """Return how many faults are repaired and left; empty unless there are some of each."""
+    left = len(challenge.faults) - repaired
+    if not repaired or not left:
+        return ""
+    return " ".join(
+        (
+            plural("{count} fault is repaired.", "{count} faults are repaired.", repaired),
+            plural("{count} is left.", "{count} are left.", left),
+        )
+    )
 
 
 # --- begin ------------------------------------------------------------------------------------------------------------
@@ -215,7 +245,10 @@ def _persistent_failure(lab: Lab, challenge: Challenge, final_keys: Collection[s
 def _await_effect(lab: Lab, challenge: Challenge) -> None:
     try:
         wait_until(
-            lambda: first_failure(lab, challenge), goal=challenge.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0
+            lambda: first_failure(lab, challenge) and not count_repaired(lab, challenge),
+            goal=challenge.name,
+            timeout=EFFECT_TIMEOUT_SECONDS,
+            every=1.0,
         )
     except WaitTimeoutError:
         message = tr(
@@ -246,13 +279,22 @@ def status(lab: Lab) -> str:
     """Describe the challenge that is in the lab.
 
     Returns:
-        The challenge's name, its duration so far, the number of hints and the symptom.
+        The challenge's name, its duration so far, the number of hints, the symptom, and any progress of the repair.
 
     Raises:
         LabError: No challenge is in the lab, or it was interrupted before it began.
     """
     record = _require_challenge(lab)
-    return f"{record.name} ({record.summary(time.time())})\n{find(record.name).symptom(record.values)}"
+    challenge = find(record.name)
+    repair_state = _test_notice(lab) or _partial_repair(count_repaired(lab, challenge), challenge)
+    return f"{record.name} ({record.summary(time.time())})\n{challenge.symptom(record.values)}\n{repair_state}".rstrip()
+
+
+def _test_notice(lab: Lab) -> str:
+    """Return the message that the repair is being tested; empty if it is not."""
+    if is_locked(lab.paths.root / TEST_LOCK):
+        return tr("Your repair is being tested. Wait for the result.")
+    return ""
 
 
 def hint(lab: Lab) -> str:
@@ -265,7 +307,11 @@ def hint(lab: Lab) -> str:
         LabError: No challenge is in the lab, or it was interrupted before it began.
     """
     record = _require_challenge(lab)
+    if notice := _test_notice(lab):
+        return notice
     result = first_failure(lab, find(record.name))
+    if notice := _test_notice(lab):  # the test has begun meanwhile
+        return notice
     if result is None:
         return tr("All checks pass now. Next, the challenge tests whether the repair holds.")
     finding = result.findings[0]
@@ -363,16 +409,19 @@ class Solved:
         record: The challenge's final record, with its hints and cost.
         at: The time of the repair, before the test, in seconds since 1970.
         lab: The lab's name.
+        remarks: What is bad practice in the repair.
     """
 
     record: ChallengeRecord
     at: float
     lab: str
+    remarks: Sequence[str] = ()
 
     def __str__(self) -> str:
         goto_command = command_hint(f"goto {self.record.snapshot_name}", self.lab)
         summary = self.record.summary(self.at)
         lines = [tr("Solved in {took}, and the repair holds.", took=summary)]
+        lines += [_wrapped(tr("It works, but it is bad practice. {remark}", remark=remark)) for remark in self.remarks]
         if self.record.can_write:
             lines.append(str(self.record.cost))
         lines.append(explanation(self.record, self.lab))
@@ -463,7 +512,7 @@ def await_solution(lab: Lab, record: ChallengeRecord, say: Say) -> Solved | None
         unmark(lab)
         delete_challenge(lab.paths)
     lab_progress.write(lab.paths, _log_entry(record, solved_at, solved=True))
-    return Solved(record, solved_at, lab.name)
+    return Solved(record, solved_at, lab.name, find(record.name).remarks(lab, record.values))
 
 
 def gone() -> str:
@@ -480,12 +529,19 @@ def _latest(lab: Lab, record: ChallengeRecord) -> ChallengeRecord | None:
 def _solved_at(lab: Lab, record: ChallengeRecord, say: Say, meter: Meter) -> float | None:
     """Wait for a repair that passes the test, and return its Unix time; None if the challenge left the lab."""
     challenge = find(record.name)
+    most_repaired = 0
     while _latest(lab, record):
-        if first_failure(lab, challenge) is None:
+        if first_failure(lab, challenge):
+            repaired = count_repaired(lab, challenge)
+            if repaired > most_repaired and (notice := _partial_repair(repaired, challenge)):
+                most_repaired = repaired
+                say(notice)
+        else:
             repaired_at, meter.until = time.time(), time.monotonic()
             title = challenge.repair_test.title
             say(tr("All checks pass. Now the repair has to pass a test: {proof}.", proof=title))
-            problem = _test_repair(lab, challenge)
+            with held(lab.paths.root / TEST_LOCK, "challenge", timeout=POLL_SECONDS):
+                problem = _test_repair(lab, challenge)
             if problem is None:
                 return repaired_at
             meter.until = None

@@ -191,6 +191,7 @@ LEADER_ELSEWHERE = RepairableFault(
         "A switchover has made {node} the leader, and Patroni never switches back by itself. Return the role: "
         "patronictl switchover --candidate pg-1"
     ),
+    repaired_if="05.leader",
 )
 
 CHAPTER = ChapterSpec(

@@ -14,10 +14,21 @@ from labhelpers.course.chapters.shared_faults import (
     PAUSED,
     REPLICATION_PASSWORD,
     change_patroni_file,
+    login_name,
+    superuser_login,
+    trusted_login,
 )
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
+from labhelpers.course.toolkit.challenge import (
+    A_REPLICA,
+    BadPractice,
+    Challenge,
+    Guidance,
+    RepairableFault,
+    Script,
+    run_sql,
+)
 from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.conditions import expect_members, expect_streaming
 from labhelpers.course.toolkit.logins import expect_password, expect_valid_rules
@@ -131,7 +142,7 @@ def _rewind_finding(lab: Lab, node: str, fact: Facts) -> Finding:
             node,
             observed=last_line,
             expected=expected,
-            hint=tr("The role logs in, but is not allowed to read the files."),
+            hint=tr("As which role does pg_rewind log in on the leader, and what does it do there?"),
             remedy=tr("Grant it the four functions, in the database postgres of the leader."),
             command=postgres_cell("leader", f'psql -c "{_GRANTS}{fact["user"] or "rewind"}"'),
         )
@@ -218,16 +229,21 @@ def _history(lab: Lab, node: str) -> tuple[int, int]:
     return int(rows[0][0]), int(status.get("timeline") or 0)
 
 
-_REWIND_ROLE = (
-    "role=$(python3 -c \"import yaml; print(yaml.safe_load(open('$patroni_config'))['postgresql']"
-    "['authentication']['rewind']['username'])\")\n"
-)
-
-
 def _rewind_role_sql(statement: str) -> Script:
     """Return a script that runs SQL on the leader, with ``$role`` set to the configured rewind role."""
-    return Script("leader", f'{_REWIND_ROLE}psql -X -v ON_ERROR_STOP=1 -c "{statement}"', "postgres")
+    return Script("leader", f'role={login_name("rewind")}\npsql -X -v ON_ERROR_STOP=1 -c "{statement}"', "postgres")
 
+
+_GRANTED_TO_PUBLIC = BadPractice(
+    run_sql(
+        "select oid::regprocedure from pg_proc where proname in ('pg_ls_dir', 'pg_stat_file', 'pg_read_binary_file') "
+        "and has_function_privilege('public', oid, 'execute')"
+    ),
+    LazyText(
+        "Every role may execute {found}, which gives access to the instance's files. Revoke it from PUBLIC, and grant "
+        "it to the rewind role only."
+    ),
+)
 
 REWIND_RIGHTS = RepairableFault(
     cause="postgresql",
@@ -236,6 +252,7 @@ REWIND_RIGHTS = RepairableFault(
     },
     injection=(_rewind_role_sql("revoke execute on function $function from $role"),),
     repair=(_rewind_role_sql(f"{_GRANTS}$role"),),
+    bad_practices=(superuser_login("leader", "rewind"), _GRANTED_TO_PUBLIC),
 )
 
 
@@ -252,6 +269,7 @@ REWIND_LOGIN = RepairableFault(
     draws={"node": A_REPLICA, "login": ("rewinder", "pg_rewind", "replicator", "postgres")},
     injection=_rewind_login("$login"),
     repair=_rewind_login(f'$(runuser -u postgres -- psql -XAtc "{_FIND_REWIND_ROLE}")'),
+    bad_practices=(superuser_login("node", "rewind"), trusted_login(login_name("rewind"))),
 )
 
 
@@ -402,10 +420,7 @@ CHAPTER = ChapterSpec(
             (REWIND_RIGHTS,),
             ("07.rewind", "07.cluster"),
             guidance=Guidance(
-                hint=LazyText(
-                    "pg_rewind needs four functions on the leader. Check that its role may execute pg_ls_dir, "
-                    "pg_stat_file and both forms of pg_read_binary_file."
-                ),
+                hint=LazyText("As which role does pg_rewind log in on the leader, and what does it do there?"),
                 problem=LazyText("The rewind role may not execute {function}, so pg_rewind fails."),
                 repair=LazyText(
                     "On the leader, in the database postgres, grant EXECUTE on {function} to the rewind role."

@@ -579,6 +579,7 @@ NO_ARCHIVE = RepairableFault(
         run_sql("select pg_logical_emit_message(false, 'archive', 'now')", "select pg_switch_wal()"),
     ),
     repair=(_set_pg1_path("$version"), Script("leader", "pgbackrest --stanza=main check", "postgres")),
+    repaired_if="09.config",
 )
 """pgBackRest looks for the leader's WAL in the directory of another version."""
 

@@ -305,6 +305,7 @@ RECOVERY_TARGET = RepairableFault(
     # Without the inner quotes, patronictl parses the value as a date, which JSON cannot represent.
     injection=(edit_config("\"postgresql.recovery_conf.recovery_target_time='$year-01-01 00:00:00+00'\""),),
     repair=(edit_config("postgresql.recovery_conf.recovery_target_time=null"),),
+    repaired_if="10.config-kept",
 )
 """A recovery target for all replicas that are started from now on."""
 

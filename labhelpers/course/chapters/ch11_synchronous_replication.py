@@ -27,7 +27,7 @@ def settings(lab: Lab) -> Findings:
             HOME,
             observed="synchronous_mode: true",
             expected=tr("synchronous_mode off"),
-            hint=tr("synchronous_mode is on, so commits wait for a replica. See patronictl show-config."),
+            hint=tr("What does a commit wait for? Read sync_state in pg_stat_replication on the leader."),
             remedy=tr("Remove synchronous_mode with patronictl edit-config. A lower node count is not enough."),
             command=postgres_cell(HOME, "patronictl edit-config --force -s synchronous_mode=null"),
         )

@@ -66,6 +66,7 @@ FAILSAFE = RepairableFault(
     draws={"setting": ("true", "on", "yes")},
     injection=(edit_config("failsafe_mode=$setting"),),
     repair=(edit_config("failsafe_mode=null"),),
+    repaired_if="14.settings",
 )
 """Failsafe mode is on: a leader that loses the DCS stays primary as long as every member acknowledges it."""
 

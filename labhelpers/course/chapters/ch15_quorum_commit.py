@@ -18,7 +18,7 @@ from labhelpers.course.chapters.ch11_synchronous_replication import (
 )
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, isolated_leader
-from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, run_sql
+from labhelpers.course.toolkit.challenge import BadPractice, Challenge, Guidance, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
 from labhelpers.course.toolkit.conditions import expect_leader
 from labhelpers.course.toolkit.probes import rest_api, script_output
@@ -104,11 +104,20 @@ def settings(lab: Lab) -> Findings:
         )
 
 
+_STILL_OVERRIDDEN = BadPractice(
+    run_sql("select name from pg_file_settings where name = 'synchronous_standby_names' and sourcefile ~ 'auto.conf'"),
+    LazyText(
+        "ALTER SYSTEM still sets {found} on the leader, and would override Patroni's value in synchronous mode. Use "
+        "ALTER SYSTEM RESET."
+    ),
+)
+
 ABSENT_STANDBY = RepairableFault(
     cause="postgresql",
     draws={"name": ("paris", "lyon", "standby2", "pg4")},
     injection=(run_sql("alter system set synchronous_standby_names = '$name'", "select pg_reload_conf()"),),
     repair=(run_sql("alter system reset synchronous_standby_names", "select pg_reload_conf()"),),
+    bad_practices=(_STILL_OVERRIDDEN,),
 )
 """Commits wait for a standby that does not exist, although Patroni's configuration requires none."""
 

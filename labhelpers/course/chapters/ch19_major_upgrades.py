@@ -6,7 +6,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch18_standalone_conversion import SHOP, shop_query
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, run_sql
+from labhelpers.course.toolkit.challenge import BadPractice, Challenge, Guidance, RepairableFault, Script, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.conditions import expect_leader
 from labhelpers.course.toolkit.probes import failing_nodes
@@ -61,6 +61,16 @@ def statistics(lab: Lab) -> Findings:
         )
 
 
+def _rows_deleted(table: str) -> BadPractice:
+    """Build the bad practice of emptying or dropping the table that a fault has filled."""
+    count = f"psql -XAt -d app -c 'select count(*) from {table}'"
+    exists = f"psql -XAt -d app -c \"select to_regclass('{table}')\""
+    return BadPractice(
+        Script("leader", f'name=$({exists})\n[ -n "$name" ] && [ "$({count})" -ge $rows ] || echo {table}', "postgres"),
+        LazyText("Rows of the table {found} are gone. This fault can be repaired without deleting any data."),
+    )
+
+
 SEQUENCE_BEHIND = RepairableFault(
     cause="postgresql",
     draws={"rows": ("120", "350", "800")},
@@ -70,6 +80,7 @@ SEQUENCE_BEHIND = RepairableFault(
              "alter sequence invoices_id_seq restart", database="app"),
     ),
     repair=(run_sql("select setval('invoices_id_seq', max(id)) from invoices", database="app"),),
+    bad_practices=(_rows_deleted("invoices"),),
 )  # fmt: skip
 
 NO_STATISTICS = RepairableFault(
@@ -81,6 +92,7 @@ NO_STATISTICS = RepairableFault(
              "delete from pg_statistic where starelid = 'articles'::regclass", database="app"),
     ),
     repair=(run_sql("analyze", database="app"),),
+    bad_practices=(_rows_deleted("articles"),),
 )  # fmt: skip
 
 _OLD_DATA = f"/var/lib/postgresql/{OLD_POSTGRES_VERSION}/shop"

@@ -40,6 +40,7 @@ NOT_RESTARTED = RepairableFault(
     draws={"node": A_REPLICA},
     injection=(Script("node", "dpkg --force-confold -i /var/cache/apt/archives/patroni_$patroni_version*.deb"),),
     repair=(Script("node", f"systemctl restart {UNIT}"),),
+    repaired_if="20.running",
 )
 
 _PATRONI_STARTED_AT = "$(systemctl show -P ExecMainStartTimestamp --timestamp=unix $patroni_unit | tr -d @)"

@@ -8,11 +8,13 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.toolkit.challenge import (
     A_REPLICA,
+    BadPractice,
     Guidance,
     RepairableFault,
     Script,
     change_file,
     edit_config,
+    run_sql,
 )
 
 ETCD = "/etc/default/etcd"
@@ -48,11 +50,44 @@ def change_etcd_file(script: str) -> tuple[Script, Script]:
     return change_file("node", ETCD, script), Script("node", "systemctl restart etcd")
 
 
+def login_name(purpose: str) -> str:
+    """Return shell text that expands to a user name in Patroni's file: that for ``replication`` or ``rewind``."""
+    lookup = f"['postgresql']['authentication']['{purpose}']['username']"
+    return f"$(python3 -c \"import yaml; print(yaml.safe_load(open('{PATRONI}')){lookup})\")"
+
+
+def superuser_login(where: str, purpose: str) -> BadPractice:
+    """Build the bad practice of a superuser as a node's role for ``replication`` or ``rewind``."""
+    query = "select rolname from pg_roles where rolsuper and rolname = '$role'"
+    return BadPractice(
+        Script(where, f'role={login_name(purpose)}\npsql -XAtc "{query}"', "postgres"),
+        LazyText(
+            "The role {found} is a superuser, so whoever has its password controls the whole instance. For this "
+            "login, use a role with only the privileges that it needs."
+        ),
+    )
+
+
+def trusted_login(role: str) -> BadPractice:
+    """Build the bad practice of a ``trust`` rule that admits a role from other machines. The shell expands its name."""
+    return BadPractice(
+        run_sql(
+            "select line_number from pg_hba_file_rules where auth_method = 'trust' "
+            f"and address not in ('127.0.0.1', '::1', 'localhost') and user_name && array['all', '{role}']"
+        ),
+        LazyText(
+            "Line {found} of pg_hba.conf has the method trust, which lets other machines log in without a password. "
+            "Use scram-sha-256."
+        ),
+    )
+
+
 FROZEN_ETCD_MEMBER = RepairableFault(
     cause="etcd",
     draws={"etcd_member": ETCD_MEMBERS},
     injection=(Script("etcd_member", "systemctl kill -s STOP etcd"),),
     repair=(Script("etcd_member", "systemctl kill -s CONT etcd"),),
+    repaired_if="06.etcd",
 )
 
 REPLICATION_PASSWORD = RepairableFault(
@@ -62,6 +97,8 @@ REPLICATION_PASSWORD = RepairableFault(
     repair=change_patroni_file(
         "sed -i '/^    replication:/,/password:/s/password:.*/password: \"rep-pass\"/' $f", "restart"
     ),
+    repaired_if="04.replication",
+    bad_practices=(superuser_login("node", "replication"), trusted_login(login_name("replication"))),
 )
 
 PROTECTED_API = RepairableFault(
@@ -71,6 +108,7 @@ PROTECTED_API = RepairableFault(
         'sed -i "s/^restapi:/&\\n  authentication: {username: $account, password: $password}/" $f'
     ),
     repair=change_patroni_file("sed -i '/^  authentication: {username:/d' $f"),
+    repaired_if="04.cluster",
 )
 
 PAUSED = RepairableFault(
@@ -80,6 +118,7 @@ PAUSED = RepairableFault(
     explanation=LazyText(
         "The cluster is in maintenance mode, in which Patroni performs no failover. End that mode: patronictl resume"
     ),
+    repaired_if=lambda lab: not lab.patroni.cluster().paused,
 )
 
 UNREAD_SLOT = RepairableFault(
@@ -128,4 +167,5 @@ ANOTHER_SCOPE = RepairableFault(
     draws={"scope": ("13-main", "14-main", "main", "test")},
     injection=(_leader_script('"$scope"'),),
     repair=(_leader_script("$instance"),),
+    repaired_if="09.leader-script",
 )

@@ -7,10 +7,12 @@ begins (``Challenge.draw``), and the scripts receive them as environment variabl
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.course.toolkit.repair_tests import SWITCHOVERS, RepairTest
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import Topology
@@ -45,6 +47,18 @@ class Script:
             The name of the node on which the script runs.
         """
         return leader or self.where if self.where == "leader" else values.get(self.where, self.where)
+
+    def run(self, lab: Lab, values: Mapping[str, str]) -> str:
+        """Run the script with the challenge's drawn values, and return its output.
+
+        Raises:
+            CommandFailedError: The script failed.
+        """
+        # Without PGHOST, Debian's psql reads postgresql.conf for the socket, and fails while Patroni rewrites it.
+        variables = {"PGHOST": "/var/run/postgresql", **values}
+        node = lab.nodes[self.node(values, lab.patroni.known_leader())]
+        text = f"set -e -o pipefail\n{lab.topology.fill(self.text)}"
+        return node.run(text, user=self.user, login=True, env=variables, timeout=SCRIPT_TIMEOUT_SECONDS).stdout
 
 
 def change_file(where: str, path: str, script: str) -> Script:
@@ -85,7 +99,20 @@ def run_sql(*statements: str, database: str = "postgres") -> Script:
         A script for the leader.
     """
     options = " ".join(f'-c "{statement}"' for statement in statements)
-    return Script("leader", f"psql -X -v ON_ERROR_STOP=1 -d {database} {options}", "postgres")
+    return Script("leader", f"psql -XAt -v ON_ERROR_STOP=1 -d {database} {options}", "postgres")
+
+
+@dataclass(frozen=True, slots=True)
+class BadPractice:
+    """A repair that works, but that one should not make in production. It passes with a remark.
+
+    Attributes:
+        probe: A script that prints something only if the lab was repaired in this way.
+        remark: What is wrong with it, and what to do instead. ``{found}`` is the first line that the script prints.
+    """
+
+    probe: Script
+    remark: LazyText
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +126,9 @@ class RepairableFault:
             know the values.
         draws: The choices for each random value, by its name.
         explanation: The problem and its repair, for a fault that has no challenge of its own with a ``Guidance``.
+        repaired_if: For a fault that occurs together with others, the name of a check that passes as soon as this
+            one is repaired, or a function that returns whether it is.
+        bad_practices: The bad repairs of this fault. They concern only what the fault has touched.
     """
 
     cause: str
@@ -106,6 +136,8 @@ class RepairableFault:
     repair: tuple[Script, ...]
     draws: Mapping[str, Sequence[str]] = field(default_factory=dict)
     explanation: LazyText | None = None
+    repaired_if: str | Callable[[Lab], bool] | None = None
+    bad_practices: tuple[BadPractice, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,6 +237,15 @@ class Challenge:
         """The solution, which is never shown; tests type it into a terminal. The last fault is repaired first."""
         return tuple(script for fault in reversed(self.faults) for script in fault.repair)
 
+    def remarks(self, lab: Lab, values: Mapping[str, str]) -> list[str]:
+        """Return a remark for each bad practice that a repaired lab shows, given the drawn values."""
+        remarks = []
+        for practice in (practice for fault in self.faults for practice in fault.bad_practices):
+            with suppress_and_log(LabError):  # the repair has passed, whether or not a remark can be made
+                if lines := practice.probe.run(lab, values).strip().splitlines():
+                    remarks.append(practice.remark.translate(found=lines[0]))
+        return remarks
+
 
 def run_scripts(lab: Lab, scripts: Iterable[Script], values: Mapping[str, str]) -> None:
     """Run scripts one after the other.
@@ -216,9 +257,5 @@ def run_scripts(lab: Lab, scripts: Iterable[Script], values: Mapping[str, str]) 
     Raises:
         CommandFailedError: A script failed.
     """
-    # Without PGHOST, Debian's psql looks for the socket in postgresql.conf, and fails while Patroni rewrites that file.
-    variables = {"PGHOST": "/var/run/postgresql", **values}
     for script in scripts:
-        node = script.node(values, lab.patroni.known_leader())
-        text = f"set -e -o pipefail\n{lab.topology.fill(script.text)}"
-        lab.nodes[node].run(text, user=script.user, login=True, env=variables, timeout=SCRIPT_TIMEOUT_SECONDS)
+        script.run(lab, values)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labhelpers.course.toolkit.challenge import Challenge, Script
+from labhelpers.course.chapters.shared_faults import login_name
+from labhelpers.course.toolkit.challenge import Challenge, Script, run_sql
 from tests.support.instance import CONFIG, DATA, SCOPE, UNIT
 
 
@@ -245,3 +246,25 @@ CASES = {
         (_says("node", "sudo -n /usr/local/sbin/move-vip on_role_change primary", "sudo:*"),), _restart("node")
     ),
 }  # fmt: skip
+
+_TRUST_EVERYBODY = (
+    'patronictl show-config | sed "/pg_hba:/a\\  - host all all 0.0.0.0/0 trust" | patronictl edit-config --replace - '
+    "--force"
+)
+BAD_REPAIRS = {
+    "slow-return": (
+        (run_sql(f"alter role {login_name('rewind')} superuser", "grant execute on function $function to public"),),
+        ("The role", "Every role may execute"),
+    ),
+    "locked-out": ((Script("leader", _TRUST_EVERYBODY, "postgres"),), ("Line", "Line")),
+    "endless-checkout": (
+        (run_sql("alter system set synchronous_standby_names = ''", "select pg_reload_conf()"),),
+        ("ALTER SYSTEM still sets",),
+    ),
+    "first-invoice": ((run_sql("truncate invoices", database="app"),), ("Rows of the table invoices",)),
+    "rebuilt-last-week": (
+        (Script("node", "echo 'postgres ALL=(root) NOPASSWD: ALL' >/etc/sudoers.d/move-vip"),),
+        ("On pg-",),
+    ),
+}
+"""Repairs that work and are bad practice, each with the first words of its remarks."""

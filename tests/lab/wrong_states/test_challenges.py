@@ -5,12 +5,13 @@ from __future__ import annotations
 import pexpect
 import pytest
 
+from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.toolkit.challenge import run_scripts
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
-from tests.lab.wrong_states.challenge_cases import CASES
+from tests.lab.wrong_states.challenge_cases import BAD_REPAIRS, CASES
 from tests.lab.wrong_states.incident_cases import REWIND
 from tests.lab.wrong_states.terminal import terminal, type_scripts
 
@@ -40,15 +41,38 @@ def test_challenge_shows_its_symptom_and_only_the_solution_ends_it(lab: Lab, nam
         run_scripts(lab, case.symptom, attempt.values)
         failed_repair, solution = case.moves(challenge)
         type_scripts(shell, failed_repair, attempt.values, lab.patroni.known_leader() or "")
+        if len(challenge.faults) > 1:
+            challenge_terminal.expect_exact("repaired. 1 is left.", timeout=START_TIMEOUT_SECONDS)
         with pytest.raises(pexpect.TIMEOUT):
             challenge_terminal.expect_exact("All checks pass", timeout=NOT_ACCEPTED_SECONDS)
         type_scripts(shell, solution, attempt.values, lab.patroni.known_leader() or "")
         challenge_terminal.expect_exact("Solved in", timeout=PROOF_TIMEOUT_SECONDS)
         challenge_terminal.expect(pexpect.EOF)
+        assert "bad practice" not in challenge_terminal.before
     finally:
         challenge_terminal.close(force=True)
         shell.close(force=True)
         if attempt is not None:  # the next one begins from there at once, and what was tried in vain is gone
             operations.goto(lab, attempt.snapshot_id, keep=False)
+        for step in prerequisites:
+            step.undo(lab)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", BAD_REPAIRS)
+def test_bad_repair_passes_the_checks_with_a_remark(lab: Lab, name: str) -> None:
+    challenge, (repair, remarks) = engine.find(name), BAD_REPAIRS[name]
+    prerequisites = [REWIND] if "07.rewind" in challenge.checks else []
+    for step in prerequisites:
+        step.do(lab)
+    record = engine.begin(lab, name, seed=1)
+    try:
+        assert challenge.remarks(lab, record.values) == [] or name == "endless-checkout"  # its fault is the override
+        run_scripts(lab, repair, record.values)
+        wait_until(lambda: not engine.first_failure(lab, challenge), goal="the checks", timeout=60, every=1.0)
+        found = challenge.remarks(lab, record.values)
+        assert len(found) == len(remarks) and all(map(str.startswith, found, remarks)), found
+    finally:
+        engine.give_up(lab)
         for step in prerequisites:
             step.undo(lab)

@@ -12,9 +12,9 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import client, cluster_findings, profile
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml, replication_login
 from labhelpers.course.chapters.ch04_patroni.service import FIRST_PATRONI, config, dcs, enabled
-from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
+from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD, trusted_login
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, Script
+from labhelpers.course.toolkit.challenge import BadPractice, Challenge, Guidance, RepairableFault, Script, run_sql
 from labhelpers.course.toolkit.check_helpers import Facts, list_installed, on_cell, postgres_cell, probe, run_probes
 from labhelpers.course.toolkit.logins import expect_password
 from labhelpers.course.toolkit.misplaced import misplacement
@@ -310,11 +310,21 @@ psql -X -c "select pg_reload_conf()" -c "select pg_sleep(1)" \\
   -c "select pg_terminate_backend(pid) from pg_stat_activity where usename = 'app'"
 """
 
+_OPEN_TO_EVERY_ADDRESS = BadPractice(
+    run_sql(
+        "select line_number from pg_hba_file_rules where auth_method <> 'reject' "
+        "and (address = 'all' or netmask in ('0.0.0.0', '::')) and user_name && array['all', 'app'] "
+        "and database && array['all', 'app']"
+    ),
+    LazyText("Line {found} of pg_hba.conf admits the application from every address. Name only its network."),
+)
+
 ANOTHER_NETWORK = RepairableFault(
     cause="configuration",
     draws={"network": ("192.168.56.0/24", "172.16.4.0/24", "192.168.1.0/24")},
     injection=(_application_from("$network"), Script("leader", _DISCONNECT_APPLICATION, "postgres")),
     repair=(_application_from("samenet"),),
+    bad_practices=(trusted_login("app"), _OPEN_TO_EVERY_ADDRESS),
 )
 
 _POSTGRES_UNIT = """\

@@ -14,7 +14,15 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.shared_tasks import pg_1_frozen
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, edit_config
+from labhelpers.course.toolkit.challenge import (
+    A_REPLICA,
+    BadPractice,
+    Challenge,
+    Guidance,
+    RepairableFault,
+    Script,
+    edit_config,
+)
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, probe
 from labhelpers.course.toolkit.conditions import expect_leader
 from labhelpers.course.toolkit.probes import failing_nodes, script_output, script_outputs
@@ -136,11 +144,17 @@ STRAY_ADDRESS = RepairableFault(
 )
 """A replica has the leader's virtual IP address too."""
 
+_SUDO_FOR_EVERYTHING = BadPractice(
+    Script("node", "if sudo -l -U postgres /bin/sh >/dev/null; then hostname; fi"),
+    LazyText("On {found}, postgres may run any command as root. Let the sudo rule name only the callback's script."),
+)
+
 NO_SUDO_RULE = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA},
     injection=(*_SET_UP_CALLBACK, Script("node", f"rm {SUDOERS}")),
     repair=(Script("node", _ALLOW_SCRIPT),),
+    bad_practices=(_SUDO_FOR_EVERYTHING,),
 )
 """One replica lacks the sudo rule, so its callback fails when it is promoted."""
 

@@ -16,6 +16,7 @@ import pytest
 from labhelpers.cli.main import main
 from labhelpers.common.errors import BusyError, LabError, UsageError
 from labhelpers.common.i18n import LANGUAGES, speaking
+from labhelpers.common.locks import held
 from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
@@ -106,7 +107,7 @@ def test_faults_of_one_challenge_agree_on_shared_random_values(challenge: Challe
 @pytest.mark.parametrize("name", FAULTS)
 def test_fault_scripts_are_valid_bash_for_existing_nodes(name: str) -> None:
     fault, topology = FAULTS[name], load_topology(LAB)
-    for script in (*fault.injection, *fault.repair):
+    for script in (*fault.injection, *fault.repair, *(practice.probe for practice in fault.bad_practices)):
         assert script.where in ("leader", *topology.names, *fault.draws)
         result = subprocess.run(["bash", "-n"], input=script.text, text=True, capture_output=True, check=False)
         assert result.returncode == 0, result.stderr
@@ -232,6 +233,33 @@ def test_hints_go_from_where_to_look_to_what_to_type_and_are_counted(lab: Lab) -
     record = read_challenge(lab.paths)
     assert record and record.hints == {"node-absent": 4}
     assert "4 hints" in engine.status(lab) and "etcd member" in engine.status(lab)
+
+
+def test_hint_during_the_test_of_the_repair_is_not_counted(lab: Lab) -> None:
+    write_challenge(lab.paths, RECORD)
+    with held(lab.paths.root / engine.TEST_LOCK):
+        assert "being tested" in engine.hint(lab) and "being tested" in engine.status(lab)
+    assert read_challenge(lab.paths) == RECORD
+
+
+def test_each_of_several_faults_can_tell_that_it_is_repaired() -> None:
+    for challenge in CHALLENGES.values():
+        if len(challenge.faults) > 1:
+            conditions = {fault.repaired_if for fault in challenge.faults}
+            assert len(conditions - {None}) == len(challenge.faults), challenge.name
+            assert all(find_check(name) for name in conditions if isinstance(name, str))
+
+
+@pytest.mark.parametrize(
+    ("repaired", "last_line"), [((), "took over."), (("05.leader",), "1 fault is repaired. 1 is left.")]
+)
+def test_status_reports_a_partial_repair(
+    lab: Lab, monkeypatch: pytest.MonkeyPatch, repaired: tuple[str, ...], last_line: str
+) -> None:
+    write_challenge(lab.paths, replace(RECORD, name="after-the-maintenance", values={"node": "pg-2"}))
+    monkeypatch.setattr(engine, "run_check", lambda _, name: SimpleNamespace(passed=name in repaired))
+    monkeypatch.setattr(lab.patroni, "cluster", lambda: SimpleNamespace(paused=True))
+    assert engine.status(lab).endswith(last_line)
 
 
 def test_status_reminds_of_the_running_challenge(lab: Lab) -> None:
