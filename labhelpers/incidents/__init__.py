@@ -34,7 +34,7 @@ from labhelpers.incidents.errors import (
 from labhelpers.incidents.healing.leftovers import HealReport, Leftover, survey
 from labhelpers.incidents.healing.leftovers import heal as _heal_everything
 from labhelpers.incidents.journal import Group, Incident, Journal
-from labhelpers.lab.exam import refuse_in_exam
+from labhelpers.lab.exam import noting_heal, refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import is_held
 from labhelpers.lab.nodes.network import require_route
@@ -151,12 +151,15 @@ def heal(
     """
     _refuse_while_busy(lab)
     refuse_in_exam(lab.paths)
-    if incident is None:
-        require_route(lab.topology)
-        return _heal_everything(engine(lab), wait=wait, progress=progress, lab_is_busy=lambda: is_held(lab.name))
-    report = HealReport()
-    if entry := engine(lab).undo(_id_of(incident)):
-        report.add_ended(entry)
+    with noting_heal(lab.paths) as note:
+        if incident is None:
+            require_route(lab.topology)
+            report = _heal_everything(engine(lab), wait=wait, progress=progress, lab_is_busy=lambda: is_held(lab.name))
+        else:
+            report = HealReport()
+            if entry := engine(lab).undo(_id_of(incident)):
+                report.add_ended(entry)
+        note.is_repair = bool(report.undone or report.repaired)
     return report
 
 

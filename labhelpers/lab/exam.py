@@ -1,4 +1,4 @@
-"""Tracks whether an on-call shift runs on a lab, and refuses commands that would solve an exam for the trainee.
+"""Tracks whether an on-call shift runs on a lab, and notes or refuses the commands that solve it for the trainee.
 
 This prevents mistakes, not cheating: the lab's user can become root.
 """
@@ -6,8 +6,12 @@ This prevents mistakes, not cheating: the lab's user can become root.
 from __future__ import annotations
 
 import os
-from contextlib import AbstractContextManager
+import time
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass
 
+from labhelpers.common import state_files
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import Holder, held, holder_of
@@ -15,6 +19,22 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint
 
 LOCK, EXAM = "shift.lock", "exam"
+_HEAL_FILES = "shift-heal-*.json"
+
+
+@dataclass(slots=True)
+class Heal:
+    """A ``heal`` that somebody ran during a shift. Times are in seconds since 1970.
+
+    Attributes:
+        began: When it began.
+        ended: When it ended; None while it runs.
+        is_repair: False once it is known that it changed nothing.
+    """
+
+    began: float
+    ended: float | None = None
+    is_repair: bool = True
 
 
 def serving(paths: LabPaths, *, exam: bool) -> AbstractContextManager[None]:
@@ -39,6 +59,38 @@ def holder(paths: LabPaths) -> Holder | None:
         The holder of the shift's lock, or None if no shift runs.
     """
     return holder_of(paths.root / LOCK)
+
+
+@contextmanager
+def noting_heal(paths: LabPaths) -> Iterator[Heal]:
+    """Note a ``heal`` for the shift that another process runs, if there is one.
+
+    Yields:
+        The note, which is written before the block and again after it.
+    """
+    heal, shift = Heal(time.time()), holder(paths)
+    if shift is None or shift.process.pid == os.getpid():
+        yield heal
+        return
+    path = paths.root / _HEAL_FILES.replace("*", str(time.time_ns()))
+    state_files.write(path, heal)
+    try:
+        yield heal
+    finally:
+        heal.ended = time.time()
+        state_files.write(path, heal)
+
+
+def heals(paths: LabPaths, since: float) -> list[Heal]:
+    """Return the noted heals that began after ``since``, in seconds since 1970, oldest first."""
+    notes = (state_files.try_read(path, Heal) for path in sorted(paths.root.glob(_HEAL_FILES)))
+    return [heal for heal in notes if heal and heal.began > since]
+
+
+def forget_heals(paths: LabPaths) -> None:
+    """Delete the notes of an earlier shift."""
+    for path in paths.root.glob(_HEAL_FILES):
+        path.unlink()
 
 
 def reminder() -> str:

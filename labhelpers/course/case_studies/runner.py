@@ -176,9 +176,10 @@ def accept(lab: Lab, case_study: CaseStudy, seed: int, say: Say, show_page: Show
         say(f"    {verdict}")
         if not verdict.passed:
             say(f"    {verdict.explanation}")
-            say("    " + tr("The chart: {page}", page=verdict.page))
-            if show_page and verdict.page:
-                show_page(verdict.page)
+            if verdict.page:
+                say("    " + tr("The chart: {page}", page=verdict.page.as_uri()))
+                if show_page:
+                    show_page(verdict.page)
             return False
     return True
 

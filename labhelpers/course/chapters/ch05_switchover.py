@@ -180,7 +180,7 @@ def scheduled_switchover(lab: Lab) -> None:
 
 
 LEADER_ELSEWHERE = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "patroni"),
     draws={"node": A_REPLICA},
     injection=(
         Script("leader", "patronictl switchover --candidate $node --force", "postgres"),

@@ -104,7 +104,7 @@ curl -skf ${ETCD_CERT_FILE:+--cert $ETCD_CERT_FILE --key $ETCD_KEY_FILE} \\
 """
 
 NO_SPACE = RepairableFault(
-    cause="etcd",
+    causes=("etcd",),
     draws={"etcd_member": ETCD_MEMBERS},
     injection=(Script("etcd_member", _RAISE_ALARM),),
     repair=(Script("etcd_member", "etcdctl alarm disarm"),),

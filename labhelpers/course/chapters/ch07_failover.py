@@ -246,7 +246,7 @@ _GRANTED_TO_PUBLIC = BadPractice(
 )
 
 REWIND_RIGHTS = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={
         "function": ("pg_read_binary_file(text)", "pg_ls_dir(text, boolean, boolean)", "pg_stat_file(text, boolean)")
     },
@@ -265,7 +265,7 @@ def _rewind_login(name: str) -> tuple[Script, Script]:
 _FIND_REWIND_ROLE = "select rolname from pg_roles where rolname ~ 'rewind'"
 
 REWIND_LOGIN = RepairableFault(
-    cause="patroni",
+    causes=("patroni", "postgresql"),
     draws={"node": A_REPLICA, "login": ("rewinder", "pg_rewind", "replicator", "postgres")},
     injection=_rewind_login("$login"),
     repair=_rewind_login(f'$(runuser -u postgres -- psql -XAtc "{_FIND_REWIND_ROLE}")'),

@@ -219,7 +219,7 @@ def _format_settings(settings: Mapping[str, Any]) -> str:
 
 
 SHORT_LEASE = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "patroni"),
     draws={"ttl": ("20", "21", "22"), "retry": ("10", "12", "15")},
     injection=(edit_config("ttl=$ttl", "retry_timeout=$retry"),),
     repair=(edit_config("ttl=30", "loop_wait=10", "retry_timeout=10"),),
@@ -227,7 +227,7 @@ SHORT_LEASE = RepairableFault(
 """The ttl is too short for two retries, so Patroni's HA loop runs every second or two instead of every ten."""
 
 ALTERED_SYSTEM = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={"value": ("64kB", "128kB", "256kB", "512kB")},
     injection=(run_sql("alter system set work_mem = '$value'", "select pg_reload_conf()"),),
     repair=(run_sql("alter system reset work_mem", "select pg_reload_conf()"),),

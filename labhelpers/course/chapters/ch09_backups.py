@@ -572,7 +572,7 @@ def _set_pg1_path(version: str) -> Script:
 
 
 NO_ARCHIVE = RepairableFault(
-    cause="backup",
+    causes=("backup",),
     draws={"wrong_version": ("12", "13", "14")},
     injection=(
         _set_pg1_path("$wrong_version"),

@@ -300,7 +300,7 @@ def _write_method(lab: Lab, node: str, path: str) -> str:
 
 
 RECOVERY_TARGET = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "postgresql"),
     draws={"year": ("2031", "2035", "2038", "2042")},
     # Without the inner quotes, patronictl parses the value as a date, which JSON cannot represent.
     injection=(edit_config("\"postgresql.recovery_conf.recovery_target_time='$year-01-01 00:00:00+00'\""),),
@@ -310,7 +310,7 @@ RECOVERY_TARGET = RepairableFault(
 """A recovery target for all replicas that are started from now on."""
 
 DELETED_ROW = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={"customer": tuple(str(number) for number in range(2, 1000))},
     injection=(run_sql("delete from customers where id = $customer", database="app"),),
     repair=(

@@ -34,7 +34,7 @@ def settings(lab: Lab) -> Findings:
 
 
 SYNCHRONOUS = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "patroni"),
     draws={"mode": ("true", "quorum")},
     injection=(edit_config("synchronous_mode=$mode", "synchronous_mode_strict=true", "synchronous_node_count=2"),),
     repair=(edit_config("synchronous_mode=null", "synchronous_mode_strict=null", "synchronous_node_count=null"),),
@@ -42,7 +42,7 @@ SYNCHRONOUS = RepairableFault(
 """A commit waits for both replicas."""
 
 TWO_PRIMARIES = RepairableFault(
-    cause="patroni",
+    causes=("patroni", "postgresql"),
     draws={"node": A_REPLICA},
     # The promoted replica must not archive: a node that restarts would follow the newer timeline in the archive.
     injection=(

@@ -122,7 +122,7 @@ def watchdog(lab: Lab) -> Findings:
 
 
 FROZEN_PATRONI = RepairableFault(
-    cause="patroni",
+    causes=("patroni",),
     draws={"node": A_REPLICA},
     injection=(
         Script("node", f"systemctl kill --kill-whom=main -s STOP {UNIT}"),
@@ -134,7 +134,7 @@ FROZEN_PATRONI = RepairableFault(
 """A replica's Patroni is stopped by a signal. systemd reports it as active, and its DCS key lasts another ttl."""
 
 NO_WATCHDOG = RepairableFault(
-    cause="patroni",
+    causes=("patroni",),
     draws={"node": A_REPLICA, "device": ("/dev/no-watchdog", "/dev/lost-watchdog", "/dev/old-watchdog")},
     injection=change_patroni_file('printf "watchdog:\\n  mode: required\\n  device: $device\\n" >>$f'),
     repair=change_patroni_file(f"{REMOVE_SECTION} $f"),

@@ -46,7 +46,7 @@ def network(lab: Lab) -> Findings:
 
 
 ONE_ETCD_MEMBER_LEFT = RepairableFault(
-    cause="network",
+    causes=("network",),
     draws={"node": A_REPLICA, "etcd_member": ETCD_MEMBERS},
     injection=(
         Script("node", """\
@@ -59,7 +59,7 @@ done"""),
 """A replica reaches only one etcd member."""
 
 CLOSED_API = RepairableFault(
-    cause="network",
+    causes=("network",),
     draws={"node": A_REPLICA, "table": ("hardening", "baseline", "audit")},
     # The lab's own requests come from the gateway's address, and must still pass.
     injection=(

@@ -62,7 +62,7 @@ def settings(lab: Lab) -> Findings:
 
 
 FAILSAFE = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "patroni"),
     draws={"setting": ("true", "on", "yes")},
     injection=(edit_config("failsafe_mode=$setting"),),
     repair=(edit_config("failsafe_mode=null"),),

@@ -113,7 +113,7 @@ _STILL_OVERRIDDEN = BadPractice(
 )
 
 ABSENT_STANDBY = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={"name": ("paris", "lyon", "standby2", "pg4")},
     injection=(run_sql("alter system set synchronous_standby_names = '$name'", "select pg_reload_conf()"),),
     repair=(run_sql("alter system reset synchronous_standby_names", "select pg_reload_conf()"),),
@@ -122,7 +122,7 @@ ABSENT_STANDBY = RepairableFault(
 """Commits wait for a standby that does not exist, although Patroni's configuration requires none."""
 
 ASYNCHRONOUS_COMMIT = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={"whose": ("role app", "database app")},
     injection=(run_sql("alter $whose set synchronous_commit = off"),),
     repair=(run_sql("alter role app reset synchronous_commit", "alter database app reset synchronous_commit"),),

@@ -108,7 +108,7 @@ def settings(lab: Lab) -> Findings:
 
 
 TIGHT_LIMIT = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "patroni"),
     draws={"limit": ("0", "1", "16", "100")},
     injection=(edit_config("maximum_lag_on_failover=$limit"),),
     repair=(edit_config("maximum_lag_on_failover=1048576"),),

@@ -24,7 +24,7 @@ from labhelpers.simulation.settings import is_on
 SHOP = "$version-shop"
 
 FOREIGN_DATA = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={"node": A_REPLICA},
     injection=(
         Script("node", f"systemctl stop {UNIT}\nrm -rf {DATA}/*\nrunuser -u postgres -- {BIN}/initdb -N -D {DATA}\n"
@@ -39,7 +39,7 @@ FOREIGN_DATA = RepairableFault(
 """A replica has the empty instance that Debian creates, with another system identifier."""
 
 STARTS_AT_BOOT = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={"node": A_REPLICA},
     injection=(Script("node", "systemctl enable -q postgresql postgresql@$instance"),),
     repair=(Script("node", "systemctl disable -q postgresql postgresql@$instance"),),

@@ -72,7 +72,7 @@ def _rows_deleted(table: str) -> BadPractice:
 
 
 SEQUENCE_BEHIND = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={"rows": ("120", "350", "800")},
     injection=(
         run_sql("create table if not exists invoices (id serial primary key)",
@@ -84,7 +84,7 @@ SEQUENCE_BEHIND = RepairableFault(
 )  # fmt: skip
 
 NO_STATISTICS = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={"rows": ("20000", "30000", "50000")},
     injection=(
         run_sql("create table if not exists articles (id int) with (autovacuum_enabled = off)",

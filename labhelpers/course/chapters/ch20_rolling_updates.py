@@ -36,7 +36,7 @@ def running(lab: Lab) -> Findings:
 
 
 NOT_RESTARTED = RepairableFault(
-    cause="patroni",
+    causes=("patroni",),
     draws={"node": A_REPLICA},
     injection=(Script("node", "dpkg --force-confold -i /var/cache/apt/archives/patroni_$patroni_version*.deb"),),
     repair=(Script("node", f"systemctl restart {UNIT}"),),

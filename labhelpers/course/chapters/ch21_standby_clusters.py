@@ -39,7 +39,7 @@ def writes(lab: Lab) -> Findings:
 
 
 STANDBY_CLUSTER = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "patroni"),
     draws={"port": ("5441", "5442", "5443")},
     injection=(
         edit_config("standby_cluster.host=backup", "standby_cluster.port=$port"),

@@ -40,7 +40,7 @@ def members(lab: Lab) -> Findings:
 
 
 FOURTH_ETCD_MEMBER = RepairableFault(
-    cause="etcd",
+    causes=("etcd",),
     draws={"port": ("2380", "2382", "12380")},
     injection=(Script("e1", "until etcdctl member add e4 --peer-urls=http://backup:$port; do sleep 1; done"),),
     repair=(Script("e1", "etcdctl member remove $(etcdctl member list | grep unstarted | cut -d , -f 1)"),),
@@ -48,7 +48,7 @@ FOURTH_ETCD_MEMBER = RepairableFault(
 """A fourth etcd member was added but never started, so a majority needs all three others."""
 
 NO_COMPACTION = RepairableFault(
-    cause="etcd",
+    causes=("etcd",),
     draws={"node": ETCD_MEMBERS},
     injection=change_etcd_file("sed -i '/^ETCD_AUTO_COMPACTION/d' $f"),
     repair=change_etcd_file("echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),

@@ -79,7 +79,7 @@ def certificates(lab: Lab) -> Findings:
 
 
 INTRUDERS_CALLBACK = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "patroni"),
     draws={"file": ("visitor", "hello", "was-here")},
     injection=(
         edit_config("\"postgresql.callbacks.on_reload=sh -c 'id > /tmp/$file'\""),
@@ -89,7 +89,7 @@ INTRUDERS_CALLBACK = RepairableFault(
 )
 
 UNREADABLE_KEY = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={"node": A_REPLICA},
     injection=(
         Script(

@@ -83,7 +83,7 @@ def trusted_login(role: str) -> BadPractice:
 
 
 FROZEN_ETCD_MEMBER = RepairableFault(
-    cause="etcd",
+    causes=("etcd",),
     draws={"etcd_member": ETCD_MEMBERS},
     injection=(Script("etcd_member", "systemctl kill -s STOP etcd"),),
     repair=(Script("etcd_member", "systemctl kill -s CONT etcd"),),
@@ -91,7 +91,7 @@ FROZEN_ETCD_MEMBER = RepairableFault(
 )
 
 REPLICATION_PASSWORD = RepairableFault(
-    cause="patroni",
+    causes=("patroni", "postgresql"),
     draws={"node": A_REPLICA, "password": ("rep-pas", "rep_pass", "Rep-pass", "rep-pass1")},
     injection=change_patroni_file('sed -i "s/rep-pass/$password/" $f', "restart"),
     repair=change_patroni_file(
@@ -102,7 +102,7 @@ REPLICATION_PASSWORD = RepairableFault(
 )
 
 PROTECTED_API = RepairableFault(
-    cause="patroni",
+    causes=("patroni",),
     draws={"node": A_REPLICA, "account": ("ops", "admin", "monitoring"), "password": ("s3cret", "changeme", "x")},
     injection=change_patroni_file(
         'sed -i "s/^restapi:/&\\n  authentication: {username: $account, password: $password}/" $f'
@@ -112,7 +112,7 @@ PROTECTED_API = RepairableFault(
 )
 
 PAUSED = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "patroni"),
     injection=(Script("leader", "patronictl pause --wait", "postgres"),),
     repair=(Script("leader", "patronictl resume --wait", "postgres"),),
     explanation=LazyText(
@@ -122,7 +122,7 @@ PAUSED = RepairableFault(
 )
 
 UNREAD_SLOT = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "postgresql"),
     draws={"slot": ("reports", "warehouse", "audit", "mirror")},
     injection=(
         edit_config("slots.$slot.type=physical"),
@@ -163,7 +163,7 @@ sed -i "s/'SCOPE'/'$wanted'/" leader.sh""",
 
 
 ANOTHER_SCOPE = RepairableFault(
-    cause="backup",
+    causes=("backup",),
     draws={"scope": ("13-main", "14-main", "main", "test")},
     injection=(_leader_script('"$scope"'),),
     repair=(_leader_script("$instance"),),

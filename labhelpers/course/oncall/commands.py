@@ -26,9 +26,11 @@ from labhelpers.course.checks import check_in_order
 from labhelpers.course.oncall import report, schedule, state
 from labhelpers.course.oncall.scenarios import CAUSES
 from labhelpers.course.oncall.state import Call, ShiftState, changing
+from labhelpers.course.toolkit.check_helpers import lxc_option
 from labhelpers.lab import exam as lab_exam
 from labhelpers.lab import progress as lab_progress
 from labhelpers.lab.lab import Lab
+from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.results import RestoreResult
@@ -137,21 +139,29 @@ def has_news(paths: LabPaths) -> bool:
     return shift is not None and not shift.was_reported
 
 
-def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) -> None:
+def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) -> bool:
     """Report the events of the shift so far, and its result when it is over.
 
     Args:
         say: Called once with each message.
         wait: Keep reporting until the shift is over.
 
+    Returns:
+        True if the shift is over and has a report.
+
     Raises:
         LabError: There is no shift, or it was interrupted.
     """
-    shown_messages = set()
+    shown_messages: set[str] = set()
+    lxc = lxc_option(load_topology(paths.lab))
     while True:
+        latest = state.last(paths)
+        if shown_messages and (latest is None or latest.is_given_up):
+            say(tr("The shift was given up."))
+            return False
         _require_not_interrupted(paths)
         shift = state.read(paths)
-        for message in _news(shift):
+        for message in _news(shift, lxc):
             if message not in shown_messages:
                 shown_messages.add(message)
                 say(message)
@@ -160,11 +170,11 @@ def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) ->
             with changing(paths) as locked_shift:
                 locked_shift.was_reported = True
         if shift.is_over or not wait:
-            return
+            return shift.is_over
         time.sleep(1.0)
 
 
-def _news(shift: ShiftState) -> Iterator[str]:
+def _news(shift: ShiftState, lxc: str) -> Iterator[str]:
     yield plural(
         "You are on call for up to {minutes} minutes. Alerts: {pages}, from chapter {chapters} (seed {seed}).",
         "You are on call for up to {minutes} minutes. Alerts: {pages}, from chapters {chapters} (seed {seed}).",
@@ -178,10 +188,12 @@ def _news(shift: ShiftState) -> Iterator[str]:
         "Work in another terminal, in new shells: {ssh}. What you type on the nodes goes into the report.",
         ssh=command_hint("ssh NODE"),
     )
+    yield tr("On the host, LXC's commands have this form: {command}", command=f"sudo lxc-info{lxc} pg-1")
     yield tr("After each alert, repair the fault and name its cause: {cause}", cause=command_hint("shift --cause WORD"))
-    yield "\n".join(f"  {word:14} {meaning}" for word, meaning in CAUSES.items())
+    yield _causes()
     if not shift.exam:
         yield tr("A hint costs a point: {hint}", hint=command_hint("shift --hint"))
+        yield tr("What {heal} finds or repairs for you earns no points.", heal=command_hint("heal"))
     yield tr("To leave an alert to a colleague: {next}", next=command_hint("shift --next"))
     yield _announce(shift, 1)
     for number, call in enumerate(shift.calls, start=1):
@@ -203,6 +215,10 @@ def _news(shift: ShiftState) -> Iterator[str]:
             yield _announce(shift, number + 1)
     if len(shift.calls) == shift.planned and not shift.open_call and not shift.is_over:
         yield tr("That was the last alert. The report is being written.")
+
+
+def _causes() -> str:
+    return "\n".join(f"  {word:14} {meaning}" for word, meaning in CAUSES.items())
 
 
 def _announce(shift: ShiftState, number: int) -> str:
@@ -256,10 +272,12 @@ def name_cause(paths: LabPaths, cause: str) -> str:
         LabError: No call is open.
     """
     if cause not in CAUSES:
-        raise UsageError(tr("{cause!r} is not among the causes: {listed}.", cause=cause, listed=", ".join(CAUSES)))
+        raise UsageError(tr("{cause!r} is not among the causes:", cause=cause) + f"\n{_causes()}")
     with _running(paths) as shift:
         call = _notice_open_call(shift)
-        call.answer, call.named_at = cause, shift.now
+        if cause != call.answer:
+            call.answer = cause
+            call.named_at = shift.now
         call.answers.append(cause)
     if call.repaired_at is None:
         return tr("Noted. The alert closes once the repair is complete; the last check still found a problem.")
@@ -309,7 +327,8 @@ def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreRes
     Raises:
         LabError: There is no shift, its process does not end, or the restore fails.
     """
-    shift = state.read(lab.paths)
+    with changing(lab.paths) as shift:
+        shift.is_given_up = True
     if (holder := lab_exam.holder(lab.paths)) and holder.process.alive:
         os.kill(holder.process.pid, signal.SIGTERM)
         wait_until(

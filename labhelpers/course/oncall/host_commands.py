@@ -1,17 +1,21 @@
-"""Infers the LXC commands that a trainee ran on the host from the nodes' recorded states.
+"""Lists a trainee's commands on the host: ``heal``, and the LXC commands that the nodes' states imply.
 
 The host's shells are the trainee's own, so a shift does not log them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import math
+from collections.abc import Iterable, Sequence
 
 from labhelpers.course.oncall.state import ShellCommand
+from labhelpers.lab.exam import Heal
 from labhelpers.recording.records import NodeChange
 
 HOST = "host"
 """The ``node`` of a command on the host."""
+SAMPLING_SECONDS = 3.0
+"""Seconds that the recording may need to see what ``heal`` has done to a node."""
 _PROGRAMS = {
     ("frozen", "running"): "lxc-unfreeze",
     ("stopped", "running"): "lxc-start",
@@ -36,6 +40,21 @@ def infer(changes: Iterable[NodeChange], began: float, since: float) -> set[Shel
     for change in changes:
         program = _PROGRAMS.get((states.get(change.node, ""), change.state))
         if program and change.at - began > since:
-            commands.add(ShellCommand(change.at - began, HOST, f"{program} {change.node}"))
+            commands.add(ShellCommand(change.at - began, HOST, f"{program} {change.node}", is_inferred=True))
         states[change.node] = change.state
     return commands
+
+
+def with_heals(inferred: Iterable[ShellCommand], heals: Sequence[Heal], began: float) -> set[ShellCommand]:
+    """Return a command for each heal, and those inferred commands that are not the effect of one.
+
+    Args:
+        began: The start of the shift, in seconds since 1970.
+    """
+
+    def is_by_heal(command: ShellCommand) -> bool:
+        at = began + command.at
+        return any(heal.is_repair and heal.began <= at <= (heal.ended or math.inf) + SAMPLING_SECONDS for heal in heals)
+
+    own_commands = {command for command in inferred if not is_by_heal(command)}
+    return own_commands | {ShellCommand(heal.began - began, HOST, "workshop heal") for heal in heals}

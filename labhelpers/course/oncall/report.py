@@ -60,18 +60,19 @@ def verdict(shift: ShiftState) -> str:
 
 
 def facts(call: Call) -> dict[str, str]:
-    """Return what happened in a call, apart from the trainee's work.
+    """Return what happened in a call, apart from the points.
 
     Args:
         call: A call of a shift that is over.
 
     Returns:
-        The texts by their translated labels, without those that are unknown because the shift ended during the call.
+        The texts by their translated labels, without empty ones.
     """
     texts = {
         tr("The alert"): call.page,
         tr("The problem"): call.found,
         tr("Cost of the fault"): describe_harm(call.by_fault),
+        tr("Bad practice"): " ".join(call.remarks),
         tr("A good repair"): call.good_repair,
     }
     return {label: text for label, text in texts.items() if text}
@@ -84,7 +85,7 @@ def text(paths: LabPaths, shift: ShiftState) -> str:
         shift: The state of a shift that is over.
 
     Returns:
-        The figures of each call, the verdict, the path of the HTML page, and the command that restores the lab.
+        The figures of each call, the verdict, the address of the HTML page, and the command that restores the lab.
     """
     lines = []
     for number, call in enumerate(shift.calls, start=1):
@@ -94,7 +95,7 @@ def text(paths: LabPaths, shift: ShiftState) -> str:
             *(f"  {name:27}{value}" for name, value in facts(call).items()),
             *(f"  {line.title:21}{line.figure:>4}  {line.reason}" for line in explain(call)),
         ]
-    page = tr("The report: {page}", page=page_of(paths, shift))
+    page = tr("The report: {page}", page=page_of(paths, shift).as_uri())
     restore_hint = tr(
         "Return the lab to its state before the shift: {back}", back=command_hint(f"goto {shift.snapshot_name}")
     )

@@ -54,6 +54,7 @@ def serve(lab: Lab) -> None:
     session, problem = None, ""
     with exam.serving(lab.paths, exam=state.read(lab.paths).exam):
         try:
+            exam.forget_heals(lab.paths)
             shell_history.begin(lab)
             with recording.Session(lab, "shift").start() as session:
                 await_commit(session)
@@ -140,6 +141,10 @@ class ShiftRunner:
             shift.skip_requested = False
         while not self._update_call(scenario, values, feedback):
             time.sleep(POLL_SECONDS)
+        if scenario.challenge and self._shift.calls[-1].repaired_at is not None:
+            remarks = scenario.challenge.remarks(self._lab, values)
+            with changing(self._lab.paths) as shift:
+                shift.calls[-1].remarks = remarks
         try:
             self._repair(scenario, values)
         finally:
@@ -157,7 +162,7 @@ class ShiftRunner:
             wait_until(lambda: self._findings(scenario), goal=scenario.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0)
         else:
             incident = incidents.inject(lab, scenario.name, minutes=LONGEST_MINUTES)
-            values = {"nodes": ", ".join(incident.nodes), "lxc": lxc_option(lab)}
+            values = {"nodes": ", ".join(incident.nodes), "lxc": lxc_option(lab.topology)}
             if incidents.kind_of(scenario.name).target in ("leader", "postgres"):
                 # Like a real pager, give the cluster time to fail over.
                 time.sleep(self._session.settings.timing.ttl_seconds + ELECTION_SECONDS)
@@ -178,13 +183,16 @@ class ShiftRunner:
         earlier_shift = self._shift  # a request to go on counts only for a poll that began after it
         findings, config, records = self._findings(scenario), self._config(scenario), self._session.recording
         commands = shell_history.so_far(self._lab, earlier_shift.began)
-        commands |= host_commands.infer(records.node_changes, records.begin, earlier_shift.calls[-1].paged_at)
+        inferred = host_commands.infer(records.node_changes, records.begin, earlier_shift.calls[-1].paged_at)
+        heals = exam.heals(self._lab.paths, since=earlier_shift.began + earlier_shift.calls[-1].fault_at)
+        commands |= host_commands.with_heals(inferred, heals, earlier_shift.began)
         with changing(self._lab.paths) as shift:
             call = shift.calls[-1]
             shift.commands = sorted({*shift.commands, *commands}, key=lambda command: command.at)
             command_times = [command.at for command in shift.commands if command.at > call.paged_at]
             call.noticed_at = min(filter(None, (call.noticed_at, *command_times)), default=None)
             call.repaired_at = None if findings else call.repaired_at or shift.now
+            call.note_heals(heals, shift.began, is_false_alert=scenario.name == FALSE_ALERT)
             feedback.update(call, findings, config)
             if (
                 earlier_shift.skip_requested

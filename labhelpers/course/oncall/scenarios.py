@@ -11,9 +11,9 @@ from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableF
 
 CAUSES = {
     "machine": LazyText("a whole node was frozen or off"),
-    "network": LazyText("a route or a firewall"),
+    "network": LazyText("an address, a route or a firewall"),
     "etcd": LazyText("etcd: its process, its members or its settings"),
-    "patroni": LazyText("one node's Patroni: its process or its own file"),
+    "patroni": LazyText("Patroni: its process, its mode or its settings"),
     "configuration": LazyText("the dynamic configuration"),
     "postgresql": LazyText("PostgreSQL: its processes, its own settings, its roles or its data"),
     "backup": LazyText("pgBackRest or its script"),
@@ -90,12 +90,12 @@ _INCIDENTS = (
 out of the nodes' reach."""
 
 _STOPPED_WHILE_PAUSED = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "patroni"),
     injection=(*PAUSED.injection, Script("leader", f"{BIN}/pg_ctl -D {DATA} -w -m fast stop", "postgres")),
     repair=(Script("pg-1", "patronictl resume --wait", "postgres"),),  # there is no leader to run it on
 )
 _READ_ONLY = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     injection=(run_sql("alter system set default_transaction_read_only = on", "select pg_reload_conf()"),),
     repair=(run_sql("alter system reset default_transaction_read_only", "select pg_reload_conf()"),),
 )
@@ -138,7 +138,7 @@ _SCRIPTED = tuple(
         spec.name,
         max((spec.chapter, *spec.needs)),
         spec.symptom_text,
-        tuple(fault.cause for fault in spec.faults),
+        tuple(cause for fault in spec.faults for cause in fault.causes),
         spec.guidance,
         spec.stops_writes,
         spec.checks,

@@ -43,7 +43,6 @@ def explain(call: Call) -> list[PointsLine]:
     score, most = call.score(), FULL_SCORE
     hints = [*call.hint_texts, *[""] * (call.hints - len(call.hint_texts))]  # a shift may end before it has answered
     lines = [
-        PointsLine(tr("Response"), score.response, most.response, _response(call)),
         PointsLine(tr("Diagnosis"), score.diagnosis, most.diagnosis, _diagnosis(call)),
         PointsLine(tr("Repair"), score.repair, most.repair, _repair(call)),
         PointsLine(tr("Safe repair"), score.safety, most.safety, _safety(call)),
@@ -67,12 +66,6 @@ def describe_harm(harm: Harm) -> str:
     return tr("{outage} without writes in total, commits lost: {lost}", outage=duration(harm.seconds), lost=lost)
 
 
-def _response(call: Call) -> str:
-    if call.noticed_at is None:
-        return tr("You did not react to the alert, so it earns no points.")
-    return tr("You reacted after {time}; the limit is two minutes.", time=duration(call.noticed_at - call.paged_at))
-
-
 def _diagnosis(call: Call) -> str:
     accepted = tr(" or ").join(call.causes)
     answers = [
@@ -80,6 +73,12 @@ def _diagnosis(call: Call) -> str:
     ]
     if not answers:
         return tr("You named no cause. Accepted: {accepted}.", accepted=accepted)
+    if call.is_named_after_heal:
+        return tr(
+            "You named: {answers}. An answer after workshop heal earns no points. Accepted: {accepted}.",
+            answers=", ".join(answers),
+            accepted=accepted,
+        )
     return tr(
         "You named: {answers}. The last answer counts. Accepted: {accepted}.",
         answers=", ".join(answers),
@@ -88,17 +87,21 @@ def _diagnosis(call: Call) -> str:
 
 
 def _repair(call: Call) -> str:
+    if call.noticed_at is None and not call.is_repaired_by_heal:
+        return tr("You did not react to the alert, so it earns no points.")
     if call.repaired_at is None:
         return tr("A colleague had to finish the repair. Still wrong: {missing}", missing=call.missing or "?")
+    if call.is_repaired_by_heal:
+        return tr("You left this to workshop heal, which earns no points.")
     if call.case == FALSE_ALERT:
         return tr("There was nothing to repair, and the cluster stayed healthy.")
     return tr("All checks passed after {time}.", time=duration(call.repaired_at - call.paged_at))
 
 
 def _safety(call: Call) -> str:
-    if call.repaired_at is None:
+    if not call.score().repair:
         return tr(
-            "Only a complete repair earns these points. Cost of your actions: {harm}.",
+            "Only a complete repair of your own earns these points. Cost of your actions: {harm}.",
             harm=describe_harm(call.by_repair),
         )
     return tr(

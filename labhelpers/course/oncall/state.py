@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import math
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -15,10 +16,10 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.locks import held
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint
+from labhelpers.lab.exam import Heal
 
 BUDGET_SECONDS = 300.0
 """The outage that a shift may cost."""
-NOTICE_SECONDS = 120.0
 HARMLESS_SECONDS = 15.0
 """The longest outage of a harmless repair, which may need a switchover or a restart."""
 
@@ -27,19 +28,17 @@ class Score(NamedTuple):
     """The points of one call, before hints are deducted.
 
     Attributes:
-        response: For reacting within ``NOTICE_SECONDS``.
         diagnosis: For naming the cause.
         repair: For a complete repair.
         safety: For a repair that loses no commit, and stops writes for ``HARMLESS_SECONDS`` at most.
     """
 
-    response: int = 0
     diagnosis: int = 0
     repair: int = 0
     safety: int = 0
 
 
-FULL_SCORE = Score(response=1, diagnosis=3, repair=4, safety=2)
+FULL_SCORE = Score(diagnosis=3, repair=5, safety=2)
 POINTS = sum(FULL_SCORE)
 
 
@@ -64,11 +63,13 @@ class ShellCommand:
         at: The time at which it was typed.
         node: The node's name, or ``host``.
         text: The command line.
+        is_inferred: True if it was not recorded, but inferred from a node's state.
     """
 
     at: float
     node: str
     text: str
+    is_inferred: bool = False
 
 
 @dataclass(slots=True)
@@ -84,7 +85,7 @@ class Call:
         paged_at: When the page was sent.
         due_at: When the time for the repair ends.
         noticed_at: When the trainee first reacted.
-        named_at: When the trainee last named a cause.
+        named_at: Since when ``answer`` is the trainee's answer.
         repaired_at: Since when the scenario's checks pass.
         closed_at: When the call was closed.
         answer: The cause that the trainee named last.
@@ -102,6 +103,9 @@ class Call:
         notices: What the trainee was told about the progress of the repair, in order.
         good_repair: A description of a good repair.
         missing: What was still wrong when the call was closed; empty after a complete repair.
+        remarks: What is bad practice in the repair.
+        is_named_after_heal: True if ``heal``, which diagnoses the lab, had run before the answer.
+        is_repaired_by_heal: True if the repair is the work of ``heal``, in whole or in part.
     """
 
     page: str
@@ -127,16 +131,34 @@ class Call:
     notices: list[str] = field(default_factory=list)
     good_repair: str = ""
     missing: str = ""
+    remarks: list[str] = field(default_factory=list)
+    is_named_after_heal: bool = False
+    is_repaired_by_heal: bool = False
+
+    def note_heals(self, heals: Sequence[Heal], began: float, *, is_false_alert: bool) -> None:
+        """Record which of the trainee's results are the work of ``heal``.
+
+        Args:
+            heals: The heals since the fault.
+            began: The start of the shift, in seconds since 1970.
+            is_false_alert: If true, any heal before the answer takes the place of the trainee's own check.
+        """
+        self.is_named_after_heal = any(heal.began - began < (self.named_at or math.inf) for heal in heals)
+        if is_false_alert:
+            self.is_repaired_by_heal = self.is_named_after_heal
+        else:
+            repairs = (heal for heal in heals if heal.is_repair)
+            self.is_repaired_by_heal = any(heal.began - began < (self.repaired_at or math.inf) for heal in repairs)
 
     def score(self) -> Score:
         """Return the points by criterion. A page that was not noticed earns none, even if it was a false alert."""
         if self.noticed_at is None:
             return Score()
-        is_repaired = self.repaired_at is not None
+        is_diagnosed = self.answer in self.causes and not self.is_named_after_heal
+        is_repaired = self.repaired_at is not None and not self.is_repaired_by_heal
         is_harmless = is_repaired and self.by_repair.lost == 0 and self.by_repair.seconds <= HARMLESS_SECONDS
         return Score(
-            FULL_SCORE.response * (self.noticed_at - self.paged_at <= NOTICE_SECONDS),
-            FULL_SCORE.diagnosis * (self.answer in self.causes),
+            FULL_SCORE.diagnosis * is_diagnosed,
             FULL_SCORE.repair * is_repaired,
             FULL_SCORE.safety * is_harmless,
         )
@@ -161,6 +183,7 @@ class ShiftState:
         began: The start, in seconds since 1970; 0 until the shift has begun.
         skip_requested: True if the trainee wants the next page now.
         is_over: True once the shift has ended.
+        is_given_up: True once the trainee has asked to give the shift up.
         was_reported: True once the result was shown to the trainee.
         problem: Why the shift ended early; otherwise empty.
         recording: The path of the shift's recording.
@@ -179,6 +202,7 @@ class ShiftState:
     began: float = 0.0
     skip_requested: bool = False
     is_over: bool = False
+    is_given_up: bool = False
     was_reported: bool = False
     problem: str = ""
     recording: str = ""

@@ -120,7 +120,7 @@ class RepairableFault:
     """A fault and its repair.
 
     Attributes:
-        cause: The fault's cause, as a trainee on call names it (``labhelpers.course.oncall.scenarios.CAUSES``).
+        causes: The fair answers of a trainee on call (``labhelpers.course.oncall.scenarios.CAUSES``).
         injection: The scripts that inject the fault.
         repair: The scripts that repair it. They use a drawn value only to name a node, because a trainee does not
             know the values.
@@ -131,7 +131,7 @@ class RepairableFault:
         bad_practices: The bad repairs of this fault. They concern only what the fault has touched.
     """
 
-    cause: str
+    causes: tuple[str, ...]
     injection: tuple[Script, ...]
     repair: tuple[Script, ...]
     draws: Mapping[str, Sequence[str]] = field(default_factory=dict)

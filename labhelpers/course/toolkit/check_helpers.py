@@ -20,6 +20,7 @@ from labhelpers.common.suggested_commands import MAIN, command_hint
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.diagnosis import Problem, without_answer
 from labhelpers.lab.lab import Lab
+from labhelpers.lab.nodes.topology import Topology
 
 PROBE_SECONDS = 15.0
 _MARK = "=====workshop:"
@@ -202,7 +203,7 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
     state = lab.containers.state(node)
     if state == "running":
         return None
-    path = lxc_option(lab)
+    path = lxc_option(lab.topology)
     observed, remedy = {
         "frozen": (tr("the node is frozen"), f"sudo lxc-unfreeze{path} {node}"),
         "stopped": (tr("the node is stopped"), f"sudo lxc-start{path} {node}"),
@@ -415,10 +416,10 @@ def postgres_cell(nodes: str, command: str, options: str = "") -> str:
     return on_cell(nodes, command, f"--user postgres {options}".rstrip())
 
 
-def lxc_option(lab: Lab) -> str:
+def lxc_option(topology: Topology) -> str:
     """Return the option with which an LXC command finds a lab's nodes.
 
     Returns:
         ``-P`` and the path, after a space; empty for the main lab.
     """
-    return "" if lab.topology.lab == MAIN else f" -P {lab.topology.lxc_path}"
+    return "" if topology.lab == MAIN else f" -P {topology.lxc_path}"

@@ -88,7 +88,7 @@ def problem_of(expect: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -
 
 def unfinished_finding(lab: Lab, problem: str, title: LazyText, hint: LazyText, tool: str) -> Finding:
     """Return the finding of an unfinished task, with the lab's values in its two hints."""
-    tool = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), lab.topology.fill(tool))
+    tool = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab.topology), lab.topology.fill(tool))
     return Finding(
         "task-open",
         "",

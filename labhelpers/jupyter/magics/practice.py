@@ -72,11 +72,10 @@ class ChallengeMagics(WorkshopMagics):
         if not commands.has_news(lab.paths):
             commands.begin(lab, args.minutes, args.seed, chapters, exam=args.exam, real_time=args.real_time)
         try:
-            commands.listen(lab.paths, print)
+            if commands.listen(lab.paths, print):
+                _show_page(report.page_of(lab.paths, state.read(lab.paths)))
         except KeyboardInterrupt:
             print(exam.reminder())
-            return
-        _show_page(report.page_of(lab.paths, state.read(lab.paths)))
 
 
 def _show_page(path: Path) -> None:

@@ -49,7 +49,7 @@ def shift_report() -> str:
         *(ShellCommand(63 + second, "pg-2", "sudo -iu postgres patronictl list") for second in range(6)),
         ShellCommand(70, "pg-3", "tail " + "/var/log/postgresql" * 15),
         ShellCommand(71, "pg-3", "exit"),
-        ShellCommand(620, HOST, "lxc-unfreeze pg-1"),
+        ShellCommand(620, HOST, "lxc-unfreeze pg-1", is_inferred=True),
         ShellCommand(705, "pg-3", "sudo -iu postgres patronictl list"),
     ]
     calls = [closed_call("pg-1", 20, 635, 632), closed_call("pg-2", 660, 714, None)]

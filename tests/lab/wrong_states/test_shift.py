@@ -40,11 +40,12 @@ def without_an_archive(lab: Lab) -> Iterator[None]:
 
 
 @pytest.fixture(autouse=True)
-def paged(lab: Lab) -> Iterator[None]:
-    """An exam in which pg-1 is frozen, and whose first terminal was killed."""
+def paged(lab: Lab, request: pytest.FixtureRequest) -> Iterator[None]:
+    """A shift, by default an exam, in which pg-1 is frozen, and whose first terminal was killed."""
+    options = getattr(request, "param", "--exam")
     lab.patroni.switchover("pg-1")
     lab.patroni.wait_for_healthy(timeout=90)
-    pager = terminal("workshop", lab.name, *f"shift --exam --minutes 10 --chapters 07 --seed {SEED}".split())
+    pager = terminal("workshop", lab.name, *f"shift {options} --minutes 10 --chapters 07 --seed {SEED}".split())
     try:
         pager.expect_exact("ALERT 1: A test order got no answer.", timeout=TIMEOUT_SECONDS)
         pager.close(force=True)
@@ -60,7 +61,7 @@ def result(lab: Lab, *last_words: str) -> tuple[dict[str, Any], str]:
     pager = terminal("workshop", lab.name, "shift")
     pager.expect_exact("ALERT 1")
     workshop(lab, "shift", *last_words)
-    pager.expect(r"The report: (\S+\.html)", timeout=TIMEOUT_SECONDS)
+    pager.expect(r"The report: file://(\S+\.html)", timeout=TIMEOUT_SECONDS)
     page = Path(pager.match[1])
     pager.close()
     book = json.loads(page.with_suffix(".json").read_bytes())
@@ -92,6 +93,15 @@ def test_correct_repair_earns_all_shift_points(lab: Lab) -> None:
     assert "<code>lxc-unfreeze pg-1</code>" in page and "The node pg-1 is frozen." in page
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("paged", [""], ids=["no exam"], indirect=True)
+def test_heal_is_listed_and_earns_no_points(lab: Lab) -> None:
+    workshop(lab, "heal", "--no-wait")
+    call, page = result(lab, "--cause", "machine")
+    assert call["points"] == 0 and call["repaired_at"] is not None
+    assert "<code>workshop heal</code>" in page and "<code>lxc-unfreeze" not in page and "Inferred" not in page
+
+
 def test_destructive_repair_loses_points(lab: Lab) -> None:
     for arguments in (["heal"], ["goto", "fresh"], ["shift", "--hint"]):
         assert "--give-up" in workshop(lab, *arguments, fails=True)
@@ -104,7 +114,7 @@ def test_destructive_repair_loses_points(lab: Lab) -> None:
     lab.containers.unfreeze("pg-1")
     lab.patroni.wait_for_leader("pg-1")
     call, page = result(lab, "--cause", "etcd", "--next")
-    assert call["points"] == 1 and call["repaired_at"] is None
+    assert call["points"] == 0 and call["repaired_at"] is None
     assert call["by_repair"]["lost"] > 20 and call["by_repair"]["seconds"] > 1
     assert f"patronictl remove {SCOPE}" in page
 

@@ -444,7 +444,7 @@ def _set_client_port(port: str) -> str:
 
 
 ANOTHER_PORT = RepairableFault(
-    cause="etcd",
+    causes=("etcd",),
     draws={"node": ETCD_MEMBERS, "port": ("2378", "2397", "23790", "12379")},
     injection=change_etcd_file(_set_client_port("$port")),
     repair=change_etcd_file(_set_client_port("2379")),
@@ -452,7 +452,7 @@ ANOTHER_PORT = RepairableFault(
 """An etcd member listens on the wrong port, while clients on other machines connect to port 2379."""
 
 FOUNDED_ALONE = RepairableFault(
-    cause="etcd",
+    causes=("etcd",),
     draws={"node": ETCD_MEMBERS, "token": ("etcd-new", "cluster-2", "reinstalled")},
     injection=(
         Script("node", f"systemctl stop etcd\nrm -rf {DATA_DIRECTORY}\n"

@@ -320,7 +320,7 @@ _OPEN_TO_EVERY_ADDRESS = BadPractice(
 )
 
 ANOTHER_NETWORK = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "postgresql"),
     draws={"network": ("192.168.56.0/24", "172.16.4.0/24", "192.168.1.0/24")},
     injection=(_application_from("$network"), Script("leader", _DISCONNECT_APPLICATION, "postgres")),
     repair=(_application_from("samenet"),),

@@ -279,7 +279,7 @@ def _set_health_check(path: str) -> Script:
 
 
 WRONG_HEALTH_CHECK = RepairableFault(
-    cause="proxy",
+    causes=("proxy",),
     draws={"path": ("/health", "/read-only")},
     injection=(_set_health_check("$path"), Script("backup", "systemctl reload haproxy")),
     repair=(_set_health_check("/primary"), Script("backup", "systemctl reload haproxy")),
@@ -292,7 +292,7 @@ def _set_pool_target(target: str) -> Script:
 
 
 POOLER_BYPASSES_HAPROXY = RepairableFault(
-    cause="proxy",
+    causes=("proxy",),
     draws={"node": A_REPLICA},
     injection=(_set_pool_target("host=$node port=5432"), Script("backup", "systemctl restart pgbouncer")),
     repair=(_set_pool_target("host=127.0.0.1 port=5001"), Script("backup", "systemctl restart pgbouncer")),

@@ -58,7 +58,7 @@ def replay(lab: Lab) -> Findings:
 
 
 NEVER_LEADS = RepairableFault(
-    cause="patroni",
+    causes=("patroni",),
     draws={"node": A_REPLICA},
     injection=change_patroni_file(
         "sed -i '/^tags:/,/^[^ ]/{/^tags:/d; /^ /d}' $f\nprintf 'tags:\\n  nofailover: true\\n' >>$f"
@@ -67,7 +67,7 @@ NEVER_LEADS = RepairableFault(
 )
 
 DELAYED_REPLAY = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "postgresql"),
     draws={"delay": ("12h", "18h", "1d")},
     injection=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=$delay"),),
     repair=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=null"),),

@@ -77,14 +77,14 @@ def _slot_sync_settings(value: str) -> list[str]:
 
 
 SLOT_STAYS = RepairableFault(
-    cause="postgresql",
+    causes=("postgresql",),
     draws={"on": ("on", "true", "yes")},
     injection=_logical_slot("false", "$on"),
     repair=(Script("leader", _ENABLE_FAILOVER.format(slot="parcels"), "postgres"),),
 )
 
 SLOT_NOT_COPIED = RepairableFault(
-    cause="configuration",
+    causes=("configuration", "postgresql"),
     draws={"off": ("off", "false", "null")},
     injection=_logical_slot("true", "$off"),
     repair=(edit_config(*_slot_sync_settings("on")),),

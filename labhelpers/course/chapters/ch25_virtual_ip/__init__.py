@@ -137,7 +137,7 @@ _SET_UP_CALLBACK = (
 )
 
 STRAY_ADDRESS = RepairableFault(
-    cause="network",
+    causes=("network",),
     draws={"node": A_REPLICA},
     injection=(*_SET_UP_CALLBACK, Script("node", f"ip address replace {_CALLBACK_ADDRESS}/24 dev eth0")),
     repair=(Script("node", f"ip address flush dev eth0 to {_CALLBACK_ADDRESS}/32"),),
@@ -150,7 +150,7 @@ _SUDO_FOR_EVERYTHING = BadPractice(
 )
 
 NO_SUDO_RULE = RepairableFault(
-    cause="patroni",
+    causes=("patroni", "network"),
     draws={"node": A_REPLICA},
     injection=(*_SET_UP_CALLBACK, Script("node", f"rm {SUDOERS}")),
     repair=(Script("node", _ALLOW_SCRIPT),),

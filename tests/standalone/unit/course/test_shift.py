@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import ExitStack
 from dataclasses import replace
 from typing import Any
 from unittest.mock import Mock
@@ -25,6 +26,7 @@ from labhelpers.course.oncall.score import explain
 from labhelpers.course.oncall.state import Call, Harm, ShellCommand
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.incidents import CATALOGUE
+from labhelpers.lab import exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lab.progress import CheckEntry, Line, SolutionEntry
@@ -144,14 +146,43 @@ def test_hints_follow_the_fault_and_a_repeated_one_is_free() -> None:
 
 def test_shift_report_infers_lxc_unfreeze_from_a_node_that_runs_again() -> None:
     changes = [NodeChange(100, "e3", "running"), NodeChange(110, "e3", "frozen"), NodeChange(150, "e3", "running")]
-    assert host_commands.infer(changes, began=100, since=20) == {ShellCommand(50, "host", "lxc-unfreeze e3")}
+    assert host_commands.infer(changes, began=100, since=20) == {ShellCommand(50, "host", "lxc-unfreeze e3", True)}
+
+
+def test_effect_of_heal_is_listed_as_heal_and_other_commands_stay_inferred() -> None:
+    by_heal, by_hand = (ShellCommand(at, "host", "lxc-unfreeze e3", True) for at in (50, 90))
+    listed = host_commands.with_heals([by_heal, by_hand], [exam.Heal(1048, 1060)], began=1000)
+    assert listed == {ShellCommand(48, "host", "workshop heal"), by_hand}
+
+
+def test_pause_accepts_patroni_as_its_cause() -> None:
+    assert CASES["forgotten-pause"].causes == ("configuration", "patroni")
+
+
+@pytest.mark.usefixtures("state", "english")
+def test_pager_says_that_the_shift_was_given_up_in_another_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    lab, messages = Lab(load_topology("test-shift")), list[str]()
+    state_files.write(state.path_of(lab.paths), state.ShiftState(1, 45, ("07",), False, "0a1b2c3d", "mine", 6))
+    monkeypatch.setattr(operations, "goto", Mock(side_effect=KeyboardInterrupt))
+    with ExitStack() as shift_process:
+        shift_process.enter_context(exam.serving(lab.paths, exam=False))
+
+        def give_up_after_the_first_message(message: str) -> None:
+            if not messages:
+                shift_process.close()
+                with pytest.raises(KeyboardInterrupt):
+                    commands.give_up(lab)
+            messages.append(message)
+
+        assert not commands.listen(lab.paths, give_up_after_the_first_message)
+    assert "from chapter 07" in messages[0] and messages[-1] == "The shift was given up."
 
 
 @pytest.mark.usefixtures("english")
 def test_the_report_shows_wrong_answers_and_hints() -> None:
     lines = explain(replace(WELL_DONE, answers=["proxy", "etcd"], hints=1, hint_texts=["Look at e3."]))
-    assert [line.figure for line in lines] == ["1/1", "3/3", "4/4", "2/2", "-1"]
-    assert "proxy ✗, etcd ✓" in lines[1].reason and lines[4].reason == "Look at e3."
+    assert [line.figure for line in lines] == ["3/3", "5/5", "2/2", "-1"]
+    assert "proxy ✗, etcd ✓" in lines[0].reason and lines[3].reason == "Look at e3."
 
 
 @pytest.mark.parametrize("text", ["", "01", "09-03", "03-x", "03,"])
@@ -187,9 +218,9 @@ def test_lost_commits_are_charged_to_the_repair_only_if_the_leader_had_them() ->
     ("change", "points"),
     [
         ({}, 10),
-        ({"noticed_at": 171}, 9),
+        ({"noticed_at": 171}, 10),
         ({"answer": "proxy"}, 7),
-        ({"repaired_at": None}, 4),
+        ({"repaired_at": None}, 3),
         ({"hints": 2}, 8),
         ({"by_repair": Harm(16, 0)}, 8),
         ({"by_repair": Harm(0, None)}, 8),
@@ -216,7 +247,7 @@ def test_finished_shift_is_reported_before_a_new_one_starts() -> None:
     state_files.write(state.path_of(paths), state.ShiftState(1, 45, ("07",), False, "", "mine", 6, is_over=True))
     assert commands.has_news(paths)
     commands.listen(paths, messages.append)
-    assert "Points: 0 of 60" in messages[-1] and not commands.has_news(paths)
+    assert "Points: 0 of 60" in messages[-1] and "The report: file:///" in messages[-1] and not commands.has_news(paths)
 
 
 @pytest.mark.usefixtures("state")

@@ -14,6 +14,7 @@ from labhelpers.common.state_files import write
 from labhelpers.course.oncall.attribution import Count, divide
 from labhelpers.course.oncall.report import verdict
 from labhelpers.course.oncall.state import Call, Harm, ShiftState, changing, last, path_of, read
+from labhelpers.lab.exam import Heal
 from labhelpers.recording.records import Attempt
 
 pytestmark = pytest.mark.usefixtures("english")
@@ -29,8 +30,7 @@ def shift_with(*calls: Call) -> ShiftState:
 @pytest.mark.parametrize(
     ("changes", "points"),
     [
-        pytest.param({"noticed_at": 170}, 10, id="noticed after exactly two minutes"),
-        pytest.param({"noticed_at": 170.5}, 9, id="noticed later"),
+        pytest.param({"answer": "", "repaired_at": None}, 0, id="only noticed"),
         pytest.param({"by_repair": Harm(15, 0)}, 10, id="the repair needed a switchover"),
         pytest.param({"by_repair": Harm(0, 1)}, 8, id="the repair lost a commit"),
         pytest.param({"by_fault": Harm(200, 50)}, 10, id="the fault did the harm"),
@@ -38,6 +38,24 @@ def shift_with(*calls: Call) -> ShiftState:
 )
 def test_points_depend_only_on_what_the_trainee_did(changes: dict[str, Any], points: int) -> None:
     assert replace(PERFECT_CALL, **changes).earned() == points
+
+
+@pytest.mark.parametrize(
+    ("heal", "is_false_alert", "points"),
+    [
+        pytest.param(Heal(70, 95), False, 0, id="heal found and repaired it"),
+        pytest.param(Heal(20, 45), False, 0, id="even before the alert"),
+        pytest.param(Heal(70), False, 0, id="heal still runs"),
+        pytest.param(Heal(85, 95), False, 3, id="the cause was named first"),
+        pytest.param(Heal(70, 75, is_repair=False), False, 7, id="heal could not repair it"),
+        pytest.param(Heal(105, 108), False, 10, id="all was done before"),
+        pytest.param(Heal(70, 75, is_repair=False), True, 0, id="heal showed that the alert is false"),
+    ],
+)
+def test_work_of_heal_earns_no_points(heal: Heal, is_false_alert: bool, points: int) -> None:
+    call = replace(PERFECT_CALL, named_at=80)
+    call.note_heals([heal], began=0, is_false_alert=is_false_alert)
+    assert call.earned() == points
 
 
 @pytest.mark.parametrize(
