@@ -1,4 +1,4 @@
-"""Runs the acceptance tests of a case study, which judge a client's commits and never the cluster's settings."""
+"""Runs the acceptance tests of a case study, which judge a client's commits under the settings that Patroni uses."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.case_studies import explanation
+from labhelpers.course.case_studies.adjustments import describe_adjustments
 from labhelpers.course.case_studies.catalogue import CASE_STUDIES, find
 from labhelpers.course.case_studies.reset import remember_settings, reset_settings
 from labhelpers.course.case_studies.verdict import Verdict, is_trial_over, longest_pause
@@ -91,13 +92,17 @@ def answer(
     passed = True
     if test:
         seed = secrets.randbelow(10_000) if seed is None else seed
+        adjustments = describe_adjustments(lab.patroni.config(), replicas=len(lab.topology.postgres) - 1)
+        if adjustments:
+            say("\n    ".join([tr("Patroni does not use all your settings as you gave them:"), *adjustments]))
         passed = accept(lab, case_study, seed, say, show_page)
         retry_command = command_hint(f"case-study {chapter} --test --seed {seed}")
-        say(
-            tr("The customer accepts your work.")
-            if passed
-            else tr("The requirements are not met yet. Change your settings, then: {again}", again=retry_command)
-        )
+        if not passed:
+            say(tr("The requirements are not met yet. Change your settings, then: {again}", again=retry_command))
+        elif adjustments:
+            say(tr("The customer accepts the result. But it comes from the values that Patroni uses, listed above."))
+        else:
+            say(tr("The customer accepts your work."))
     else:
         say(
             tr("Choose your settings, then have them tested: {test}", test=command_hint(f"case-study {chapter} --test"))

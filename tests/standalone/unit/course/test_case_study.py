@@ -9,7 +9,9 @@ from typing import Any
 import pytest
 
 from labhelpers.common import state_files
+from labhelpers.common.errors import LabError
 from labhelpers.common.paths import LabPaths
+from labhelpers.course.case_studies.adjustments import describe_adjustments
 from labhelpers.course.case_studies.explanation import explain
 from labhelpers.course.case_studies.reset import Baseline, config_changes, read_baseline
 from labhelpers.course.case_studies.verdict import Verdict
@@ -73,6 +75,35 @@ def test_a_long_outage_gets_a_cause_only_if_the_measurements_point_to_one(
 ) -> None:
     text = explain(Verdict(AcceptanceTest(incident, 5), 6, (), 0.004, False), outage, Settings.from_config(config))
     assert cause in text and ("Likely cause" in text) == bool(cause)
+
+
+@pytest.mark.parametrize(
+    ("change", "beginnings"),
+    [
+        ({"ttl": "20", "loop_wait": 2, "retry_timeout": 5, "synchronous_mode": "quorum", "failsafe_mode": "off"}, []),
+        (
+            {"ttl": 15},
+            [
+                "ttl is 20 instead of 15. A failover waits",
+                "loop_wait is 1 instead of 10. Every member",
+                "retry_timeout is 9 instead of 10. The leader may demote",
+                "Patroni has a minimum",
+            ],
+        ),
+        ({"retry_timeout": 1}, ["retry_timeout is 3 instead of 1.", "Patroni has a minimum"]),
+        ({"failsafe_mode": "enabled"}, ["failsafe_mode is false instead of enabled."]),
+        ({"synchronous_mode": True, "synchronous_node_count": 3}, ["synchronous_node_count is 2 instead of 3."]),
+        ({"postgresql": {"parameters": {"ttl": 20}}}, ["ttl is under postgresql.parameters, but belongs"]),
+    ],
+)
+def test_settings_that_patroni_does_not_use_are_listed(change: dict[str, Any], beginnings: list[str]) -> None:
+    lines = describe_adjustments(TIMEOUTS | change, replicas=2)
+    assert len(lines) == len(beginnings) and all(map(str.startswith, lines, beginnings)), lines
+
+
+def test_configuration_that_patroni_rejects_is_not_tested() -> None:
+    with pytest.raises(LabError, match="can't read ttl: 20s"):
+        describe_adjustments(TIMEOUTS | {"ttl": "20s"}, replicas=2)
 
 
 def test_a_lost_commit_is_explained_by_asynchronous_replication() -> None:
