@@ -14,7 +14,7 @@ from labhelpers.cli.options import any_lab_option, json_option, lab_option, post
 from labhelpers.cli.printing import confirm, print_table, steps, warn
 from labhelpers.common import schemas
 from labhelpers.common.errors import HostError, LabNotFoundError, did_you_mean
-from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, tr
+from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, time_of_day, tr
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.common.suggested_commands import command_hint, default_lab, program
 from labhelpers.lab.edition import OLD_POSTGRES_VERSION, Edition, lab_edition
@@ -305,7 +305,7 @@ def incident_text(incident: Incident, lab: str) -> str:
     from labhelpers.incidents.catalogue import title_of
 
     title, undo = title_of(incident.kind), command_hint("heal", lab)
-    since = incident.since.astimezone().strftime("%H:%M:%S")
+    since = time_of_day(incident.since)
     if incident.until_monotonic is None:
         return tr(
             "{title}: {where}, since {since}. It is undone when its notebook's kernel ends, or at once by: {undo}",

@@ -127,4 +127,4 @@ def _count(value: int) -> str:
 
 
 def _moment(at: datetime.datetime | None) -> str:
-    return f"{at.astimezone():%Y-%m-%d %H:%M}" if at else ""
+    return f"{at.astimezone():%Y-%m-%d %H:%M %Z}" if at else ""

@@ -12,7 +12,7 @@ from labhelpers.cli.options import force_option, json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.common import schemas
 from labhelpers.common.errors import LabNotFoundError
-from labhelpers.common.i18n import duration, megabytes, tr
+from labhelpers.common.i18n import duration, megabytes, time_of_day, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint, default_lab
 
@@ -125,7 +125,7 @@ def _print(rows: list[schemas.SnapshotJson]) -> None:
     kinds = {"named": tr("named"), "automatic": tr("automatic"), "state": tr("start of a chapter")}
     lines = []
     for row in rows:
-        created_at = datetime.datetime.fromisoformat(row["created_at"]).strftime("%Y-%m-%d %H:%M:%S")
+        created_at = time_of_day(datetime.datetime.fromisoformat(row["created_at"]), with_date=True)
         sizes = map(megabytes, (row["size_bytes"], row["own_bytes"]))
         lines.append((row["name"], kinds[row["kind"]], created_at, *sizes))
     print_table((tr("Name"), tr("Kind"), tr("Created"), tr("Size"), tr("Not shared")), lines, right=(3, 4))

@@ -53,7 +53,7 @@ def moment(text: str, language: Language) -> str:
         language: The page's language.
 
     Returns:
-        For example ``2026-11-24 03:04``; in French ``24/11/2026 03:04``.
+        For example ``2026-11-24 03:04 CET``; in French ``24/11/2026 03:04 CET``. The zone is this machine's.
     """
-    timestamp = datetime.datetime.fromisoformat(text)
-    return timestamp.strftime("%d/%m/%Y %H:%M" if language == "fr" else "%Y-%m-%d %H:%M")
+    timestamp = datetime.datetime.fromisoformat(text).astimezone()
+    return timestamp.strftime("%d/%m/%Y %H:%M %Z" if language == "fr" else "%Y-%m-%d %H:%M %Z")

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
 from typing import Literal
@@ -191,6 +192,20 @@ def in_seconds(value: float, digits: int = 1) -> str:
         For example ``0.3 s``; in French ``0,3 s``.
     """
     return f"{decimal(value, digits)} s"
+
+
+def time_of_day(at: datetime | float, *, with_date: bool = False) -> str:
+    """Format a time in UTC, which is the zone of the nodes' logs.
+
+    Args:
+        at: The time, or the seconds since 1970.
+        with_date: Begin with the date.
+
+    Returns:
+        For example ``14:02:07 UTC``, or ``2026-11-24 14:02:07 UTC``.
+    """
+    utc_time = at.astimezone(UTC) if isinstance(at, datetime) else datetime.fromtimestamp(at, UTC)
+    return utc_time.strftime("%Y-%m-%d %H:%M:%S UTC" if with_date else "%H:%M:%S UTC")
 
 
 def duration(value: float, of: Language | None = None) -> str:

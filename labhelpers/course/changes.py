@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 
 from labhelpers.common.errors import printable
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import time_of_day, tr
 from labhelpers.common.output_buffer import shortened
 from labhelpers.course.challenges.state import reminder
 from labhelpers.course.checks import run_check
@@ -34,7 +33,7 @@ def describe_changes(lab: Lab, *, run_checks: bool = True) -> list[str]:
     if baseline is None:
         return _check_configuration(lab) if run_checks else []
     changes, failures = changes_since(lab, baseline)
-    since = time.strftime("%Y-%m-%d %H:%M", time.localtime(baseline.recorded_at))
+    since = time_of_day(baseline.recorded_at, with_date=True)
     heading = tr("Changed since the last good state ({since}); a change is not necessarily the cause:", since=since)
     return _section(heading, changes) + failures
 

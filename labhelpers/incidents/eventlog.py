@@ -6,6 +6,7 @@ import os
 from datetime import UTC, datetime
 from pathlib import Path
 
+from labhelpers.common.i18n import time_of_day
 from labhelpers.common.logs import suppress_and_log
 
 FILE = "incidents.log"
@@ -36,7 +37,7 @@ def tail(log_directory: Path, lines: int = 6) -> list[str]:
         lines: The largest number of lines to return.
 
     Returns:
-        The last lines, with local times; empty if the log can't be read.
+        The last lines, each with its time of day; empty if the log can't be read.
     """
     try:
         with (log_directory / FILE).open("rb") as file:
@@ -44,12 +45,12 @@ def tail(log_directory: Path, lines: int = 6) -> list[str]:
             text = file.read().decode("utf-8", errors="replace")
     except OSError:
         return []
-    return [_local(line) for line in text.splitlines()[-lines:]]
+    return [_without_date(line) for line in text.splitlines()[-lines:]]
 
 
-def _local(line: str) -> str:
+def _without_date(line: str) -> str:
     stamp, _, rest = line.partition(" ")
     try:
-        return f"{datetime.fromisoformat(stamp).astimezone():%H:%M:%S} {rest}"
+        return f"{time_of_day(datetime.fromisoformat(stamp))} {rest}"
     except ValueError:
         return line

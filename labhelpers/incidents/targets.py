@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from labhelpers.common.errors import UsageError
-from labhelpers.common.i18n import LazyText, state_text, tr
+from labhelpers.common.i18n import LazyText, state_text, time_of_day, tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents.catalogue import title_of
 from labhelpers.incidents.errors import IncidentNotPossibleError
@@ -120,7 +120,7 @@ def _refuse_unavailable(kind: str, node: str, lab_state: LabState) -> None:
     others = (incident for incident in lab_state.active if node in incident.nodes and {kind, incident.kind} != TOGETHER)
     entry = next(others, None)
     if entry is not None:
-        since, heal = entry.since.astimezone().strftime("%H:%M:%S"), command_hint("heal", lab_state.topology.lab)
+        since, heal = time_of_day(entry.since), command_hint("heal", lab_state.topology.lab)
         cause = tr(
             "{node} has had the incident “{incident}” since {since}",
             node=node,

@@ -20,7 +20,7 @@ from typing import Any, ClassVar, Literal, TypeAlias, get_args
 
 import msgspec
 
-from labhelpers.common.i18n import language, tr
+from labhelpers.common.i18n import language, time_of_day, tr
 
 TABLE = "commits"
 """The table into which clients commit rows of the client's name, a sequence number and the server's time."""
@@ -81,16 +81,16 @@ class Header:
 
     @property
     def began_at(self) -> str:
-        """The local time of day when the recording began: ``14:02:07``."""
+        """The time of day when the recording began: ``14:02:07 UTC``."""
         return self.time_of_day(self.at)
 
     def time_of_day(self, at: float) -> str:
-        """Return the local time of day, such as ``14:02:07``, of a time stamp in monotonic seconds."""
-        return time.strftime("%H:%M:%S", time.localtime(self.wall_of(at)))
+        """Return the time of day, such as ``14:02:07 UTC``, of a time stamp in monotonic seconds."""
+        return time_of_day(self.wall_of(at))
 
     def sentence(self) -> str:
         """Return a translated sentence with the date and time of the recording."""
-        day = time.strftime("%Y-%m-%d", time.localtime(self.wall))
+        day = time.strftime("%Y-%m-%d", time.gmtime(self.wall))
         return tr("Recorded on {day} from {began_at}.", day=day, began_at=self.began_at)
 
     def at_of(self, wall: float) -> float:

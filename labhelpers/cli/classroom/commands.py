@@ -155,7 +155,7 @@ def _print_status(statuses: list[HostStatus]) -> int:
     for progress in trainees:
         host, chapter, stuck = progress.host, progress.present, progress.stuck(now)
         position = (progress.lab or "?", chapter.chapter if chapter else "", str(progress.passed))
-        last_seen = f"{chapter.last.astimezone():%H:%M}" if chapter and chapter.last else ""
+        last_seen = f"{chapter.last.astimezone():%H:%M %Z}" if chapter and chapter.last else ""
         stuck_at = f"{stuck.check} ({duration((now - stuck.since).total_seconds())})" if stuck else ""
         rows.append((host.name, host.trainee, *position, last_seen, stuck_at, ", ".join(progress.incidents)))
     headings = (

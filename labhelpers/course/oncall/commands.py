@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from labhelpers.common import state_files
 from labhelpers.common.environment import as_child, for_python, python_argv
 from labhelpers.common.errors import LabError, UsageError
-from labhelpers.common.i18n import duration, language, plural, tr
+from labhelpers.common.i18n import duration, language, plural, time_of_day, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
@@ -197,7 +197,7 @@ def _news(shift: ShiftState, lxc: str) -> Iterator[str]:
     yield tr("To leave an alert to a colleague: {next}", next=command_hint("shift --next"))
     yield _announce(shift, 1)
     for number, call in enumerate(shift.calls, start=1):
-        at, due = (time.strftime("%X", time.localtime(shift.began + moment)) for moment in (call.paged_at, call.due_at))
+        at, due = (time_of_day(shift.began + moment) for moment in (call.paged_at, call.due_at))
         yield "\n" + tr(
             "{at} ALERT {number}: {page} You have until {due}.", at=at, number=number, page=call.page, due=due
         )

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
 
-from labhelpers.common.i18n import duration, language, tr
+from labhelpers.common.i18n import duration, language, time_of_day, tr
 from labhelpers.course.authoring.source import Chapter
 from labhelpers.course.execution.executor import CellStarted
 from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord
@@ -39,7 +39,7 @@ class Lines:
         self._last = ""
 
     def _print(self, text: str) -> None:
-        print(f"{datetime.datetime.now():%H:%M:%S} {text}", flush=True)
+        print(f"{time_of_day(datetime.datetime.now())} {text}", flush=True)
 
     def chapter_started(self, chapter: Chapter, position: int, total: int) -> None:
         """Print the chapter's position and title."""

@@ -168,7 +168,7 @@ def _qr_code(url: str) -> str:
 
 
 def _expiry(link: Link, card_language: Language) -> str:
-    return f"{html_templates.moment(link.expiry.isoformat(), card_language)} {link.expiry:%Z}"
+    return html_templates.moment(link.expiry.isoformat(), card_language)
 
 
 def entry_page(page_language: Language) -> str:

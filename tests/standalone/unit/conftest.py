@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -30,3 +32,13 @@ def driver(tmp_path: Path) -> ScriptedDriver:
 def engine(driver: ScriptedDriver) -> Engine:
     """It injects and undoes without the process that undoes on its own."""
     return Engine(driver, ensure_auto_undo=lambda: None)
+
+
+@pytest.fixture
+def host_in_paris() -> Iterator[None]:
+    """This machine's zone differs from that of the nodes."""
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        monkeypatch.setenv("TZ", "CET-1CEST")
+        time.tzset()
+        yield
+    time.tzset()

@@ -222,14 +222,13 @@ def test_page_in_a_container_is_named_by_its_path_on_the_host(monkeypatch: pytes
     assert page_address(Path("/tmp/index.html")) == "file:///tmp/index.html"
 
 
-def test_incident_is_shown_in_local_time_with_the_time_left() -> None:
+@pytest.mark.usefixtures("host_in_paris")
+def test_incident_is_shown_in_the_zone_of_the_logs_with_the_time_left() -> None:
     since = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
     active_incident = new_incident("primary-frozen", [("pg-1",)], Freeze(("pg-1",)), minutes=200.2 / 60, owner=None)
     incident = replace(active_incident, since=since)
     message = lab_commands.incident_text(incident, "main")
-    assert message.startswith(
-        f"Freeze the primary: pg-1, since {since.astimezone():%H:%M:%S}. It is undone in 3 min 20 s"
-    )
+    assert message.startswith("Freeze the primary: pg-1, since 03:04:05 UTC. It is undone in 3 min 20 s")
 
 
 def test_image_build_progress_uses_plain_step_names() -> None:
