@@ -12,6 +12,7 @@ from labhelpers.recording.charts.axes import episode_starts
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.markers import mark_words
 from labhelpers.recording.charts.split_brain import WRITABLE
+from labhelpers.recording.charts.strips import WAITING_SECONDS
 from labhelpers.recording.records import Mark
 
 
@@ -38,7 +39,7 @@ def live_headline(chart_data: ChartData) -> Headline:
         chart_data: The data of a running recording.
 
     Returns:
-        The headline. It has the simulator's prediction only once the incident has been injected.
+        The headline. It has the simulator's prediction only once the predicted time has been measured.
     """
     since, fault = _latest_fault(chart_data)
     key = chart_data.key.stretches.last
@@ -52,9 +53,10 @@ def live_headline(chart_data: ChartData) -> Headline:
         leader = _takeover(chart_data, since) or tr("{leader} holds the leader key.", leader=key.note)
     else:
         leader = tr("Nobody holds the leader key.") if key.what == "absent" else tr("etcd has no quorum.")
+    prediction = tuple(_prediction(fault)) if fault and _is_measured(chart_data, fault) else ()
     if not chart_data.clients:
-        return Headline((leader, *_lease(chart_data)), tuple(_prediction(fault)))
-    details = (*_prediction(fault), *(_split_brain(chart_data, since) if len(writable) < 2 else ()))
+        return Headline((leader, *_lease(chart_data)), prediction)
+    details = (*prediction, *(_split_brain(chart_data, since) if len(writable) < 2 else ()))
     pauses, client = chart_data.pauses, chart_data.main_client
     latest = chart_data.strip_of(client)[-1:] if client and client.ended_at is None else []
     writes = _longest_pause(chart_data, since, fault) if episode_starts(chart_data) else None
@@ -141,6 +143,14 @@ def _final_writes(chart_data: ChartData, outage: Outage | None, since: float, fa
     if outage.undisturbed:
         return tr("Writes did not stop.")
     return _writes_stopped(outage.waited_words or "", len(_pause_seconds(chart_data, since, fault)))
+
+
+def _is_measured(chart_data: ChartData, fault: Mark) -> bool:
+    """Return whether the event whose time was predicted for an incident has happened."""
+    if fault.measure == "promotion" or not chart_data.clients:
+        return _takeover(chart_data, fault.begun_at) is not None
+    pauses = [pause for pause in chart_data.pauses if pause.end > fault.at + WAITING_SECONDS]
+    return bool(pauses) and (fault.measure == "last commit" or pauses[-1].what == "interrupted")
 
 
 def _prediction(fault: Mark | None) -> Iterator[str]:

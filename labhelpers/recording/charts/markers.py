@@ -1,4 +1,4 @@
-"""Lists the events with a numbered marker in a figure: incidents, their ends, changes of leader, split brains."""
+"""Lists the events with a numbered marker in a figure: incidents, their ends, and changes of leader."""
 
 from __future__ import annotations
 
@@ -16,7 +16,6 @@ from labhelpers.recording.stalls import stalls_between
 if TYPE_CHECKING:
     from labhelpers.incidents.catalogue import IncidentSpec
 
-SPLIT_BRAIN = "split brain"
 PROMOTION_SECONDS = 60.0
 """A member that becomes the primary this soon after it took the leader key was promoted because of that."""
 
@@ -89,14 +88,8 @@ def markers_of(chart_data: ChartData, outage: Outage | None = None) -> list[Mark
             delay = in_seconds(marker.at - cause.at)
             marker = Marker(marker.at, tr("{event} after {delay}", event=marker.text, delay=delay))
         markers.append(marker)
-    stretches = [stretch for client in chart_data.clients.values() for stretch in chart_data.strip_of(client)]
-    losses = sorted((stretch for stretch in stretches if stretch.what == "lost"), key=lambda loss: loss.seconds)
-    longest_losses = {loss.note: loss for loss in losses}
-    markers += [Marker(loss.end, loss_words(node)) for node, loss in longest_losses.items()]
-    markers += [Marker(split.begin, SPLIT_BRAIN) for split in chart_data.split_brains]
     markers += [*_duplicates(chart_data), *_stalls(chart_data)]
-    # One commit may give the time of both a thaw and the split brain that it causes.
-    return sorted(set(markers), key=lambda marker: (marker.at, marker.text == SPLIT_BRAIN, marker.text))
+    return sorted(set(markers))
 
 
 def loss_words(node: str) -> str:

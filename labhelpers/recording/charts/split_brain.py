@@ -7,8 +7,8 @@ thaw, falls between two samples, and only the clients' commits reveal it.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from itertools import combinations, product
 
 from labhelpers.recording.analysis.invariants import PAUSE_SECONDS
@@ -55,11 +55,29 @@ class Writers:
         """Return when a node last began to acknowledge commits between two times; None if it did not."""
         return max((period.begin for period in self._periods.get(node, ()) if begin < period.begin < end), default=None)
 
+    def beyond_samples(self, lane: MemberLane, splits: Sequence[SplitBrain]) -> Iterator[Stretch]:
+        """Yield the periods in and around split brains in which commits show a primary, and its lane does not."""
+        sampled = [part for part in lane.stretches if part.what in WRITABLE]
+        for period in self._periods.get(lane.member, ()):
+            for part in outside(sampled, [period]):
+                if any(split.begin < part.end and part.begin < split.end for split in splits):
+                    yield part
+
     def split_brains(self, lanes: Iterable[MemberLane]) -> list[SplitBrain]:
         """Return the split brains that the commits or these lanes show, in time order and without overlaps."""
         writable = {lane.member: [part for part in lane.stretches if part.what in WRITABLE] for lane in lanes}
         sampled = [overlap for overlap in _merged(_overlaps(writable)) if overlap.seconds >= SAMPLED_SECONDS]
         return _merged([*sampled, *_overlaps(self._periods)])
+
+
+def outside(periods: Iterable[Stretch], stretches: Iterable[Stretch]) -> list[Stretch]:
+    """Return the parts of the stretches that lie in none of the periods."""
+    parts = list(stretches)
+    for period in periods:
+        before = [replace(part, end=min(part.end, period.begin)) for part in parts if part.begin < period.begin]
+        after = [replace(part, begin=max(part.begin, period.end)) for part in parts if part.end > period.end]
+        parts = before + after
+    return parts
 
 
 def _overlaps(periods: Mapping[str, Iterable[Stretch]]) -> Iterator[SplitBrain]:

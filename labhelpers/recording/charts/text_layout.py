@@ -11,6 +11,7 @@ FONT_PIXELS = 12
 LINE_HEIGHT = 1.3
 """Plotly's distance between two lines, as a multiple of the font's size."""
 
+_SPACE_OUTSIDE_TAGS = re.compile(" (?![^<]*>)")
 _EMS = {
     **dict.fromkeys(" \u00a0\u202f.,:;·'’ijlI", 0.33),
     **dict.fromkeys("-()frt", 0.42),
@@ -49,8 +50,8 @@ def wrap(phrases: Iterable[str], pixels: float, font_pixels: float = FONT_PIXELS
     for phrase in phrases:
         if lines and text_width(lines[-1] + separator + phrase, font_pixels) <= pixels:
             lines[-1] += separator + phrase
-        elif " " in phrase and text_width(phrase, font_pixels) > pixels:
-            lines += wrap(phrase.split(" "), pixels, font_pixels)
+        elif text_width(phrase, font_pixels) > pixels and len(words := _SPACE_OUTSIDE_TAGS.split(phrase)) > 1:
+            lines += wrap(words, pixels, font_pixels)
         else:
             lines.append(phrase)
     return lines

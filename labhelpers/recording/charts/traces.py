@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Sequence
+from dataclasses import dataclass
 from html import escape
 from typing import Any
 
@@ -13,9 +13,9 @@ from labhelpers.recording.charts.axes import TimeAxis
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.downsampling import Point, thin
 from labhelpers.recording.charts.lanes import Stretch, words
-from labhelpers.recording.charts.markers import SPLIT_BRAIN, loss_words
+from labhelpers.recording.charts.markers import loss_words
 from labhelpers.recording.charts.palette import CLEAR, GREY, HATCH, ON_SOLID, RED, TEXT, member_colour, rgba
-from labhelpers.recording.charts.split_brain import SAMPLED_SECONDS, SplitBrain
+from labhelpers.recording.charts.split_brain import outside
 from labhelpers.recording.charts.text_layout import FONT_PIXELS, text_width
 
 Trace = dict[str, Any]
@@ -99,21 +99,19 @@ def lane_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
         The bars.
     """
     bars, members = [], chart_data.shown_members
-    unsampled = [split for split in chart_data.split_brains if split.seconds < SAMPLED_SECONDS]
+    splits = chart_data.split_brains
     for row, member in enumerate(members):
-        stretches = chart_data.stretches_of(chart_data.lanes[member].stretches, axis.begin, axis.end)
-        for split in unsampled:
-            if member in split.nodes and axis.begin <= split.begin < axis.end:
-                stretches = _outside(split, stretches)
-                period = Stretch(split.begin, split.end, "writable")
-                bars.append(Bar(row, period, Style(RED, ON_SOLID), [SPLIT_BRAIN, seconds(split.seconds)]))
-        for stretch in stretches:
+        lane, colour = chart_data.lanes[member], member_colour(member, chart_data.members)
+        commits = chart_data.writers.beyond_samples(lane, splits)
+        periods = [period for period in commits if period.end > axis.begin and period.begin < axis.end]
+        for period in periods:
+            bars.append(Bar(row, period, member_style("leader", colour), [tr("accepts writes"), tr("writes")]))
+        for stretch in outside(periods, chart_data.stretches_of(lane.stretches, axis.begin, axis.end)):
             parts = words(stretch)
             timeline = [] if stretch.timeline is None else [f"TL {stretch.timeline}"]
             labels = [SEPARATOR.join(parts), SEPARATOR.join(parts[:2]), parts[0], *timeline]
             labels += {"down": [tr("down")], "unreachable": [tr("silent")]}.get(stretch.what, [])
-            style = member_style(stretch.what, member_colour(member, chart_data.members))
-            bars.append(Bar(row, stretch, style, labels))
+            bars.append(Bar(row, stretch, member_style(stretch.what, colour), labels))
     for stretch in chart_data.stretches_of(chart_data.key.stretches, axis.begin, axis.end):
         style, label = {
             "held": (Style(rgba(GREY, 0.24)), stretch.note),
@@ -122,14 +120,6 @@ def lane_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
         }[stretch.what]
         bars.append(Bar(len(members), stretch, style, [label]))
     return bars
-
-
-def _outside(split: SplitBrain, stretches: Iterable[Stretch]) -> Iterator[Stretch]:
-    for stretch in stretches:
-        if stretch.begin < split.begin:
-            yield replace(stretch, end=min(stretch.end, split.begin))
-        if stretch.end > split.end:
-            yield replace(stretch, begin=max(stretch.begin, split.end))
 
 
 def address_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
@@ -247,7 +237,7 @@ def lag_traces(chart_data: ChartData, axis: TimeAxis, yaxis: str) -> list[Trace]
 
 
 def lease_traces(chart_data: ChartData, axis: TimeAxis, yaxis: str) -> list[Trace]:
-    """Build the lines of the time that is left on the lease.
+    """Build the lines of the time that is left on the lease. Compressed periods are left out: they would be a blur.
 
     Args:
         axis: The period shown.
@@ -259,6 +249,9 @@ def lease_traces(chart_data: ChartData, axis: TimeAxis, yaxis: str) -> list[Trac
     traces = []
     bends = sorted(at for period in (*axis.compressed, *axis.stretched) for at in period)
     for holder, points in chart_data.lease.points(axis.begin, axis.end, bends).items():
+        for begin, end in axis.compressed:
+            earlier = [point for point in points if point[0] <= begin]
+            points = [*earlier, (begin, None), *(point for point in points if point[0] >= end)]
         placed = thin([(axis.position(at), remaining) for at, remaining in points], LINE_POINTS)
         traces.append(_line(holder, chart_data.members, placed, yaxis, "%{y:.0f} s"))
     # Plotly drops an axis without a trace, and then draws the band's heading over the first band.

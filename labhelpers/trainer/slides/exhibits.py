@@ -97,7 +97,8 @@ def _chart(figure: Mapping[str, Any], summary: str, height: int) -> str:
 
 def _caption(blocks: Sequence[Mapping[str, Any]], separator: str) -> str:
     lines = (line for block in blocks for line in block["text"].split("<br>"))
-    return separator.join(re.sub(r"<(?!/?b>)", "&lt;", line).replace("\u00a0" * 4, separator) for line in lines)
+    other_tag = r'<(?!/?b>|/span>|span style="color:#\w{6}">)'
+    return separator.join(re.sub(other_tag, "&lt;", line).replace("\u00a0" * 4, separator) for line in lines)
 
 
 def _terminal(commands: Sequence[Listing], texts: Sequence[str], height: int, options: Mapping[str, str]) -> str | None:

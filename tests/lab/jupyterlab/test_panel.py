@@ -159,8 +159,10 @@ def test_frozen_primary_is_charted_live_and_the_chart_outlives_the_healing(lab: 
 
     button(page, "primary-frozen").click()
     expect(chip(page, str(leader))).to_have_class(re.compile("frozen"))
-    expect(chart).to_contain_text(re.compile(r"Simulated beforehand: writes resume after 23–33\ss"))
+    expect(chart).to_contain_text("No commit for")
+    expect(chart).not_to_contain_text("Simulated")
     expect(chart).to_contain_text(re.compile(r"took over\.\s?Writes stopped for"), timeout=FAILOVER_MILLISECONDS)
+    expect(chart).to_contain_text(re.compile(r"Simulated beforehand: writes resume after 23–33\ss"))
     for size in WINDOW_SIZES:
         page.set_viewport_size(size)
         assert_legible(panel)

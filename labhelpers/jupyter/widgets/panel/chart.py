@@ -17,7 +17,7 @@ from labhelpers.recording.charts.axes import TimeAxis, final_axis
 from labhelpers.recording.charts.data import ChartData, chart_data_of
 from labhelpers.recording.charts.headline import Headline, final_headline
 from labhelpers.recording.charts.live import LiveFigure
-from labhelpers.recording.charts.markers import SPLIT_BRAIN, markers_of
+from labhelpers.recording.charts.markers import markers_of
 from labhelpers.recording.monitor import Monitor
 from labhelpers.recording.session import Session, latest_session
 from labhelpers.recording.storage import Follower
@@ -115,6 +115,5 @@ def _has_new_event(chart_data: ChartData) -> bool:
         since_replica = dropwhile(lambda stretch: stretch.what != "replica", lane.stretches)
         if any(stretch.what in ("down", "starting") for stretch in since_replica):
             return True
-    # So does a split brain that outlasts the recording.
     since = chart_data.begin or 0.0
-    return any(marker.at > since and marker.text != SPLIT_BRAIN for marker in markers_of(chart_data))
+    return any(marker.at > since for marker in markers_of(chart_data))

@@ -32,7 +32,7 @@ from labhelpers.recording.charts.markers import markers_of
 from labhelpers.recording.charts.palette import behind_white
 from labhelpers.recording.charts.phases import phases_figure
 from labhelpers.recording.charts.svg import picture
-from labhelpers.recording.charts.traces import lane_bars
+from labhelpers.recording.charts.traces import lane_bars, lease_traces
 from labhelpers.recording.charts.widget import ChartWidget, Drawing
 from labhelpers.recording.records import Attempt, KeyEvent, Mark, MemberSample, Record
 from labhelpers.recording.storage import Recording, RecordingWriter
@@ -130,12 +130,14 @@ def test_only_a_running_recording_is_described_in_the_present_tense(seconds: flo
         ("promotion", "Simulated beforehand: a promotion after 10–30\u00a0s."),
     ],
 )
-def test_live_chart_shows_the_predicted_event_until_a_second_incident_begins(measure: str, sentence: str) -> None:
-    first = Mark(Z + 5, "m1", "replica-power-cut", ("pg-3",), low_seconds=10, high_seconds=30, measure=measure)
-    second = Mark(Z + 6, "m2", "replica-power-cut", ("pg-2",))
-    assert sentence in live_headline(chart_data_of([scenes.header(), first])).details
-    for marks in ([], [first, second]):
-        assert "Simulated" not in str(live_headline(chart_data_of([scenes.header(), *marks])))
+def test_live_chart_shows_the_predicted_time_only_once_it_is_measured(measure: str, sentence: str) -> None:
+    records = [record for record in scenes.frozen_primary(end=61) if not isinstance(record, Mark)]
+    first = Mark(Z + 20, "m1", "primary-frozen", ("pg-1",), low_seconds=10, high_seconds=30, measure=measure)
+    second = Mark(Z + 21, "m2", "replica-power-cut", ("pg-3",))
+    before = scenes.until(records, 20.5 if measure == "last commit" else 45)
+    assert sentence in live_headline(chart_data_of([*records, first])).details
+    for other_records in (records, [*before, first], [*records, first, second]):
+        assert "Simulated" not in str(live_headline(chart_data_of(other_records)))
 
 
 def test_role_is_shown_by_fill_and_label(recording: Recording, outage: Outage) -> None:
@@ -165,13 +167,30 @@ def test_chart_shows_and_reports_two_leaders() -> None:
     assert "Two nodes accepted writes for 2" in figure.layout.meta
 
 
-def test_split_brain_between_two_samples_is_wide_enough_to_be_seen() -> None:
-    commits = [Attempt(Z + at, Z + at, "at-pg-1", 1, 1, "acknowledged", "pg-1") for at in (75.05, 75.2)]
-    figure = incident_figure(Recording([*scenes.frozen_primary(), *commits]))
+@pytest.mark.parametrize(("seconds", "duration"), [(0.15, "150 ms"), (1.35, "1.4 s")])
+def test_old_leader_accepts_writes_in_its_lane_where_only_commits_show_it(seconds: float, duration: str) -> None:
+    times = [Z + 75.05 + seconds * step / 10 for step in range(11)]
+    commits = [Attempt(at, at, "at-pg-1", 1, 1, "acknowledged", "pg-1") for at in times]
+    records = [
+        replace(record, answered=False)
+        if isinstance(record, MemberSample) and record.member == "pg-1" and record.at > Z + 70
+        else record
+        for record in scenes.frozen_primary()
+    ]
+    figure = incident_figure(Recording([*records, *commits]))
     bars = zip(figure.data[0].y, figure.data[0].x, figure.data[0].hovertext, strict=True)
-    assert [(row, width) for row, width, text in bars if text.startswith("split brain")] == [(0, 10), (1, 10)]
-    assert "Two nodes accepted writes for 150 ms." in figure.layout.meta
+    assert [(row, width) for row, width, text in bars if text.startswith("accepts writes")] == [(0, 10)]
+    assert f"Two nodes accepted writes for {duration}." in figure.layout.meta
     assert "split brain" in texts_of(figure) and "time stretched" in texts_of(figure)
+
+
+def test_lease_is_not_drawn_in_compressed_time() -> None:
+    chart_data = chart_data_of([*scenes.frozen_primary(thaw=200, end=210, rate=5), *scenes.leases(210)])
+    axis = final_axis(chart_data)
+    [(begin, end)] = [map(axis.position, period) for period in axis.compressed]
+    line = next(trace for trace in lease_traces(chart_data, axis, "y") if trace["name"] == "pg-2")
+    hole = line["y"].index(None)
+    assert (line["x"][hole - 1], line["x"][hole + 1]) == pytest.approx((begin, end), abs=1)
 
 
 def test_clients_that_change_nodes_one_after_the_other_are_no_split_brain() -> None:
@@ -220,10 +239,12 @@ def test_patroni_frozen_alone_is_neither_a_frozen_node_nor_a_thaw() -> None:
     assert [marker.text for marker in markers] == ["pg-1: Patroni frozen", "pg-1: healed"]
 
 
+@pytest.mark.usefixtures("host_in_paris")
 def test_time_axis_starts_just_before_the_incident_and_reports_its_time_of_day(recording: Recording) -> None:
     axis = incident_figure(recording).layout.xaxis
     assert axis.range[0] == pytest.approx(-10, abs=0.1)
-    assert axis.title.text == f"seconds since the incident, {scenes.header().time_of_day(Z + 20)}"
+    logged_at = time.strftime("%H:%M:%S", time.gmtime(scenes.header().wall + 20))
+    assert axis.title.text == f"seconds since the incident, {logged_at} UTC"
 
 
 @pytest.mark.slow
@@ -520,12 +541,12 @@ def test_live_headline_says_that_two_nodes_accept_writes() -> None:
     assert live_headline(chart_data_of(scenes.two_leaders())).findings[0] == "pg-1 and pg-2 both accept writes."
 
 
-def test_late_detected_thaw_is_ordered_before_its_split_brain() -> None:
+def test_late_detected_thaw_is_marked_at_the_first_commit() -> None:
     mark = Mark(Z + 20, "m1", "primary-frozen", ("pg-1",), until=Z + 75.3)
     commits = [("pg-1", 19), ("pg-2", 74.9), ("pg-1", 75), ("pg-1", 75.2), ("pg-2", 75.4)]
     attempts = [Attempt(Z + at, Z + at, node, 1, 1, "acknowledged", node) for node, at in commits]
     markers = markers_of(chart_data_of([scenes.header(), mark, *attempts]))
-    assert [(marker.at - Z, marker.text) for marker in markers[1:]] == [(75, "pg-1 thawed"), (75, "split brain")]
+    assert [(marker.at - Z, marker.text) for marker in markers[1:]] == [(75, "pg-1 thawed")]
 
 
 def test_postgres_crash_gets_no_healed_marker_on_the_chart() -> None:
