@@ -12,6 +12,7 @@ DECLARATION = """
 from pathlib import Path
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.chapters.loader import ChapterSpec
+from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 
 def noting(word):
@@ -21,7 +22,8 @@ def noting(word):
             raise NotDoneError("not done yet")
     return is_noted
 
-CHAPTER = ChapterSpec("90", tasks=(noting("first"), noting("second")), needs_lab=False)
+product = question("product", LazyText("6 times 7"), LookupTask("pg-1", lambda *_: [42]), LazyText("Multiply."), "*")
+CHAPTER = ChapterSpec("90", tasks=(noting("first"), noting("second"), product), needs_lab=False)
 """
 SETUP = """%load_ext labhelpers
 %chapter 90

@@ -27,7 +27,7 @@ from labhelpers.jupyter.magics.errors import TaskNotDoneError
 from labhelpers.jupyter.magics.failed_step import checks_above
 from labhelpers.jupyter.magics.shell.output import wrapped
 from labhelpers.jupyter.magics.task_card import TaskCard, TaskView
-from labhelpers.jupyter.widgets.display import MUTED, STATUS, NotebookCanvas, card, escape
+from labhelpers.jupyter.widgets.display import MUTED, STATUS, NotebookCanvas, card, escape, folded
 from labhelpers.lab import progress
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
@@ -159,23 +159,29 @@ class ExerciseMagics(WorkshopMagics):
             shown.card.close()
             if action != "solve":
                 shown.card.finish()
-        if must_solve or (is_question and not self._has_just_run(solution)):
+        if must_solve:
             _show_solution(solution)
-            if is_done:  # the text below may refer to this output
-                self._run(solution)
-            elif isinstance(check, QuestionCheck):
+            if isinstance(check, QuestionCheck):
                 self._show_answer(check, solution, NotebookCanvas())
             else:
                 self._run(solution)
                 self._require_done(check, task, SOLUTION_TIMEOUT_SECONDS)
+        elif is_question:
+            self._show_after_right_answer(solution)
         self.session.task = None
         if shown:
             shown.card.finish()
 
-    def _has_just_run(self, code: str) -> bool:
-        """Return whether the cell before the present one had this code, apart from comment lines and spacing."""
+    def _show_after_right_answer(self, solution: str) -> None:
+        """Show the solution's output, to which the text below may refer, without repeating the trainee's own."""
         previous_code = self.names.get("_i", "")  # IPython's variable
-        return re.sub(r"(?m)^#.*", "", previous_code).split() == code.split()
+        if previous_code.startswith("%task"):  # the trainee has used a terminal
+            _show_solution(solution)
+            self._run(solution)
+        elif re.sub(r"(?m)^#.*", "", previous_code).split() != solution.split():
+            with folded(tr("The solution, and its output")):
+                NotebookCanvas().draw(wrapped(escape(solution.strip())), solution.strip())
+                self._run(solution)
 
     def _show_answer(self, check: QuestionCheck, solution: str, canvas: NotebookCanvas) -> None:
         self._run(solution)

@@ -11,7 +11,8 @@ from __future__ import annotations
 import html
 import re
 import uuid
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any, Protocol
 
 from labhelpers.common.batch import in_batch
@@ -171,6 +172,28 @@ class NotebookCanvas:
         metadata = {"workshop": report} if report else None
         display(dict(bundle), raw=True, display_id=self.display_id, update=self._shown, metadata=metadata)
         self._shown = True
+
+
+@contextmanager
+def folded(summary: str) -> Iterator[None]:
+    """Collect what a block displays, and then show it as one output that is folded behind a summary."""
+    from IPython.utils.capture import capture_output
+
+    try:
+        with capture_output(stdout=False, stderr=False) as captured:
+            yield
+    finally:
+        outputs: dict[object, Mapping[str, str]] = {}
+        for output in captured.outputs:
+            display_id = output.transient.get("display_id", id(output))
+            if output.update and display_id not in outputs:  # a thread has redrawn an earlier cell's output
+                output.display()
+            else:
+                outputs[display_id] = output.data
+        bundles = outputs.values()
+        body = "".join(bundle.get("text/html") or f"<pre>{escape(bundle['text/plain'])}</pre>" for bundle in bundles)
+        plain = "\n".join([summary, *(bundle["text/plain"] for bundle in bundles)])
+        NotebookCanvas().draw(f"<details><summary>{escape(summary)}</summary>{body}</details>", plain)
 
 
 WIDGET_MIME = "application/vnd.jupyter.widget-view+json"
