@@ -9,9 +9,10 @@ from typing import Any, SupportsFloat
 from IPython.core.magic import cell_magic, line_magic, magics_class, no_var_expand
 from IPython.core.magic_arguments import argument
 
+from labhelpers.common.activity import activity
 from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError, UsageError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.jupyter.flow import current_step
 from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_comment
 from labhelpers.jupyter.magics.base import WorkshopMagics
@@ -74,11 +75,12 @@ class PredictionMagics(WorkshopMagics):
         report = _report_of(args, quiz, measured)
         if args.outage:
             report["outage"] = self._outage_finding(args.outage, measured)
-        NotebookCanvas().draw(
-            question.outcome_html(quiz, measured, args.unit, known=args.known),
-            question.outcome_text(quiz, measured, args.unit, known=args.known),
-            report=report,
+        previous_code = self.names.get("_i", "")  # IPython's variable
+        is_below_question = previous_code.split()[:2] == ["%%predict", args.key]
+        html, text = question.render_outcome(
+            quiz, measured, args.unit, known=args.known, repeats_question=not is_below_question
         )
+        NotebookCanvas().draw(html, text, report=report)
         if quiz is not None and (answer := question.to_progress_entry(quiz, measured, args.unit)):
             self.log_progress(answer)
 
@@ -177,6 +179,7 @@ def split_outcome(line: str) -> OutcomeLine:
     return OutcomeLine(key, rest, **options, known=is_known)
 
 
+@activity(LazyText("Measuring the result"))
 def evaluate(expression: str, names: dict[str, Any]) -> Any:
     """Evaluate a Python expression in the notebook.
 

@@ -291,34 +291,49 @@ def question_text(quiz: Quiz) -> str:
     return "\n".join([quiz.text, *rows])
 
 
-def outcome_html(quiz: Quiz | None, measured: Any, unit: str = "", *, known: bool = False) -> str:
-    """Render a prediction beside the measurement.
+def render_outcome(
+    quiz: Quiz | None, measured: Any, unit: str = "", *, known: bool = False, repeats_question: bool = True
+) -> tuple[str, str]:
+    """Render what was predicted, what happened, and whether they agree.
 
     Args:
         quiz: The question, or None if it was not asked.
-        measured: The value to compare with.
+        measured: The value to compare with. The answer that fits it stands in its place, unless it has a unit.
         unit: The unit that is shown after the value.
         known: Call the value the answer, because nothing was measured.
+        repeats_question: Begin the card with the question.
 
     Returns:
-        The HTML of a card with the prediction, the value and the verdict.
+        The HTML of a card, and the same as plain text.
     """
-    prediction = escape(quiz.label) if quiz and not quiz.skipped else tr("no prediction was made")
-    if quiz and not quiz.touched and not quiz.skipped:
-        prediction = f'<span style="{MUTED}">{prediction} ({tr("the default, since no answer was chosen")})</span>'
-    verdict, colour = verdict_of(quiz, measured)
-    heading = tr("answer") if known else tr("measured")
-    cell = "padding:2px 22px 2px 0;text-align:left;vertical-align:top;border:none;background-color:transparent"
-    head = f"{cell};{MUTED};font-weight:400;font-size:0.9em"
-    question = f'<div style="{MUTED};margin:0 0 4px 0">{escape(quiz.text)}</div>' if quiz else ""
-    table = (
-        f'<table style="border:none;margin:0"><tr style="background-color:transparent">'
-        f'<th style="{head}">{tr("predicted")}</th><th style="{head}">{heading}</th>'
-        f'<th style="{head}"></th></tr><tr style="background-color:transparent"><td style="{cell}">{prediction}</td>'
-        f'<td style="{cell};font-weight:600">{escape(measured_text(measured, unit))}</td>'
-        f'<td style="{cell};color:{colour}">{escape(verdict)}</td></tr></table>'
+    is_right = quiz.verdict(measured) if quiz and quiz.touched else None
+    result = measured_text(measured, unit)
+    if unit:
+        result = result.replace(" ", "\u00a0")
+    if quiz and (answers := quiz.right_answers(measured)):
+        label = quiz.label if is_right else answers[0].label
+        result = f"{label} ({result})" if unit else label
+    if quiz is None or quiz.skipped:
+        prediction = tr("no prediction was made")
+    elif quiz.touched:
+        prediction = quiz.label
+    else:
+        prediction = f"{quiz.label} ({tr('the default, since no answer was chosen')})"
+    rows = {tr("predicted"): prediction, tr("answer") if known else tr("measured"): result}
+    if is_right:
+        rows = {tr("✓ as predicted"): result}
+    colour = {True: GOOD, False: BAD, None: LINE}[is_right]
+    style = f"color:{GOOD}" if is_right else MUTED
+    html = "".join(
+        f'<div><span style="{style}">{name}{tr(":")}</span> {escape(text)}</div>' for name, text in rows.items()
     )
-    return card(question + table, colour if colour != "inherit" else LINE)
+    lines = [f"{name}{tr(':')} {text}" for name, text in rows.items()]
+    if is_right is False:
+        html += f'<div style="color:{BAD}">{tr("✗ not as predicted")}</div>'
+        lines.append(tr("✗ not as predicted"))
+    if quiz and repeats_question:
+        html = f'<div style="font-weight:600;margin:0 0 4px 0">{escape(quiz.text)}</div>{html}'
+    return card(html, colour), "\n".join(lines)
 
 
 def measured_text(measured: Any, unit: str = "") -> str:
@@ -338,44 +353,6 @@ def measured_text(measured: Any, unit: str = "") -> str:
     if measured is None:
         return "—"
     return _as_text(measured) + (f" {unit}" if unit else "")
-
-
-def verdict_of(quiz: Quiz | None, measured: Any) -> tuple[str, str]:
-    """Return the verdict on a prediction.
-
-    Args:
-        quiz: The question, or None if it was not asked.
-        measured: The value to compare with.
-
-    Returns:
-        The verdict in words, and its CSS colour. The words are empty without a question, or if no answer fits.
-    """
-    if quiz is None or (verdict := quiz.verdict(measured)) is None:
-        return "", "inherit"
-    right_label = quiz.right_answers(measured)[0].label
-    if not quiz.touched:
-        return tr("the answer: {right}", right=right_label), "inherit"
-    if verdict:
-        return tr("✓ as predicted"), GOOD
-    return tr("✗ not as predicted. The answer: {right}", right=right_label), BAD
-
-
-def outcome_text(quiz: Quiz | None, measured: Any, unit: str = "", *, known: bool = False) -> str:
-    """Render a prediction beside the measurement, as plain text.
-
-    Args:
-        quiz: The question, or None if it was not asked.
-        measured: The value to compare with.
-        unit: The unit that is shown after the value.
-        known: Call the value the answer, because nothing was measured.
-
-    Returns:
-        One line with the prediction, the value and the verdict.
-    """
-    prediction, heading = quiz.label if quiz else "—", tr("answer") if known else tr("measured")
-    verdict, _ = verdict_of(quiz, measured)
-    text = f"{tr('predicted')}: {prediction} | {heading}: {measured_text(measured, unit)}"
-    return f"{text} | {verdict}" if verdict else text
 
 
 def to_progress_entry(quiz: Quiz, measured: Any, unit: str = "") -> progress.AnswerEntry | None:

@@ -14,7 +14,7 @@ from labhelpers.course.execution.executor import findings
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.predict import OutcomeLine, PredictionMagics, evaluate, split_outcome
 from labhelpers.jupyter.widgets.nodemap import map_html, map_text
-from labhelpers.jupyter.widgets.question import outcome_html, outcome_text, parse_question, question_text
+from labhelpers.jupyter.widgets.question import parse_question, question_text, render_outcome
 from labhelpers.jupyter.widgets.quorum import Quorum, picture_html, table_text
 from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.lab.edition import DEFAULT_EDITION
@@ -81,29 +81,43 @@ def test_a_malformed_prediction_says_why(body: str, why: str) -> None:
 
 
 def test_unchosen_default_answer_is_not_graded() -> None:
-    question = parse_question("k", BODY)
-    html = outcome_html(question, 31.8, "s")
+    html, _ = render_outcome(parse_question("k", BODY), 31.8, "s")
     assert "no answer was chosen" in html
     assert "as predicted" not in html
-    assert "the answer: longer" in html
+    assert "longer" in html
 
 
-def test_chosen_answer_is_compared_with_the_measurement() -> None:
+def test_prediction_result_and_verdict_are_each_given_once() -> None:
     question = parse_question("k", BODY)
     question.chosen, question.touched = 0, True
-    assert "✗ not as predicted. The answer: longer" in outcome_text(question, 31.8, "s")
+    _, text = render_outcome(question, 31.8, "s")
+    assert text == f"predicted: {question.label}\nmeasured: longer (31.8\u00a0s)\n✗ not as predicted"
     question.chosen = 2
-    assert "✓ as predicted" in outcome_text(question, 31.8, "s")
-    assert "31.8 s" in outcome_text(question, 31.8, "s")
+    assert render_outcome(question, 31.8, "s")[1] == "✓ as predicted: longer (31.8\u00a0s)"
 
 
-def test_an_outcome_without_a_prediction_still_shows_the_measure() -> None:
-    assert "31.8" in outcome_html(None, 31.8)
+def test_value_without_a_unit_is_shown_only_if_no_answer_fits() -> None:
+    question = parse_question("k", "question: Who votes?\nanswers: [the members of etcd: e1 e2 e3, nobody]")
+    assert "e1" not in render_outcome(question, "e1 e2 e3")[0]
+    assert "e1 e2" in render_outcome(question, "e1 e2")[0]
+    assert "31.8" in render_outcome(None, 31.8)[0]
 
 
 def test_known_outcome_is_labelled_answer_instead_of_measured() -> None:
-    for text in (outcome_text(None, 3, known=True), outcome_html(None, 3, known=True)):
+    for text in render_outcome(None, 3, known=True):
         assert "answer" in text and "measured" not in text
+
+
+@pytest.mark.parametrize(("previous_code", "is_repeated"), [("%%predict k\nquestion: …", False), ("note()", True)])
+def test_question_is_not_repeated_directly_below_itself(
+    monkeypatch: pytest.MonkeyPatch, previous_code: str, is_repeated: bool
+) -> None:
+    question, outputs = parse_question("k", BODY), []
+    monkeypatch.setattr("IPython.display.display", lambda bundle, **_: outputs.append(bundle["text/html"]))
+    monkeypatch.setattr(PredictionMagics, "names", {"_i": previous_code})
+    magics: Any = PredictionMagics(None, NotebookSession(predictions={"k": question}))
+    magics.outcome("k 31.8")
+    assert (question.text in outputs[-1]) is is_repeated
 
 
 def test_a_value_that_no_answer_fits_gets_no_verdict() -> None:
