@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from labhelpers.common.activity import activity
 from labhelpers.common.errors import LabError, UsageError, WaitTimeoutError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
@@ -135,6 +136,7 @@ def find_check(name: str) -> Check:
     raise UsageError(tr("There is no check {name!r}. The checks are: {listed}.", name=name, listed=names))
 
 
+@activity(LazyText("Checking the lab"))
 def run_check(lab: Lab, name: str, *, timeout: float = 0.0, answers: Mapping[str, str] | None = None) -> CheckResult:
     """Run a check. An unreachable node or service is a finding, never an exception.
 

@@ -102,11 +102,17 @@ class Step:
                 ``solve`` runs a task's solution first.
             answer: The index of a prediction's answer, which the notebook keeps for a later kernel.
         """
+        self._send({"action": action, "answer": answer})
+
+    def show_activity(self, text: str) -> None:
+        """Say below the running cell what it is doing; "" if that is unknown. The text goes when the cell ends."""
+        self._send({"activity": text})
+
+    def _send(self, request: dict[str, Any]) -> None:
         from IPython.display import update_display
 
         # No output has this display ID, so nothing is shown or saved. Unlike a comm, it needs no setup after a reload.
-        request = {"cellId": self.cell_id, "action": action, "answer": answer}
-        update_display({REQUEST_MIME: request}, raw=True, display_id="workshop-request")
+        update_display({REQUEST_MIME: {"cellId": self.cell_id, **request}}, raw=True, display_id="workshop-request")
 
 
 def current_step(ipython: Any) -> Step | None:

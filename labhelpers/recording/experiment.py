@@ -16,9 +16,10 @@ from html import escape
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents
+from labhelpers.common.activity import activity
 from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError, WaitTimeoutError
-from labhelpers.common.i18n import decimal, tr
+from labhelpers.common.i18n import LazyText, decimal, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.prediction import predictor
@@ -54,6 +55,7 @@ _ordinary = ordinary_client()
 """The ordinary client of the next recordings, which can write to any node."""
 
 
+@activity(LazyText("Setting the length of the leader's lease"))
 def adjust(lab: Lab, ttl: int = DEFAULT_TTL_SECONDS, pace: float = RATE) -> None:
     """Apply the parameters of a batch run. Without them, restore the defaults.
 
@@ -130,6 +132,7 @@ def start(
     return session
 
 
+@activity(LazyText("Looking for the freeze in the recording"))
 def mark_by_hand(session: Session, timeout: float = FREEZE_TIMEOUT_SECONDS) -> Mark:
     """Mark a plain ``lxc-freeze`` at the time when LXC reported it or, after the thaw, mark its end.
 
@@ -251,6 +254,7 @@ def recall(lab: Lab, *names: str) -> PastSession | None:
     return max(sessions, key=lambda session: session.has_lost_commits, default=None)
 
 
+@activity(LazyText("Simulating the incident"))
 def explain(session: Session) -> None:
     """Print Patroni's log of a typical simulated run of the recording's incident, with source locations.
 

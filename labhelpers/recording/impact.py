@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeVar
 
-from labhelpers.common.i18n import duration, plural, tr
+from labhelpers.common.activity import activity
+from labhelpers.common.i18n import LazyText, duration, plural, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.analysis.audit import lost_commits
 from labhelpers.recording.analysis.outage import least_gap_seconds
@@ -107,6 +108,7 @@ def cost_of(session: Session, until: float) -> Cost:
     return Cost(sum(pauses_of(session, until).values()), lost_commits(session.accounts))
 
 
+@activity(LazyText("Waiting for the client's next commit"))
 def await_commit(session: Session, timeout: float = 90.0) -> Attempt:
     """Wait for the next acknowledged commit of a recording's first client.
 

@@ -18,8 +18,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labhelpers import incidents
+from labhelpers.common.activity import activity
 from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import seconds, tr
+from labhelpers.common.i18n import LazyText, seconds, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.prediction import Prediction, Settings, SimQuery, predict
@@ -150,6 +151,7 @@ class Session:
             raise
         return self
 
+    @activity(LazyText("Stopping the clients and checking their commits"))
     def stop(self) -> Recording:
         """Stop the sampler and the clients, read the nodes' logs, audit the commits and make the chart static.
 
@@ -289,6 +291,7 @@ class Session:
         recording = self.recording
         return measure_outage(recording, mark, prediction=self.prediction(mark), client=client)
 
+    @activity(LazyText("Checking the clients' commits"))
     def account(self, nodes: Iterable[str] | None = None, leader: str | None = None) -> list[Account]:
         """Audit the commits of every client against the table on the leader.
 

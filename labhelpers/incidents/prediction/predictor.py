@@ -18,7 +18,9 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
+from labhelpers.common.activity import activity
 from labhelpers.common.environment import as_child, for_python, python_argv
+from labhelpers.common.i18n import LazyText
 from labhelpers.common.state_files import decode, read
 from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.incidents.prediction.unmodelled import describe
@@ -31,6 +33,7 @@ TABLE = Path(__file__).with_name("table.json")
 _simulating = threading.Lock()
 
 
+@activity(LazyText("Simulating the incident"))
 def predict(query: SimQuery | None) -> Prediction:
     """Return the prediction for a query. One that is not cached takes a second or two.
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
+from labhelpers.common import activity
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import language, tr
 from labhelpers.course.authoring.catalogue import chapter_files, choose
@@ -12,7 +12,7 @@ from labhelpers.course.authoring.source import Cell, read_chapter
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import Check, CheckFailedError
 from labhelpers.course.earlier_checks import earlier_checks, failures
-from labhelpers.jupyter.flow import current_cell_id, current_step
+from labhelpers.jupyter.flow import Step, current_cell_id, current_step
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.check_results import failed_html, folded_hints_html, result_text
 from labhelpers.jupyter.magics.errors import CellInterruptedError, TaskNotDoneError
@@ -28,23 +28,20 @@ _COMMAND_MAGICS = ("%%on ", "%%host", "%%wait ", "%%sql ", "%%file ")
 def explain_failed_steps(ipython: Any, session: NotebookSession) -> None:
     """From now on, explain each step that fails for a person. A batch only reports the error.
 
-    A hidden step that runs a command also shows it above its output, folded, whether or not it fails. A wait says
-    what it waits for.
+    A step also says what it is doing while it runs.
 
     Args:
         ipython: The kernel's interactive shell.
         session: The notebook's state.
     """
-    end_wait: Callable[[bool], None] | None = None
 
     def announce(cell: Any) -> None:
-        nonlocal end_wait
-        end_wait = announce_step(session, current_cell_id(ipython)) if current_step(ipython) else None
+        if step := current_step(ipython):
+            announce_step(session, step)
 
     def explain(result: Any) -> None:
+        activity.listen(None)
         error = result and result.error_in_exec
-        if end_wait:
-            end_wait(not error)
         if error and not isinstance(error, _SELF_EXPLANATORY) and (cell_id := current_cell_id(ipython)):
             explain_failure(session, cell_id, error)
 
@@ -52,33 +49,22 @@ def explain_failed_steps(ipython: Any, session: NotebookSession) -> None:
     ipython.events.register("post_run_cell", explain)
 
 
-def announce_step(session: NotebookSession, cell_id: str | None) -> Callable[[bool], None] | None:
-    """Show what a hidden step waits for, and its command, folded.
-
-    Args:
-        session: The notebook's state.
-        cell_id: The step's ID in the notebook.
-
-    Returns:
-        For a wait, the function to call at its end, with whether it has succeeded.
-    """
-    cells = _cells_through(session, cell_id)
-    if not cells or not cells[-1].is_automatic:
-        return None
-    canvas, command = NotebookCanvas(), cells[-1].text if cells[-1].text.startswith(_COMMAND_MAGICS) else ""
-
-    def draw(heading: str) -> None:
+def announce_step(session: NotebookSession, step: Step) -> None:
+    """Say what a step is doing. A wait leaves no output, and another hidden step shows its command, folded."""
+    cells = _cells_through(session, step.cell_id)
+    if cells and (goal := _goal_of(cells[-1])):
+        step.show_activity(tr("Waiting for {goal}", goal=goal))
+        return
+    activity.listen(step.show_activity)
+    if cells and cells[-1].is_automatic and (command := cells[-1].text).startswith(_COMMAND_MAGICS):
+        heading = tr("The command of this step")
         folded = f"<details><summary>{escape(heading)}</summary>{pre(escape(command))}</details>"
-        canvas.draw(folded if command else f"<div>{escape(heading)}</div>", f"{heading}\n{command}".strip())
+        NotebookCanvas().draw(folded, f"{heading}\n{command}")
 
-    if not (goal := cells[-1].metadata.get("awaits", {}).get(language())):
-        if command:
-            draw(tr("The command of this step"))
-        return None
-    draw(tr("Waiting for {goal}", goal=goal))
-    return lambda has_succeeded: draw(
-        tr("Waited for {goal}", goal=goal) if has_succeeded else tr("Stopped waiting for {goal}", goal=goal)
-    )
+
+def _goal_of(cell: Cell) -> str | None:
+    goals: dict[str, str] = cell.metadata.get("awaits", {})
+    return goals.get(language())
 
 
 def checks_above(session: NotebookSession, cell_id: str | None) -> list[Check]:
@@ -103,6 +89,8 @@ def explain_failure(session: NotebookSession, cell_id: str, error: BaseException
     cells = _cells_through(session, cell_id)
     if not cells or "%chapter " in cells[-1].text or "exercise" in cells[-1].metadata.get("tags", ()):
         return
+    if goal := _goal_of(cells[-1]):
+        NotebookCanvas().draw_card(tr("Stopped waiting for {goal}", goal=goal))
     if cells[-1].is_automatic and (command := cells[-1].text).startswith(_COMMAND_MAGICS):
         heading = tr("This step ran:")
         NotebookCanvas().draw(card(f"{escape(heading)}{pre(escape(command))}"), f"{heading}\n{command}")

@@ -27,7 +27,7 @@ from labhelpers.jupyter.magics.shell.host import run_on_host
 from labhelpers.jupyter.magics.shell.magic import host_name
 from labhelpers.jupyter.magics.shell.output import Block, note, wrapped
 from labhelpers.jupyter.magics.watch_conditions import find_obstacle, observe, parse_conditions
-from labhelpers.jupyter.widgets.display import GOOD, WARN, Canvas, NotebookCanvas, colour_of, escape
+from labhelpers.jupyter.widgets.display import WARN, Canvas, NotebookCanvas, colour_of, escape
 
 COMMAND_TIMEOUT_SECONDS = 15.0
 """The time limit for one run of the command. A node that does not answer is shown as such, and the watch continues."""
@@ -45,10 +45,12 @@ def watch(
     until: str | None = None,
     timeout: float = 60.0,
     every: float = 1.0,
-) -> float:
+) -> None:
     """Run a command repeatedly and show its latest output, until a condition holds or the time is up.
 
     A command that takes longer than half of ``every`` is repeated less often, after a pause as long as its run.
+
+    Only the last output stays: the time that the watch took could be mistaken for a measurement.
 
     In a batch nobody sees what the last output replaces, so the command runs only for that one.
 
@@ -61,9 +63,6 @@ def watch(
         until: The condition, as for ``--until``. Without one, the watch ends after ``timeout``.
         timeout: Seconds to watch at most. With a condition, it is multiplied by the slow-machine factor.
         every: Seconds between the starts of two runs.
-
-    Returns:
-        The seconds that the watch took.
 
     Raises:
         LabError: The condition did not hold in time, or cannot come true. The message has the cause, or else the last
@@ -92,8 +91,8 @@ def watch(
             if conditions and not unmet:
                 if only_last_run or not failed:  # the shown output is older than the condition: show what made it true
                     block = _frame(lab, node, command, user)
-                _draw(canvas, command, block, tr("✓ after {took}: {goal}", goal=goal, took=in_seconds(elapsed)), GOOD)
-                return elapsed
+                _draw(canvas, command, block)
+                return
             obstacle = observation and find_obstacle(unmet, observation, started_on_clock)
             if not obstacle:
                 possible_at = time.monotonic()
@@ -101,8 +100,8 @@ def watch(
                 if only_last_run:
                     block = _frame(lab, node, command, user)
                 if observation is None:
-                    _draw(canvas, command, block, tr("watched for {elapsed}", elapsed=in_seconds(elapsed, 0)))
-                    return elapsed
+                    _draw(canvas, command, block)
+                    return
                 missing = ", ".join(condition.description for condition in unmet)
                 message = tr("Gave up after {took} of waiting until {goal}.", took=in_seconds(elapsed, 0), goal=missing)
                 _draw(canvas, command, block, f"✗ {message}", WARN)
@@ -139,10 +138,14 @@ def _progress(elapsed: float, limit_seconds: float, goal: str) -> str:
     return tr("watching, {elapsed} of {bound} at most", elapsed=elapsed_text, bound=bound)
 
 
-def _draw(canvas: Canvas, command: str, block: Block, text: str, colour: str | None = None) -> None:
+def _draw(canvas: Canvas, command: str, block: Block, text: str = "", colour: str | None = None) -> None:
     # The cell is usually hidden, so its command is a part of the output.
-    html = wrapped(f"$ {escape(command)}") + block.as_html() + note(text, colour or block.colour)
-    canvas.draw(html, f"$ {command}\n{block.as_text(len(block.name))}\n{text}")
+    html = wrapped(f"$ {escape(command)}") + block.as_html()
+    plain = f"$ {command}\n{block.as_text(len(block.name))}"
+    if text:
+        html += note(text, colour or block.colour)
+        plain += f"\n{text}"
+    canvas.draw(html, plain)
 
 
 @magics_class

@@ -17,6 +17,9 @@ from tests.support.jupyterlab import JupyterLab, command, open_notebook, open_te
 from tests.support.small_chapter import NAME, SETUP, code, install_chapter, notes, prose, task
 from tests.support.trainee import Trainee
 
+RECOVERY = """from labhelpers.common.activity import activity
+with activity("Recovering"): wait_for('recovered')
+assert not os.path.exists('broken'); print('It has recovered')"""
 SOURCE = [
     prose("# Small"),
     code(SETUP),
@@ -27,7 +30,7 @@ SOURCE = [
     task("first"),
     prose("## The incident"),
     code("note('incident'); wait_for('injected')", "hide-input", "Break it"),
-    code("wait_for('recovered'); assert not os.path.exists('broken'); print('It has recovered')", "hide-input"),
+    code(RECOVERY, "hide-input"),
     code("note('command')"),
     prose("## The result"),
     code("print(before)", "hide-input"),
@@ -84,6 +87,7 @@ def test_shift_enter_neither_solves_nor_skips_a_task(trainee: Trainee, folder: P
     expect(trainee.notebook.locator(".jp-Cell.jp-mod-active .jp-InputPrompt")).not_to_contain_text("*")
     expect(card.get_by_role("button", name="Continue")).to_be_hidden()
     expect(trainee.type(card, "1 / 0")).to_contain_text("ZeroDivisionError")
+    expect(trainee.notebook.get_by_text("Type in the cell")).to_have_count(0)
     expect(trainee.type(card, "print(*range(15), sep='\\n')")).to_be_in_viewport(ratio=1)
     assert notes(folder) == "setup before"
 
@@ -120,7 +124,7 @@ def test_reload_during_a_button_action_does_not_repeat_the_action(trainee: Train
     trainee.page.reload()
     expect(trainee.cells("running")).to_contain_text("Break it …")
     (folder / "injected").touch()
-    expect(trainee.notebook.get_by_text("In progress")).to_be_visible()
+    expect(trainee.notebook.get_by_text("Recovering …")).to_be_visible()
     assert notes(folder) == "setup before first incident"
 
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from labhelpers.common.activity import activity
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.catalogue import chapter_files, choose
@@ -13,6 +14,8 @@ from labhelpers.course.authoring.source import read_chapter
 from labhelpers.course.checks import find_check
 from labhelpers.course.toolkit.check import Check
 from labhelpers.course.toolkit.finding import Finding
+from labhelpers.incidents.prediction.predictor import predict
+from labhelpers.jupyter.flow import Step
 from labhelpers.jupyter.magics import failed_step
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.failed_step import announce_step, checks_above, explain_failure
@@ -91,32 +94,43 @@ def test_hidden_step_shows_its_command_and_patronictls_error(monkeypatch: pytest
     assert session.failed_check == "04.dcs"
 
 
-@pytest.mark.parametrize(("command", "is_shown"), [("until psql -h", True), ("pg_createconfig_patroni", False)])
-def test_only_a_hidden_step_repeats_its_command(monkeypatch: pytest.MonkeyPatch, command: str, is_shown: bool) -> None:
-    texts: list[str] = []
-    monkeypatch.setattr("IPython.display.display", lambda bundle, **_: texts.append(bundle["text/plain"]))
-    announce_step(NotebookSession(chapter="04"), cell_id("04", command))
-    assert (command in "".join(texts)) is is_shown
+def announced(monkeypatch: pytest.MonkeyPatch, chapter: str, code: str) -> tuple[list[str], list[str]]:
+    """Begin a step, and return the lists of its outputs and of what it says that it is doing."""
+    outputs: list[str] = []
+    activities: list[str] = []
+    monkeypatch.setattr("IPython.display.display", lambda bundle, **_: outputs.append(bundle["text/plain"]))
+    monkeypatch.setattr(Step, "show_activity", lambda _, text: activities.append(text))
+    monkeypatch.setattr("labhelpers.common.activity._listener", None)
+    announce_step(NotebookSession(chapter=chapter), Step(cell_id(chapter, code)))
+    return outputs, activities
 
 
 @pytest.mark.parametrize(
-    ("chapter", "code", "has_succeeded", "end"),
-    [("05", "to commit again", True, "Waited"), ("11", "wait_for_writes(synchronous)", False, "Stopped waiting")],
+    ("chapter", "command", "is_shown"),
+    [("26", "ip route show", True), ("04", "pg_createconfig_patroni", False)],
 )
-def test_hidden_wait_names_its_goal_and_stops_waiting_at_its_end(
-    monkeypatch: pytest.MonkeyPatch, chapter: str, code: str, has_succeeded: bool, end: str
+def test_only_a_hidden_step_repeats_its_command(
+    monkeypatch: pytest.MonkeyPatch, chapter: str, command: str, is_shown: bool
 ) -> None:
-    outputs: dict[str, str] = {}
+    outputs, _ = announced(monkeypatch, chapter, command)
+    assert (command in "".join(outputs)) is is_shown
 
-    def display(bundle: dict[str, str], display_id: str, **_: object) -> None:
-        outputs[display_id] = bundle["text/plain"].partition("\n")[0]
 
-    monkeypatch.setattr("IPython.display.display", display)
-    end_wait = announce_step(NotebookSession(chapter=chapter), cell_id(chapter, code))
-    assert list(outputs.values()) == ["Waiting for the client to commit again"]
-    assert end_wait is not None
-    end_wait(has_succeeded)
-    assert list(outputs.values()) == [f"{end} for the client to commit again"]
+def test_hidden_wait_names_its_goal_and_leaves_a_line_only_if_it_fails(monkeypatch: pytest.MonkeyPatch) -> None:
+    code = "wait_for_writes(synchronous)"
+    outputs, activities = announced(monkeypatch, "11", code)
+    assert (outputs, activities) == ([], ["Waiting for the client to commit again"])
+    monkeypatch.setattr(failed_step, "checks_above", lambda *_: [])
+    explain_failure(NotebookSession(chapter="11"), cell_id("11", code), LabError("timeout"))
+    assert outputs == ["Stopped waiting for the client to commit again"]
+
+
+def test_slow_step_names_its_outermost_activity(monkeypatch: pytest.MonkeyPatch) -> None:
+    _, activities = announced(monkeypatch, "07", "experiment.explain(freeze)")
+    predict(None)
+    with activity(LazyText("Measuring the result")):
+        predict(None)
+    assert activities == ["Simulating the incident", "", "Measuring the result", ""]
 
 
 def test_failed_commands_traceback_is_folded_to_its_message() -> None:

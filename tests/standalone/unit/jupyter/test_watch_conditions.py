@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import Mapping
 from dataclasses import replace
@@ -166,13 +165,11 @@ class ChangingPatroni(ScriptedPatroni):
         return state
 
 
-def test_a_watch_ends_with_its_last_frame_and_the_time() -> None:
+def test_a_watch_leaves_only_its_last_frame() -> None:
     canvas = RecordingCanvas()
     fake_lab = lab({"pg-1": (0, "a frame\n", "")}, patroni=ChangingPatroni(None, HEADLESS, WHOLE))
-    took = watch(fake_lab, "pg-1", "patronictl list", canvas, until="leader", timeout=5, every=0.01)
-    assert took < 5
-    assert "a frame" in canvas.plain
-    assert re.search("✓ after .* s: the cluster has a leader", canvas.plain)
+    watch(fake_lab, "pg-1", "patronictl list", canvas, until="leader", timeout=5, every=0.01)
+    assert canvas.plain == "$ patronictl list\npg-1 a frame"
 
 
 @pytest.mark.parametrize(
@@ -202,7 +199,7 @@ def test_watch_timeout_reports_the_last_state() -> None:
 def test_watch_without_a_condition_ends_at_its_timeout() -> None:
     canvas = RecordingCanvas()
     watch(lab({}), "pg-1", "x", canvas, timeout=0.05, every=0.01)
-    assert "watched for" in canvas.plain
+    assert "watch" not in canvas.plain
 
 
 @pytest.mark.parametrize(

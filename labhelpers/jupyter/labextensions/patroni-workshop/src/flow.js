@@ -28,8 +28,8 @@ export class Flow extends EventTarget {
   #hasStartPassed = false;
   steps;
   /**
-   * The `cell` that runs or waits for the kernel, and `since` when.
-   * @type {{cell: Cell, since: number} | null}
+   * The `cell` that runs or waits for the kernel, `since` when, and the `activity` that the kernel has reported.
+   * @type {{cell: Cell, since: number, activity?: string} | null}
    */
   running = null;
   /**
@@ -336,6 +336,11 @@ export class Flow extends EventTarget {
   #onMessage({ content, parent_header: cause }) {
     const request = content.data?.[REQUEST_MIME];
     if (!request) return;
+    if ("activity" in request) {
+      // The view draws it within a second, so a short activity does not flicker.
+      if (this.running?.cell.model.id === request.cellId) this.running.activity = request.activity;
+      return;
+    }
     // Two browser tabs with the same notebook must not both run its solution.
     if (request.action === "solve" && cause.session !== this.#panel.sessionContext.session.kernel.clientId) return;
     const cell = this.steps.all.find(step => step.model.id === request.cellId);

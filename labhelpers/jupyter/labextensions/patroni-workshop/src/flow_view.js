@@ -256,13 +256,16 @@ export class FlowView {
       },
     };
     const skip = { text: texts.skip, title: texts.skipHint, onClick: () => flow.request(cell, "skip") };
+    if (hasTag(cell, "exercise")) {
+      const hasRun = /** @type {CodeCell} */ (cell).model.executionCount !== null;
+      return this.#stepAbove(cell) === flow.open && !hasRun ? [{ text: texts.exerciseHint }] : [];
+    }
     // A button of the course must not run what somebody else may have written.
-    if (hasTag(cell, "exercise")) return this.#stepAbove(cell) === flow.open ? [{ text: texts.exerciseHint }] : [];
     if (["due", "failed"].includes(state) && !isUnedited(cell)) return [{ text: texts.edited }, skip];
     switch (state) {
       case "running": {
         const seconds = Math.floor((Date.now() - flow.running.since) / 1000);
-        const text = `${label ?? texts.running} … ${seconds ? `${seconds} s` : ""}`;
+        const text = `${label ?? (flow.running.activity || texts.running)} … ${seconds ? `${seconds} s` : ""}`;
         return isAutomatic(cell) ? [{ text, style: "workshop-running" }] : [];
       }
       case "failed":
