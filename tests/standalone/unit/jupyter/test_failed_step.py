@@ -61,7 +61,7 @@ def explanation(monkeypatch: pytest.MonkeyPatch, *problems: str) -> str:
     texts: list[str] = []
     monkeypatch.setattr("IPython.display.display", lambda bundle, **_: texts.append(bundle["text/plain"]))
     monkeypatch.setattr(failed_step, "checks_above", lambda *_: list(map(check_with, problems)))
-    explain_failure(NotebookSession(chapter="04", lab=scripted_lab.lab), cell_id("04", "until psql -h"), LabError(""))
+    explain_failure(NotebookSession(chapter="04", lab=scripted_lab.lab), cell_id("04", "psql -h"), LabError(""))
     return texts[-1]
 
 
@@ -88,8 +88,8 @@ def test_hidden_step_shows_its_command_and_patronictls_error(monkeypatch: pytest
     monkeypatch.setattr("IPython.display.display", lambda bundle, **_: texts.append(bundle["text/plain"]))
     monkeypatch.setattr(failed_step, "checks_above", lambda *_: [find_check("04.packages"), find_check("04.dcs")])
     session = NotebookSession(chapter="04", lab=lambda: scripted_lab.lab(reply))
-    explain_failure(session, cell_id("04", "until psql -h"), LabError("timeout"))
-    assert "until psql -h" in texts[0]
+    explain_failure(session, cell_id("04", "psql -h"), LabError("timeout"))
+    assert "psql -h" in texts[1]
     assert "pg-2: patronictl cannot reach etcd with this file: ERROR - Failed to get list" in texts[-1]
     assert session.failed_check == "04.dcs"
 

@@ -131,7 +131,7 @@ def test_only_a_running_recording_is_described_in_the_present_tense(seconds: flo
     ],
 )
 def test_live_chart_shows_the_predicted_time_only_once_it_is_measured(measure: str, sentence: str) -> None:
-    records = [record for record in scenes.frozen_primary(end=61) if not isinstance(record, Mark)]
+    records = [record for record in scenes.until(scenes.frozen_primary(end=61), 60) if not isinstance(record, Mark)]
     first = Mark(Z + 20, "m1", "primary-frozen", ("pg-1",), low_seconds=10, high_seconds=30, measure=measure)
     second = Mark(Z + 21, "m2", "replica-power-cut", ("pg-3",))
     before = scenes.until(records, 20.5 if measure == "last commit" else 45)
