@@ -12,16 +12,13 @@ import time
 from pathlib import Path
 
 EXAMPLE = Path(__file__).parents[1] / "tests" / "standalone" / "simulation" / "patroni.yml"
-CALLS = {
-    "": (("the first row", "primary-frozen"), ("the whole table", "longest-partition")),
-    "--rto 30 --rpo 0 --recommend": (("`--rto 30 --rpo 0 --recommend`", "edit-config"),),
-}
-"""For each call's options: what is measured, and the text that shows it."""
+MILESTONES = {"the first row": "primary-frozen", "the whole table": "longest-partition"}
+"""What is measured, and the text that shows it."""
 
 
-def timed_lines(source: str, options: str) -> list[tuple[float, str]]:
+def timed_lines(source: str) -> list[tuple[float, str]]:
     """Return each printed line with its seconds since the start."""
-    command = [sys.executable, "-m", "labhelpers.cli", "simulate", source, *options.split()]
+    command = [sys.executable, "-m", "labhelpers.cli", "simulate", source]
     started_at = time.monotonic()
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=os.environ) as process:
         return [(time.monotonic() - started_at, line) for line in process.stdout or ()]
@@ -29,13 +26,12 @@ def timed_lines(source: str, options: str) -> list[tuple[float, str]]:
 
 def main(source: str = str(EXAMPLE)) -> int:
     print("| until | time |\n|---|--:|")
-    for options, milestones in CALLS.items():
-        lines = timed_lines(source, options)
-        for title, text in milestones:
-            seconds = next((at for at, line in lines if text in line), None)
-            if seconds is None:
-                raise SystemExit(f"Cannot time {title}: workshop simulate did not print {text!r} for {source}.")
-            print(f"| {title} | {seconds:.1f} s |", flush=True)
+    lines = timed_lines(source)
+    for title, text in MILESTONES.items():
+        seconds = next((at for at, line in lines if text in line), None)
+        if seconds is None:
+            raise SystemExit(f"Cannot time {title}: workshop simulate did not print {text!r} for {source}.")
+        print(f"| {title} | {seconds:.1f} s |", flush=True)
     return 0
 
 

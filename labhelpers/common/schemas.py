@@ -324,7 +324,7 @@ class SimulatedResultsJson(TypedDict):
 
 
 class SimulateJson(SimulatedResultsJson):
-    """``simulate``: the simulated cluster and its results. The exit status is 3 if the gate is not passed.
+    """``simulate``: the simulated cluster and its results.
 
     No time is None: one that has no bound, or is not known, is 1e9 seconds.
 
@@ -344,8 +344,6 @@ class SimulateJson(SimulatedResultsJson):
         ignored: The keys that Patroni ignores, such as misspelt ones, as objects of the class
             ``labhelpers.simulation.sources.keys.KeyReport``.
         surprises: The findings; empty with ``--against`` and ``--tell``.
-        gate: With ``--rto`` or ``--rpo``, the verdict.
-        recommendation: With ``--recommend``, the smallest change that meets the objectives.
         against: The same scenarios with the other configuration.
         trace: With ``--tell``, the trace of a typical run.
     """
@@ -364,66 +362,8 @@ class SimulateJson(SimulatedResultsJson):
     not_simulated: list[str]
     ignored: Sequence[object]
     surprises: list[SurpriseJson]
-    gate: NotRequired[GateJson]
-    recommendation: NotRequired[SettingsChangeJson]
     against: NotRequired[SimulatedResultsJson]
     trace: NotRequired[list[LogLineJson]]
-
-
-class GateJson(TypedDict):
-    """The verdict on a simulated cluster.
-
-    Attributes:
-        passed: True if there are neither misses nor unknowns.
-        rto_seconds: The longest acceptable outage.
-        rpo_seconds: The longest acceptable period of lost commits.
-        scenarios: The scenarios to which these apply.
-        misses: Objects of the class ``labhelpers.simulation.advice.objectives.Miss``.
-        unknowns: If nothing is missed, objects of the class ``labhelpers.simulation.advice.unknowns.Unknown``.
-    """
-
-    passed: bool
-    rto_seconds: float
-    rpo_seconds: float
-    scenarios: list[str]
-    misses: Sequence[object]
-    unknowns: Sequence[object]
-
-
-class SettingsChangeJson(SimulatedResultsJson):
-    """A change of settings, and the simulated results after it.
-
-    Attributes:
-        exists: False if no change was found; all other fields but ``protected`` are then empty.
-        protected: If none was found, the settings that only ``--allow`` lets the search weaken.
-        preconditions: What must be true before the change is made, as translated sentences.
-        dynamic: The new values in the dynamic configuration, by dotted path.
-        local: The new values in each member's file, by dotted path.
-        command: The shell commands that safely set the dynamic values.
-        price: What gets worse, the worst first.
-    """
-
-    exists: bool
-    protected: list[str]
-    preconditions: list[str]
-    dynamic: dict[str, int | bool | str]
-    local: dict[str, int | bool | str]
-    command: str
-    price: list[CostJson]
-
-
-class CostJson(TypedDict):
-    """One consequence of a recommended change.
-
-    Attributes:
-        settings: The dotted paths of the settings that cause it.
-        severity: ``data_loss``, ``no_writes``, ``longer_outage`` or ``minor``.
-        text: The translated explanation.
-    """
-
-    settings: list[str]
-    severity: str
-    text: str
 
 
 class SurpriseJson(TypedDict):
@@ -450,8 +390,8 @@ class ScenarioJson(TypedDict):
         aliases: The names of the scenarios that are the same faults on this topology.
         title: The scenario's translated title.
         failure: The error message if the simulation itself failed, otherwise empty.
-        worst_outage_seconds: The figure that ``--rto`` judges.
-        worst_lost_seconds: The figure that ``--rpo`` judges.
+        worst_outage_seconds: The longest outage of any run.
+        worst_lost_seconds: The longest period of lost commits in any run.
         worst_two_writers_seconds: The longest split brain.
         effects: One summary for each kind of outcome, the worst first. Empty if the simulation itself failed, or if
             the outcome depends on a Pod's probe and Service.

@@ -25,9 +25,11 @@
 # "workshop test production" starts a cluster from this file and fails it over, and "workshop test runbooks" executes the
 # runbooks on it. The lab cannot try a real watchdog (it uses a stand-in), your load, or the latency between your sites.
 #
-# In simulation, no single failure loses a commit or stops writes for more than 60 s. --harmless names what a file cannot
-# show: that the members accept each other's certificates, addresses and password, and that the backup host is up.
-#   workshop simulate patroni.yml --members 3 --dcs-placement dedicated --watchdog --restart always --rto 60 --rpo 0 --harmless ctl.certfile --harmless restapi.allowlist --harmless restapi.authentication --harmless restore_command
+# In the table of the command below, no single failure loses a commit or stops writes for more than 60 s, unless a slow
+# shutdown or the replay of WAL adds to it. The table leaves out your load, and the keys of which it warns. Check yourself
+# that the members accept each other's certificates (ctl.certfile), addresses (restapi.allowlist) and password
+# (restapi.authentication), and for how long restore_command delays a promotion.
+#   workshop simulate patroni.yml --members 3 --dcs-placement dedicated --watchdog --restart always
 
 scope: 17-main  # Debian's scripts require VERSION-NAME
 namespace: /postgresql-common/

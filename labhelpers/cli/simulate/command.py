@@ -18,7 +18,7 @@ from labhelpers.simulation.patroni_versions import require_tested_patroni
 
 MAX_RUNS = 200
 TABLE_RUNS = 8
-"""The default for a plain table. A verdict or a comparison depends on rare outcomes, and takes ``RUNS``."""
+"""The default for a plain table. A comparison depends on rare outcomes, and takes ``RUNS``."""
 
 
 def _complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -45,8 +45,6 @@ def _complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: 
         "simulate patroni.yml": "",
         "simulate http://db1:8008 db*.yml": tr("a running cluster"),
         "simulate patroni.yml --against new.yml": tr("what would change"),
-        "simulate patroni.yml --rto 30 --rpo 0": tr("a gate for CI"),
-        "simulate patroni.yml --rto 30 --recommend": tr("what to change"),
         "simulate patroni.yml --tell primary-frozen": tr("trace a run"),
     },
 )
@@ -69,38 +67,17 @@ def _complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: 
     help=tr("Show the trace of one run: Patroni's log, with the lines of its source."),
 )
 @click.option(
-    "--rto",
-    type=click.FloatRange(0),
-    metavar="SECONDS",
-    help=tr("The longest acceptable outage. A longer one, or a split brain, gives exit status 3."),
-)
-@click.option(
-    "--rpo",
-    type=click.FloatRange(0),
-    metavar="SECONDS",
-    help=tr("The longest acceptable period of lost commits. A longer one, or a split brain, gives exit status 3."),
-)
-@click.option(
     "--scenario",
     "patterns",
     multiple=True,
     metavar="PATTERN",
     shell_complete=_complete_scenarios,
-    help=tr("Simulate and count only these scenarios, such as 'primary-*'. By default, single failures count."),
-)
-@click.option("--recommend", is_flag=True, help=tr("Search the smallest change that meets --rto and --rpo."))
-@click.option(
-    "--allow",
-    "allowed",
-    multiple=True,
-    type=click.Choice(["synchronous_mode", "synchronous_standby_names"]),
-    metavar="SETTING",
-    help=tr("Let --recommend weaken this setting, although it protects data."),
+    help=tr("Simulate only these scenarios, such as 'primary-*'. Repeatable."),
 )
 @click.option(
     "--runs",
     type=click.IntRange(1, MAX_RUNS),
-    help=tr("The number of runs of each scenario. Default: 8; with --rto, --rpo or --against, 16."),
+    help=tr("The number of runs of each scenario. Default: 8; with --against, 16."),
 )
 @click.option("--seed", type=click.IntRange(0, 2**31), default=0, help=tr("The seed of the first run. Default: 0."))
 @click.option(
@@ -110,17 +87,13 @@ def _complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: 
     metavar="FILE",
     help=tr("Also write an HTML report, with all details and a chart of each scenario."),
 )
-@click.option("--verbose", is_flag=True, help=tr("Also show every scenario, every assumption and smaller effects."))
+@click.option("--verbose", is_flag=True, help=tr("Also show the settings, every assumption and the legend."))
 @json_option
 def simulate(
     sources: tuple[str, ...],
     against: str | None,
     tell: str | None,
-    rto: float | None,
-    rpo: float | None,
     patterns: tuple[str, ...],
-    recommend: bool,
-    allowed: tuple[str, ...],
     runs: int | None,
     seed: int,
     page: Path | None,
@@ -134,41 +107,23 @@ def simulate(
     start_fork_server()  # first, so that its imports and those below run side by side
     from labhelpers.simulation.report.pool import Simulator
 
-    has_objectives = rto is not None or rpo is not None
     if against and (tell or page):
         raise UsageError(tr("--against cannot be combined with --tell or --html."))
-    if has_objectives and (against or tell):
-        raise UsageError(tr("--rto and --rpo cannot be combined with --against or --tell."))
-    if recommend and not has_objectives:
-        raise UsageError(tr("--recommend needs an objective, such as --rto 30 --rpo 0."))
-    if allowed and not recommend:
-        raise UsageError(tr("--allow needs --recommend."))
-    runs = runs or (RUNS if has_objectives or against else TABLE_RUNS)
+    runs = runs or (RUNS if against else TABLE_RUNS)
     with Simulator(range(seed, seed + runs)) as simulator:
         from labhelpers.cli.simulate.runner import Report
-        from labhelpers.simulation.advice.objectives import objectives_for, select_scenarios
-        from labhelpers.simulation.report.scenarios import scenario_named
+        from labhelpers.simulation.report.scenarios import scenario_named, select_scenarios
         from labhelpers.simulation.spec.cluster import describe, describe_other
         from labhelpers.simulation.spec.options import ClusterOptions
 
         options = ClusterOptions(**option_values)
         spec = describe(sources, options)
-        if recommend and any(caveat.topic == "other-dcs" for caveat in spec.caveats):
-            # On ZooKeeper, for example, a new ttl ends the leader's session, and loop_wait sets its read timeout.
-            raise UsageError(
-                tr(
-                    "No change can be recommended, because --dcs replaces the cluster's own DCS, on which the same "
-                    "change may do harm. Leave out --recommend."
-                )
-            )
         report = Report(simulator, spec, sources, as_json, page, verbose)
         scenarios = select_scenarios(spec, patterns)
         if against:
             report.compare(describe_other(against, options, spec), against, scenarios)
         elif tell:
             report.tell(scenario_named(spec, tell))
-        elif has_objectives:
-            report.gate(scenarios, objectives_for(spec, rto, rpo, patterns), allowed if recommend else None)
         else:
             report.table(scenarios)
     click.get_current_context().exit(report.finish())

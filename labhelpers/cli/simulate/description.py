@@ -7,15 +7,19 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from labhelpers.common.i18n import plural, tr
-from labhelpers.simulation.advice.changes import parameters_of
 from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.model import SIMULATED_PARAMETERS
-from labhelpers.simulation.settings import TIMES
+from labhelpers.simulation.settings import TIMES, is_on
+from labhelpers.simulation.sources.keys import API_PASSWORDS, matches
+from labhelpers.simulation.sources.risks import unknown_risk
+from labhelpers.simulation.spec.assumptions import parameters_of
 from labhelpers.simulation.spec.clamping import EffectiveSettings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 from labhelpers.simulation.spec.options import Assumption
 
 _ALWAYS_SHOWN = ("ttl", "loop_wait", "retry_timeout", "synchronous_mode", "failsafe_mode", "pause")
+_FAILSAFE_KEYS = ("restapi.allowlist", *API_PASSWORDS)
+"""They guard only the requests that change something, of which members send each other only ``POST /failsafe``."""
 
 
 def headline(spec: ClusterSpec, effective: EffectiveSettings) -> str:
@@ -27,7 +31,7 @@ def headline(spec: ClusterSpec, effective: EffectiveSettings) -> str:
     """
     cluster, settings = spec.cluster, effective.settings
     modes = {"off": tr("asynchronous"), "on": tr("synchronous mode"), "quorum": tr("quorum mode")}
-    has_own_names = parameters_of(spec, spec.leader).get("synchronous_standby_names") and not effective.synchronous
+    has_own_names = not effective.synchronous and parameters_of(cluster, spec.leader).get("synchronous_standby_names")
     parts = [
         plural("{count} member", "{count} members", len(cluster.members)),
         plural("{count} {dcs} server", "{count} {dcs} servers", len(cluster.etcd), dcs=cluster.dcs.name),
@@ -36,6 +40,16 @@ def headline(spec: ClusterSpec, effective: EffectiveSettings) -> str:
     ]
     scope = f"{spec.deployment.scope}{tr(':')} " if spec.deployment.scope else ""
     return f"{scope}{', '.join(parts)}{tr('; ')}{_listed({name: settings[name] for name in TIMES})}"
+
+
+def assumptions_sentence(spec: ClusterSpec) -> str:
+    """Return the guesses that can change a result by more than a few seconds, each with its option; empty if none."""
+    phrases = [
+        assumption.summary + (f" ({assumption.option})" if assumption.option else "")
+        for assumption in spec.assumptions
+        if assumption.origin == "assumed" and assumption.summary
+    ]
+    return tr("Assumed: {assumptions}.", assumptions=tr("; ").join(phrases)) if phrases else ""
 
 
 def limits_sentence() -> str:
@@ -97,13 +111,8 @@ def assumptions_by_origin(spec: ClusterSpec) -> Iterator[tuple[str, list[Assumpt
 
 
 def warnings(spec: ClusterSpec, effective: EffectiveSettings) -> Iterator[str]:
-    """Yield the caveats, the blocking ones first, then the values that Patroni changes and the keys that it ignores.
-
-    Args:
-        spec: The cluster.
-        effective: The settings that Patroni uses.
-    """
-    yield from (caveat.text for caveat in sorted(spec.caveats, key=lambda caveat: not caveat.is_blocking))
+    """Yield the caveats, the values that Patroni changes, the keys that it ignores, and those not simulated."""
+    yield from (caveat.text for caveat in spec.caveats)
     for correction in effective.corrections:
         name, given, used = correction.name, correction.given, correction.used
         yield tr("{name} is configured as {given}, but Patroni uses {used}.", name=name, given=given, used=used)
@@ -113,6 +122,18 @@ def warnings(spec: ClusterSpec, effective: EffectiveSettings) -> Iterator[str]:
             paths_by_reason[report.reason][report.path] = None
     for reason, paths in paths_by_reason.items():
         yield tr("Ignored by Patroni: {keys} ({reason}).", keys=", ".join(paths), reason=reason)
+    for reason, keys in _unsimulated_keys(spec).items():
+        yield tr("Not simulated: {keys}. {reason}", keys=", ".join(keys), reason=reason)
+
+
+def _unsimulated_keys(spec: ClusterSpec) -> dict[str, list[str]]:
+    """Return the keys that are not simulated and can change the result, by their reason."""
+    has_failsafe = is_on(spec.cluster.settings.get("failsafe_mode"))
+    keys = defaultdict(list)
+    for path, reason in {key.path: key.reason for key in spec.keys if key.status == "not-simulated"}.items():
+        if has_failsafe or not matches(path, _FAILSAFE_KEYS):
+            keys[reason or unknown_risk()].append(path)
+    return keys
 
 
 def key_counts(spec: ClusterSpec) -> str:

@@ -15,8 +15,6 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
 from labhelpers.simulation import Trace
-from labhelpers.simulation.advice.unknowns import unchecked_key_sentences
-from labhelpers.simulation.advice.verdict import Paragraph
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.results import ScenarioResult, Surprise
 from labhelpers.simulation.report.scenarios import Scenario
@@ -55,7 +53,6 @@ def write_page(
     results: Sequence[ScenarioResult],
     *,
     findings: Sequence[Surprise],
-    advice: Sequence[Paragraph],
     sources: Sequence[str],
     seeds: range,
 ) -> None:
@@ -67,7 +64,6 @@ def write_page(
         settings: The settings that Patroni effectively applies.
         results: The result of each scenario.
         findings: The results that few users expect.
-        advice: The verdict and the recommendation; empty if the user has given no objectives.
         sources: The names of the input, without passwords.
         seeds: The seeds of each scenario's runs.
     """
@@ -81,9 +77,7 @@ def write_page(
         results=results,
         formatting=formatting,
         description=description,
-        unchecked_keys=unchecked_key_sentences(spec),
         findings=findings,
-        advice=advice,
         sources=sources,
         seeds=seeds,
         date=datetime.now().astimezone().strftime("%Y-%m-%d %H:%M %Z"),

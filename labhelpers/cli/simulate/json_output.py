@@ -3,22 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import asdict
 from importlib.metadata import version
 
 from labhelpers.common import schemas
-from labhelpers.simulation.advice.changes import patronictl_commands, places_of
-from labhelpers.simulation.advice.objectives import Miss, Objectives
-from labhelpers.simulation.advice.preconditions import preconditions
-from labhelpers.simulation.advice.price import price
-from labhelpers.simulation.advice.search import Recommendation
-from labhelpers.simulation.advice.unknowns import Unknown
 from labhelpers.simulation.outcomes import OutcomeSummary
 from labhelpers.simulation.report.results import ScenarioResult, Surprise
 from labhelpers.simulation.spec.clamping import EffectiveSettings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
-SCHEMA_VERSION = 3
+SCHEMA_VERSION = 4
 UNBOUNDED_SECONDS = 1e9
 """Stands for a time without a bound. JSON has no infinity, and ``null <= 30`` is true in jq and in JavaScript."""
 
@@ -110,46 +103,4 @@ def finding_document(finding: Surprise) -> schemas.SurpriseJson:
         "text": finding.text,
         "scenarios": list(finding.scenarios),
         "settings": list(finding.settings),
-    }
-
-
-def gate_document(objectives: Objectives, misses: Sequence[Miss], unknowns: Sequence[Unknown]) -> schemas.GateJson:
-    """Return the objectives and whether they are met.
-
-    Args:
-        objectives: The user's objectives.
-        misses: Each way in which they are missed.
-        unknowns: What keeps objectives that are met from being confirmed.
-    """
-    return {
-        "passed": not misses and not unknowns,
-        "rto_seconds": _seconds(objectives.rto_seconds),
-        "rpo_seconds": _seconds(objectives.rpo_seconds),
-        "scenarios": list(objectives.scenarios),
-        "misses": [asdict(miss) | {"seconds": _seconds(miss.seconds)} for miss in misses],
-        "unknowns": unknowns,
-    }
-
-
-def recommendation_document(spec: ClusterSpec, recommendation: Recommendation) -> schemas.SettingsChangeJson:
-    """Return the result of ``--recommend``.
-
-    Args:
-        spec: The cluster before the change.
-        recommendation: The result of the search.
-    """
-    change = recommendation.change or {}
-    places = places_of(spec, change)
-    return {
-        "exists": recommendation.change is not None,
-        "protected": list(recommendation.protected),
-        "preconditions": list(preconditions(spec, change)) if change else [],
-        "dynamic": places.dynamic,
-        "local": places.local,
-        "command": patronictl_commands(spec, change),
-        "price": [
-            {"settings": list(cost.settings), "severity": cost.severity.name.lower(), "text": cost.text}
-            for cost in price(spec, recommendation)
-        ],
-        **results_document(recommendation.results),
     }

@@ -127,12 +127,6 @@ _OPTIONS = (
         )
     ),
     click.option(
-        "--harmless",
-        multiple=True,
-        metavar="KEY",
-        help=tr("A key that is not simulated, and that you have checked. Its sections can be left out."),
-    ),
-    click.option(
         "--read-as",
         type=click.Choice(["member", "dynamic"]),
         help=tr("How to read a file that may be either a member's file or the output of patronictl show-config."),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterable, Sequence
-from itertools import groupby, zip_longest
+from itertools import zip_longest
 
 from rich.console import Console
 from rich.text import Text
@@ -12,8 +12,6 @@ from rich.text import Text
 from labhelpers.cli.simulate import description
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import decimal, tr
-from labhelpers.simulation.advice.unknowns import assumptions_sentence, unchecked_key_sentences
-from labhelpers.simulation.advice.verdict import Paragraph
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.results import ScenarioResult, pod_text
 from labhelpers.simulation.spec.clamping import EffectiveSettings
@@ -58,40 +56,9 @@ class Sheet:
             mark_style: The Rich style of the mark.
         """
         width = max(min(self.width, 100) - len(mark), 20)
-        for number, line in enumerate(_wrap(text, width)):
+        lines = textwrap.wrap(printable(text), width, break_long_words=False, break_on_hyphens=False)
+        for number, line in enumerate(lines):
             self.line((" " * len(mark) if number else mark, mark_style), (line, style))
-
-    def paragraphs(self, paragraphs: Sequence[Paragraph]) -> None:
-        """Print paragraphs. The labels of adjacent rows have the same width.
-
-        Args:
-            paragraphs: The paragraphs.
-        """
-        for is_row, group in groupby(paragraphs, key=lambda paragraph: paragraph.kind == "row"):
-            if is_row:
-                self._labelled_rows(list(group))
-                continue
-            for kind, text, *_ in group:
-                if kind == "title":
-                    self.line()
-                    self.paragraph(text, "", "bold")
-                elif kind == "command":
-                    for line in text.splitlines():
-                        self.line(f"    {line}")  # not wrapped, so that it can be copied
-                elif kind == "item":
-                    self.paragraph(text, "  - ", mark_style="")
-                else:
-                    self.paragraph(text, "! " if kind == "warning" else "  ", "dim" if kind == "note" else "")
-
-    def _labelled_rows(self, rows: Sequence[Paragraph]) -> None:
-        label_width = max(len(word) for row in rows for word in row.label.split())
-        if all(len(row.text) < self.width for row in rows):  # short texts leave room for longer labels
-            label_width = max(label_width, min(max(len(row.label) for row in rows), NAME_WIDTH + 2))
-        text_width = max(min(self.width, 100) - label_width - 4, 20)
-        for row in rows:
-            columns = _wrap(row.label, label_width), _wrap(row.text, text_width)
-            for label, text in zip_longest(*columns, fillvalue=""):
-                self.line(f"  {label:{label_width}}  {text}")
 
     def heading(self, prefix: str = "  ") -> None:
         """Print the table's column headings.
@@ -146,10 +113,6 @@ class Sheet:
             writers, *others = (f"{cell:{width}}  " for cell, width in zip(cells, widths, strict=True))
             self.line(prefix, (f"{mark:2}", BAD_STYLE), f"{name:{NAME_WIDTH}}  ", (writers, style), *others)
             mark = name = ""
-
-
-def _wrap(text: str, width: int) -> list[str]:
-    return textwrap.wrap(printable(text), width, break_long_words=False, break_on_hyphens=False)
 
 
 def print_assumptions(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings) -> None:
@@ -219,13 +182,10 @@ def print_differences(
             mark="",
         )
     sheet.line()
-    old, new = (
-        [*description.warnings(one, effective), *unchecked_key_sentences(one)]
-        for one, effective in zip(specs, settings, strict=True)
-    )
+    old, new = (list(description.warnings(one, effective)) for one, effective in zip(specs, settings, strict=True))
     for text in dict.fromkeys([*old, *new]):
         sheet.paragraph(text, "! " if text in old and text in new else "- " if text in old else "+ ")
-    sheet.paragraph(assumptions_sentence(spec))
+    sheet.paragraph(description.assumptions_sentence(spec))
 
 
 def print_trace(settings: EffectiveSettings, result: ScenarioResult) -> None:

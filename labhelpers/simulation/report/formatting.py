@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator, Sequence
 
-from labhelpers.common.i18n import decimal, tr
+from labhelpers.common.i18n import tr
 from labhelpers.simulation.allowlist import flattened
 from labhelpers.simulation.model import Span
 from labhelpers.simulation.outcomes import OutcomeSummary
@@ -89,17 +88,6 @@ def share_text(effect: OutcomeSummary, result: ScenarioResult) -> str:
     """
     runs = len(result.outcomes)
     return "" if effect.share == 1 else tr(" ({count} of {runs} runs)", count=round(effect.share * runs), runs=runs)
-
-
-def time_text(seconds: float) -> str:
-    """Return a time such as ``34 s``, or ``until an operator intervenes``.
-
-    Args:
-        seconds: The time, which may be infinite.
-    """
-    if seconds == math.inf:
-        return tr("until an operator intervenes")
-    return f"{decimal(seconds, 2 if seconds % 1 else 0)} s"
 
 
 def choices_text(trace: Trace) -> str:

@@ -16,7 +16,7 @@ from labhelpers.simulation.aliases import Setup
 from labhelpers.simulation.choices import spread
 from labhelpers.simulation.report.fork_server import start_fork_server
 from labhelpers.simulation.report.results import ScenarioResult
-from labhelpers.simulation.report.scenarios import Scenario, scenario_named
+from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.settings import Timing
 from labhelpers.simulation.spec.cluster import ClusterSpec
 from labhelpers.simulation.tolerance import survival_limit
@@ -73,19 +73,6 @@ class Simulator:
         order = [*scenarios[:split], *sorted(scenarios[split:], key=lambda scenario: not scenario.finds_limit)]
         futures = {scenario: self._submit_all(spec, scenario, seeds or self.seeds) for scenario in order}
         return (_merge(scenario, futures[scenario]) for scenario in scenarios)
-
-    def single_runs(self, spec: ClusterSpec, runs: Iterable[tuple[str, int]]) -> Iterator[ScenarioResult]:
-        """Like ``results``, but for single runs: each is a scenario's name and an index into its ``outcomes``."""
-        futures = []
-        for name, index in runs:
-            scenario = scenario_named(spec, name)
-            setup, seed = spread(scenario.setups(spec), range(self.seeds.start, self.seeds.start + index + 1))[index]
-            futures.append((scenario, self._submit(scenario, [setup], [seed])))
-        return (_merge(scenario, [future]) for scenario, future in futures)
-
-    def cancel(self) -> None:
-        """Cancel the runs that have not started."""
-        self._futures = {key: future for key, future in self._futures.items() if not future.cancel()}
 
     def _submit_all(self, spec: ClusterSpec, scenario: Scenario, seeds: range) -> list[Future[ScenarioResult]]:
         if scenario.depends_on_pod:

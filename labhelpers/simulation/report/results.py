@@ -91,11 +91,6 @@ class ScenarioResult:
         return any(text in line.text for line in (self.endless.log if self.endless else self.log))
 
     @property
-    def endless_runs(self) -> int:
-        """The number of runs whose outage lasts until an operator intervenes."""
-        return sum(run.outage_seconds is None for run in self.outcomes)
-
-    @property
     def clients_hang(self) -> bool:
         """True if, in any run, clients wait on a former primary until an operator intervenes."""
         return any(run.clients_hang for run in self.outcomes)
@@ -104,11 +99,6 @@ class ScenarioResult:
     def is_refused(self) -> bool:
         """True if Patroni refuses the scenario's switchover in any run."""
         return any(effect.is_refused for effect in self.effects)
-
-    @property
-    def has_failover(self) -> bool:
-        """True if another member accepts writes at the end of any run."""
-        return any(run.kind in ("another", "both") for run in self.outcomes)
 
     @property
     def has_watchdog_reset(self) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 
@@ -98,6 +98,19 @@ def scenario_named(spec: ClusterSpec, name: str) -> Scenario:
         )
         raise UsageError(message + did_you_mean(name, scenarios))
     return scenarios[name]
+
+
+def select_scenarios(spec: ClusterSpec, patterns: Sequence[str]) -> tuple[Scenario, ...]:
+    """Return the scenarios that match any of the shell patterns, or all if there is no pattern.
+
+    Raises:
+        UsageError: A pattern matches no scenario.
+    """
+    scenarios = scenarios_for(spec)
+    for pattern in patterns:
+        if not any(scenario.matches(pattern) for scenario in scenarios):
+            scenario_named(spec, pattern)  # raises the error that lists the names
+    return tuple(scenario for scenario in scenarios if any(scenario.matches(pattern) for pattern in patterns or ["*"]))
 
 
 def _merged(scenarios: Iterable[Scenario]) -> Iterator[Scenario]:

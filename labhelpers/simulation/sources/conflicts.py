@@ -15,7 +15,7 @@ _Config = Mapping[Any, Any]
 
 
 def conflicts(files: Sequence[tuple[ConfiguredMember, _Config]]) -> Iterator[Caveat]:
-    """Yield a blocking caveat for each conflict among members, each given with its whole local configuration."""
+    """Yield a caveat for each conflict among members, each given with its whole local configuration."""
     texts: dict[str, str] = {}
     for (member, config), (other, other_config) in combinations(files, 2):
         names = f"{member.name}, {other.name}"
@@ -33,7 +33,7 @@ def conflicts(files: Sequence[tuple[ConfiguredMember, _Config]]) -> Iterator[Cav
         if hosts and other_hosts and hosts.isdisjoint(other_hosts) and len(hosts | other_hosts) > 2:
             texts.setdefault("dcs", tr("The files of {names} have no DCS server in common.", names=names))
     remedy = tr("Correct the file that is wrong.")
-    return (Caveat("files-conflict", f"{text} {remedy}", is_blocking=True) for text in sorted(texts.values()))
+    return (Caveat("files-conflict", f"{text} {remedy}") for text in sorted(texts.values()))
 
 
 def api_passwords_agree(configs: Sequence[_Config]) -> bool:

@@ -28,12 +28,10 @@ class Caveat:
     Attributes:
         topic: A stable identifier, such as ``paused``.
         text: A translated sentence.
-        is_blocking: True if the real cluster may differ so much from the simulated one that no objective is confirmed.
     """
 
     topic: str
     text: str
-    is_blocking: bool = False
 
 
 @dataclass(frozen=True, slots=True)

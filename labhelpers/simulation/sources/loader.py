@@ -286,7 +286,7 @@ def _member_files(sources: _Sources) -> list[Fragment]:
                 "Patroni merges them, give their directory.",
                 files=files[-1].source,
             )
-            sources.caveats.append(Caveat("files-conflict", text, is_blocking=True))
+            sources.caveats.append(Caveat("files-conflict", text))
         elif len(parts) > 1:
             text = tr("Merged into one member's configuration, in this order: {files}.", files=files[-1].source)
             sources.caveats.append(Caveat("merged-fragments", text))

@@ -99,7 +99,7 @@ def read_rest_api(url: str, tls: TlsFiles) -> Deployment:
         one_cluster(members),
         settings,
         tuple(dict.fromkeys(reports)),
-        tuple(Caveat("unhealthy", text, is_blocking=True) for text in problems),
+        tuple(Caveat("unhealthy", text) for text in problems),
         lists_all_members=True,
         leader=leader,
         patroni_version=version if re.fullmatch(r"[0-9.]{1,16}", version) else "?",

@@ -35,7 +35,7 @@ def choose_settings(deployment: Deployment) -> tuple[Mapping[str, Any], Assumpti
     candidates = {member.name: member.bootstrap for member in deployment.members if member.bootstrap is not None}
     if not candidates:
         text = tr("There is no bootstrap.dcs, so the settings are Patroni's defaults.")
-        caveat = Caveat("no-settings", f"{text} {remedy}", is_blocking=True)
+        caveat = Caveat("no-settings", f"{text} {remedy}")
         return {}, Assumption("settings", "defaults", "assumed", "", text), [caveat]
     name, settings = next(iter(candidates.items()))
     caveats = []
@@ -47,7 +47,7 @@ def choose_settings(deployment: Deployment) -> tuple[Mapping[str, Any], Assumpti
             keys=", ".join(differing),
             member=name,
         )
-        caveats.append(Caveat("bootstrap-differs", f"{text} {remedy}", is_blocking=True))
+        caveats.append(Caveat("bootstrap-differs", f"{text} {remedy}"))
     text = tr("The settings are those of bootstrap.dcs, which Patroni reads only when it creates a cluster.")
     summary = tr("patronictl show-config agrees with bootstrap.dcs")
     return settings, Assumption("settings", "bootstrap.dcs", "assumed", "", f"{text} {remedy}", summary), caveats
@@ -275,7 +275,7 @@ def _address_caveats(deployment: Deployment, cluster: SimulatedCluster) -> Itera
                 members=", ".join(names),
                 consequence=consequence,
             )
-            yield Caveat(f"{part}-address", text, is_blocking=True)
+            yield Caveat(f"{part}-address", text)
 
 
 def _unseen_caveats(deployment: Deployment) -> Iterator[Caveat]:
@@ -286,7 +286,7 @@ def _unseen_caveats(deployment: Deployment) -> Iterator[Caveat]:
             "synchronous_commit, and it sets the watchdog and the addresses.",
             members=", ".join(names) or tr("the members"),
         )
-        yield Caveat("no-member-file", text, is_blocking=True)
+        yield Caveat("no-member-file", text)
     if deployment.patroni_version not in ("", patroni_version()):
         text = tr(
             "The cluster runs Patroni {real}, but {simulated} is simulated.",
@@ -295,17 +295,20 @@ def _unseen_caveats(deployment: Deployment) -> Iterator[Caveat]:
         )
         if deployment.patroni_version in supported_versions():
             text += " " + tr("To simulate it: {command}", command=install_command(deployment.patroni_version))
-        yield Caveat("other-patroni", text, is_blocking=True)
+        yield Caveat("other-patroni", text)
+
+
+def parameters_of(cluster: SimulatedCluster, member: str) -> dict[str, Any]:
+    """Return the PostgreSQL parameters that are configured for a member, whose own file overrides the DCS."""
+    configs = cluster.settings, cluster.members[member]
+    return {name: value for config in configs for name, value in section(config, "postgresql", "parameters").items()}
 
 
 def _replication_caveats(cluster: SimulatedCluster) -> Iterator[Caveat]:
     """Yield the PostgreSQL parameters that defeat synchronous replication, or that Patroni overwrites."""
     is_synchronous = Settings.from_config(cluster.settings).synchronous != "off"
-    for config in cluster.members.values():
-        parameters = {
-            **section(cluster.settings, "postgresql", "parameters"),
-            **section(config, "postgresql", "parameters"),
-        }
+    for member in cluster.members:
+        parameters = parameters_of(cluster, member)
         level, names = str(parameters.get("synchronous_commit")).lower(), parameters.get("synchronous_standby_names")
         if level in LOCAL_COMMIT_LEVELS and (is_synchronous or names):
             text = tr(

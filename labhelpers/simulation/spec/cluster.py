@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 from labhelpers.common.errors import UnknownNodeError
 from labhelpers.simulation import SimulatedCluster
@@ -37,7 +36,6 @@ class ClusterSpec:
         assumptions: Each fact that the results depend on, with its origin and the option that changes it.
         caveats: What else the user must know in order to trust the results.
         deployment: What the sources say.
-        options: The user's options.
     """
 
     cluster: SimulatedCluster
@@ -46,7 +44,6 @@ class ClusterSpec:
     assumptions: tuple[Assumption, ...] = ()
     caveats: tuple[Caveat, ...] = ()
     deployment: Deployment = field(default_factory=Deployment)
-    options: ClusterOptions = field(default_factory=ClusterOptions)
 
     @property
     def keys(self) -> tuple[KeyReport, ...]:
@@ -68,14 +65,6 @@ class ClusterSpec:
     def is_in_containers(self) -> bool:
         """True if the members are known to run in Pods, which have no watchdog device."""
         return self.cluster.dcs.kind == "kubernetes"
-
-    def with_options(self, **changes: Any) -> ClusterSpec:
-        """Return the cluster that the same sources describe with other options. Raises the errors of ``describe``.
-
-        Args:
-            **changes: Fields of ``ClusterOptions``.
-        """
-        return _build_spec(self.deployment, replace(self.options, **changes))
 
 
 def describe(sources: Sequence[str], options: ClusterOptions) -> ClusterSpec:
@@ -182,6 +171,4 @@ def _build_spec(deployment: Deployment, options: ClusterOptions) -> ClusterSpec:
         *settings_caveats,
         *deployment.caveats,
     )
-    return ClusterSpec(
-        cluster, leader, options.sites, all_assumptions, tuple(dict.fromkeys(caveats)), deployment, options
-    )
+    return ClusterSpec(cluster, leader, options.sites, all_assumptions, tuple(dict.fromkeys(caveats)), deployment)

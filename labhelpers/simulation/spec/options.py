@@ -58,7 +58,6 @@ class ClusterOptions:
         crash_recovery: See ``Durations``.
         shutdown: See ``Durations``.
         promotion: See ``Durations``.
-        harmless: The keys that are not simulated, and that the user has checked; with or without their sections.
         read_as: The kind of a document that may be either a member's file or a dynamic configuration.
         cacert: See ``TlsFiles``.
         cert: See ``TlsFiles``.
@@ -79,7 +78,6 @@ class ClusterOptions:
     crash_recovery: Span | None = None
     shutdown: Span | None = None
     promotion: Span | None = None
-    harmless: tuple[str, ...] = ()
     read_as: Literal["member", "dynamic"] | None = None
     cacert: Path | None = None
     cert: Path | None = None

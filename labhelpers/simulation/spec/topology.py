@@ -50,7 +50,7 @@ def choose_dcs(deployment: Deployment, options: ClusterOptions) -> tuple[DcsSett
         )
     if len({member.dcs.settings for member in deployment.members if member.dcs}) > 1:
         text = tr("The members' {dcs} settings differ, and only the first member's are simulated.", dcs=dcs.name)
-        caveats.append(Caveat("files-conflict", f"{text} {tr('Correct the file that is wrong.')}", is_blocking=True))
+        caveats.append(Caveat("files-conflict", f"{text} {tr('Correct the file that is wrong.')}"))
     if options.dcs and (unsupported or options.dcs != dcs.kind):
         real_name, dcs = unsupported or dcs.name, DcsSettings(options.dcs)
         if configured:
@@ -60,7 +60,7 @@ def choose_dcs(deployment: Deployment, options: ClusterOptions) -> tuple[DcsSett
                 real=real_name,
                 simulated=dcs.name,
             )
-            caveats.append(Caveat("other-dcs", text, is_blocking=True))
+            caveats.append(Caveat("other-dcs", text))
     text = tr("The DCS is {dcs}.", dcs=dcs.name)
     if configured and configured.section == "etcd" and dcs.kind == "etcd":
         caveats.append(Caveat("etcd-v2", tr("The etcd section uses API v2, but v3 is simulated: times may differ.")))
@@ -229,7 +229,7 @@ def choose_dcs_nodes(
     is_guessed = not isinstance(options.dcs_nodes, tuple) and set(shared) - set(owners.values())
     if options.sites and is_guessed and len(shared) < len(members):
         text = tr("Only some members' machines have a {dcs} server. Name them with --dcs-nodes.", dcs=dcs.name)
-        caveats.append(Caveat("dcs-sites", text, is_blocking=True))
+        caveats.append(Caveat("dcs-sites", text))
     return names, dcs, assumptions, caveats
 
 

@@ -1,4 +1,4 @@
-"""The verdict of ``workshop simulate`` depends on the design of a cluster, and not on the names of its parts.
+"""The rows of ``workshop simulate`` depend on the design of a cluster, and not on the names of its parts.
 
 The command is a black box here. It gets ``--runs 1``, so that no choice is covered merely by chance.
 """
@@ -21,8 +21,7 @@ from hypothesis import strategies as st
 
 from labhelpers.simulation import DcsSettings, Fault, InitialState, SimulatedCluster, simulate
 
-RTO_SECONDS = 200
-"""Far from every simulated outage that ends: those of the selected scenarios take less than 100 s."""
+UNBOUNDED_SECONDS = 1e9
 SCENARIOS = (
     "site-*", "replica-*", "etcd-*", "*-majority-lost", "primary-power-cut", "primary-isolated", "switchover",
 )  # fmt: skip
@@ -57,6 +56,16 @@ class Design:
     tags: Mapping[int, dict[str, bool]] = field(default_factory=dict)
 
 
+@dataclass(frozen=True)
+class Row:
+    """The worst outcome of a scenario, without its times: in a single run, chance decides those."""
+
+    stops_writes: bool
+    loses_commits: bool
+    has_unbounded_loss: bool
+    has_split_brain: bool
+
+
 @st.composite
 def designs(draw: st.DrawFn) -> Design:
     members = draw(st.integers(3, 4))
@@ -69,8 +78,8 @@ def designs(draw: st.DrawFn) -> Design:
 
 
 @cache
-def misses(design: Design, names: tuple[str, ...] = NAMES, is_reversed: bool = False) -> set[tuple[str, str]]:
-    """Return the scenario and the kind of each miss, with the sites' numbers in place of their names."""
+def rows(design: Design, names: tuple[str, ...] = NAMES, is_reversed: bool = False) -> dict[str, Row]:
+    """Return each scenario's row by its name, with the sites' numbers in place of their names."""
     step = -1 if is_reversed else 1
 
     def listed(machines: Sequence[int]) -> str:
@@ -81,7 +90,7 @@ def misses(design: Design, names: tuple[str, ...] = NAMES, is_reversed: bool = F
         *(f"--members={listed(range(design.members))}", f"--dcs-nodes={listed(design.servers)}"),
         *(f"--site={site}={listed(sites[site])}" for site in list(sites)[::step]),
         *(f"--scenario={pattern}" for pattern in SCENARIOS),
-        *(f"--leader={names[0]}", "--no-watchdog", f"--rto={RTO_SECONDS}", "--rpo=0", "--runs=1", "--json"),
+        *(f"--leader={names[0]}", "--no-watchdog", "--runs=1", "--json"),
     ]
     with TemporaryDirectory() as directory:
         paths = [Path(directory, f"{name}.yml") for name in names[: design.members]]
@@ -89,18 +98,22 @@ def misses(design: Design, names: tuple[str, ...] = NAMES, is_reversed: bool = F
             config = {"name": names[member], "tags": design.tags.get(member, {}), "bootstrap": {"dcs": design.dynamic}}
             path.write_text(json.dumps({**config, **design.dcs}), encoding="utf-8")
         command = [sys.executable, "-m", "labhelpers.cli", "simulate", *map(str, paths[::step]), *options]
-        document = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout)
+        document = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
 
     def numbered(scenario: str) -> str:
         words = scenario.split("-")
         numbers = sorted(str(list(sites).index(word)) for word in words if word in sites)
         return "-".join(numbers.pop(0) if word in sites else word for word in words)
 
-    aliases = {row["name"]: row["aliases"] for row in document["scenarios"]}
     return {
-        (numbered(name), miss["kind"])
-        for miss in document["gate"]["misses"]
-        for name in (miss["scenario"], *aliases[miss["scenario"]])
+        numbered(name): Row(
+            stops_writes=row["worst_outage_seconds"] == UNBOUNDED_SECONDS,
+            loses_commits=any(0 < effect["lost_seconds"] < UNBOUNDED_SECONDS for effect in row["effects"]),
+            has_unbounded_loss=row["worst_lost_seconds"] == UNBOUNDED_SECONDS,
+            has_split_brain=row["worst_two_writers_seconds"] > 0,
+        )
+        for row in document["scenarios"]
+        for name in (row["name"], *row["aliases"])
     }
 
 
@@ -115,15 +128,15 @@ generated = settings(max_examples=6, deadline=None, derandomize=True, phases=[Ph
 @example(CONSUL_ON_THE_MEMBERS, NAMES[::-1])
 @example(SERVER_ON_A_REPLICA, NAMES[::-1])
 @given(designs(), st.permutations(NAMES).map(tuple))
-def test_renaming_and_reordering_change_no_verdict(design: Design, names: tuple[str, ...]) -> None:
-    assert misses(design, names, is_reversed=True) == misses(design)
+def test_renaming_and_reordering_change_no_row(design: Design, names: tuple[str, ...]) -> None:
+    assert rows(design, names, is_reversed=True) == rows(design)
 
 
 @generated
 @example(REPLICA_BESIDE_THE_LEADER)
 @example(SERVER_ON_A_REPLICA)
 @given(designs().filter(lambda design: "consul" not in design.dcs))  # on Consul, chance decides some outcomes
-def test_a_scenario_is_missed_if_any_choice_of_standby_replica_or_server_stops_writes(design: Design) -> None:
+def test_a_row_shows_it_if_any_choice_of_standby_replica_or_server_stops_writes(design: Design) -> None:
     def named(machines: Sequence[int]) -> tuple[str, ...]:
         return tuple(NAMES[machine] for machine in machines)
 
@@ -138,13 +151,14 @@ def test_a_scenario_is_missed_if_any_choice_of_standby_replica_or_server_stops_w
     ]
     count = design.dynamic.get("synchronous_node_count", 1) if design.dynamic.get("synchronous_mode") is True else 0
     stopped = {
-        (scenario, "rto")
+        scenario
         for standbys in list(combinations(replicas, count)) or [()]
         for scenario, fault in faults
         if not simulate(cluster, [fault], InitialState(leader, synchronous=standbys)).outcome.writers
     }
-    assert stopped <= misses(design)
+    assert stopped <= {scenario for scenario, row in rows(design).items() if row.stops_writes}
 
 
 def test_the_loss_of_a_consul_server_includes_that_on_the_leaders_machine() -> None:
-    assert any(scenario == "etcd-node-lost" for scenario, _ in misses(CONSUL_ON_THE_MEMBERS))
+    row = rows(CONSUL_ON_THE_MEMBERS)["etcd-node-lost"]
+    assert row.stops_writes or row.loses_commits

@@ -1,7 +1,8 @@
-"""The production ``patroni.yml`` meets the objectives that its comments state."""
+"""The header of the production ``patroni.yml`` says what the simulator's table shows, and what it leaves out."""
 
 from __future__ import annotations
 
+import json
 import re
 import shlex
 import subprocess
@@ -9,10 +10,23 @@ import sys
 
 from labhelpers.course.authoring.catalogue import PRODUCTION
 
+BEYOND_THE_CLAIM = {"replica-then-primary", "switchover-slow-stop", "replay-lagging"}
+"""The rows that are no single failure: two lost members, and a shutdown or a replay of a minute or more."""
 
-def test_simulate_command_in_the_configuration_comments_meets_its_objectives() -> None:
-    text = (PRODUCTION / "patroni.yml").read_text(encoding="utf-8")
-    (arguments,) = re.findall(r"(?m)^# +workshop (simulate .* --rto .*)", text)
-    command = [sys.executable, "-m", "labhelpers.cli", *shlex.split(arguments)]
-    process = subprocess.run(command, cwd=PRODUCTION, capture_output=True, text=True, check=False)
-    assert process.returncode == 0, process.stdout + process.stderr
+
+def test_table_and_warnings_are_those_that_the_header_describes() -> None:
+    header = (PRODUCTION / "patroni.yml").read_text(encoding="utf-8").partition("\n\n")[0]
+    [arguments] = re.findall(r"(?m)^# +workshop (simulate .*)", header)
+    [seconds] = re.findall(r"for more than (\d+) s", header)
+    command = [sys.executable, "-m", "labhelpers.cli", *shlex.split(arguments), "--json"]
+    document = json.loads(subprocess.run(command, cwd=PRODUCTION, stdout=subprocess.PIPE, check=True).stdout)
+
+    harmful = {
+        row["name"]
+        for row in document["scenarios"]
+        if row["worst_outage_seconds"] > int(seconds) or row["worst_lost_seconds"] or row["worst_two_writers_seconds"]
+    }
+    assert harmful == BEYOND_THE_CLAIM
+    assert document["caveats"] == document["ignored"] == []
+    keys = [path.rpartition("recovery_conf.")[2] for path in document["not_simulated"]]
+    assert keys and all(key in header for key in keys)

@@ -113,7 +113,7 @@ def test_the_commands_of_the_refusal_lead_to_a_simulated_cluster(
 
     assert [member.name for member in spec.deployment.members] == members
     assert (spec.cluster.settings["ttl"], spec.cluster.dcs.kind) == (50, "kubernetes")
-    assert [caveat for caveat in spec.caveats if caveat.is_blocking] == []
+    assert {caveat.topic for caveat in spec.caveats} <= {"merged-fragments"}
     assert [key for key in spec.keys if key.status == "ignored"] == []
     assert [path for path in spec.not_simulated if "pg_hba" in path or not risk_of(path)] == []
 

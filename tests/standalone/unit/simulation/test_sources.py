@@ -14,14 +14,8 @@ import pytest
 from labhelpers.cli.simulate import description
 from labhelpers.cli.simulate.command import simulate
 from labhelpers.common.errors import UsageError
-from labhelpers.simulation.advice.changes import patronictl_commands
-from labhelpers.simulation.advice.objectives import select_scenarios
-from labhelpers.simulation.advice.preconditions import preconditions
-from labhelpers.simulation.advice.price import price
-from labhelpers.simulation.advice.search import Recommendation
-from labhelpers.simulation.advice.unknowns import unchecked_key_sentences, unchecked_keys
 from labhelpers.simulation.model import Durations, HealthCheck
-from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
+from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for, select_scenarios
 from labhelpers.simulation.settings import schema_paths
 from labhelpers.simulation.sources.keys import KeyReport, account_local
 from labhelpers.simulation.spec.clamping import effective_settings
@@ -49,7 +43,7 @@ def assumption(spec: ClusterSpec, topic: str) -> Assumption:
 
 
 def warnings_of(spec: ClusterSpec) -> str:
-    return "\n".join([*description.warnings(spec, effective_settings(spec)), *unchecked_key_sentences(spec)])
+    return "\n".join(description.warnings(spec, effective_settings(spec)))
 
 
 @pytest.mark.parametrize(
@@ -286,7 +280,7 @@ def test_no_key_that_patronis_source_reads_is_called_ignored(
 @pytest.mark.parametrize("failsafe", [False, True])
 def test_restapi_allowlist_causes_a_warning_only_in_failsafe_mode(failsafe: bool) -> None:
     spec = spec_of(MEMBER + "restapi: {allowlist: [127.0.0.1]}", f"failsafe_mode: {failsafe}")
-    assert bool(unchecked_keys(spec)) == ("403" in warnings_of(spec)) == failsafe
+    assert ("403" in warnings_of(spec)) == failsafe
 
 
 @pytest.mark.parametrize("etcd", [("a", "b", "c"), ("a", "b", "x"), ("x", "y", "z"), ("x",), ("b",)])
@@ -305,47 +299,6 @@ def test_identical_network_partition_scenarios_are_merged() -> None:
     assert [scenario.name for scenario in scenarios] == ["primary-isolated"]
 
 
-@pytest.mark.parametrize(
-    ("change", "words", "concerned", "spared"),
-    [
-        ({"ttl": 20}, "pause --wait", MEMBER + "consul: {host: x}", MEMBER),
-        ({"ttl": 20}, "use_pg_rewind is off", MEMBER, MEMBER + "postgresql: {use_pg_rewind: true}"),
-        ({"ttl": 20}, "edit-config bank -s", MEMBER, "ttl: 30"),
-        ({"ttl": 20}, "loses its slot", "member_slots_ttl: 0", "ttl: 30"),
-        ({"ttl": 20, "synchronous_mode": True}, "standby sooner", "synchronous_mode: quorum", "ttl: 30"),
-        ({"primary_start_timeout": 5}, "can take 25 s", "loop_wait: 10", "loop_wait: 5"),
-        ({"ttl": 20, "loop_wait": 2}, "sleep 20", MEMBER + "consul: {host: x}", MEMBER),
-    ],
-    ids=[
-        "consul",
-        "rewind",
-        "scope",
-        "slots",
-        "sooner",
-        "backend",
-        "resume",
-    ],
-)
-def test_recommendation_includes_a_warning_or_command_only_for_deployments_that_need_it(
-    change: dict[str, Any], words: str, concerned: str, spared: str
-) -> None:
-    def advice(spec: ClusterSpec) -> str:
-        costs = (cost.text for cost in price(spec, Recommendation(change)))
-        return " ".join([*preconditions(spec, change), patronictl_commands(spec, change), *costs])
-
-    assert words in advice(spec_of(concerned)) and words not in advice(spec_of(spared))
-
-
-@pytest.mark.parametrize(
-    ("name", "words"),
-    [
-        ("ttl", "shorter stall"),
-        ("loop_wait", "shorter stall"),
-        ("primary_start_timeout", "planned restart"),
-        ("ttl", "before you stop Patroni"),
-    ],
-)
-def test_shorter_timeout_lists_its_cost_even_if_no_scenario_gets_worse(name: str, words: str) -> None:
-    assert words in " ".join(
-        cost.text for cost in price(spec_of("{ttl: 90, loop_wait: 50}"), Recommendation({name: 40}))
-    )
+def test_scenario_pattern_that_matches_nothing_is_refused() -> None:
+    with pytest.raises(UsageError, match="no scenario 'primary-forzen'"):
+        select_scenarios(spec_of("ttl: 30"), ["primary-forzen"])

@@ -1,1 +1,0 @@
-"""Objectives for a simulated cluster, and the search for settings that meet them."""
