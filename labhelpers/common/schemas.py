@@ -391,7 +391,7 @@ class ScenarioJson(TypedDict):
         title: The scenario's translated title.
         failure: The error message if the simulation itself failed, otherwise empty.
         worst_outage_seconds: The longest outage of any run.
-        worst_lost_seconds: The longest period of lost commits in any run.
+        worst_lost_seconds: The highest ``lost_seconds`` of its effects.
         worst_two_writers_seconds: The longest split brain.
         effects: One summary for each kind of outcome, the worst first. Empty if the simulation itself failed, or if
             the outcome depends on a Pod's probe and Service.
@@ -417,7 +417,8 @@ class OutcomeSummaryJson(TypedDict):
         writers: The members that accept writes in the end. Unless the kind is ``both``, they are alternatives, the most
             frequent first.
         outage_seconds: The shortest and the longest outage; 1e9 if it lasts until an operator intervenes.
-        lost_seconds: The longest period whose acknowledged commits were lost.
+        lost_seconds: The longest period whose acknowledged commits were lost. It is 1e9 in a split brain that does
+            not end, and also if nobody writes and the loss is unknown, because it depends on a manual promotion.
         two_writers_seconds: The longest period in which two members accepted writes at once.
     """
 

@@ -75,6 +75,8 @@ fail-start       PostgreSQL exits whenever it is started
 hang-start       a PostgreSQL that is started does not finish its recovery
 hang-stop        a PostgreSQL that is stopped does not finish its shutdown checkpoint
 """
+MACHINE_LOSSES: tuple[FaultKind, ...] = ("power-cut", "freeze", "shutdown")
+"""The faults that stop a whole machine."""
 
 
 class NotSimulatedError(LabError):

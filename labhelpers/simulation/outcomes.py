@@ -54,7 +54,7 @@ class OutcomeSummary:
         outage: Seconds in which a client could not write. ``(0, 0)`` if it was too short to notice, None if it lasts
             until an operator intervenes.
         stops_after: Seconds until the last writer stopped, if the outage does not end and did not begin at once.
-        lost_seconds: Seconds of acknowledged commits that were lost in the worst run.
+        lost_seconds: Seconds of acknowledged commits that were lost in the worst run; None if unknown in any run.
         two_writers_seconds: Seconds in which two members accepted writes in the worst run.
         stranded: The members that, in some run, do not follow the leader again after the faults are over.
         is_refused: Whether Patroni has refused the scenario's switchover.
@@ -65,7 +65,7 @@ class OutcomeSummary:
     writers: tuple[str, ...]
     outage: Span | None
     stops_after: Span | None
-    lost_seconds: float
+    lost_seconds: float | None
     two_writers_seconds: float
     stranded: tuple[str, ...] = ()
     is_refused: bool = False
@@ -86,7 +86,7 @@ class OutcomeSummary:
         """
         allowed_seconds = 0.0 if synchronous else UNNOTICED_SECONDS
         is_split = self.two_writers_seconds >= UNNOTICED_SECONDS
-        return self.is_refused or self.outage is None or is_split or self.lost_seconds > allowed_seconds
+        return self.is_refused or self.outage is None or is_split or (self.lost_seconds or 0) > allowed_seconds
 
 
 def effects(outcomes: Sequence[Outcome]) -> tuple[OutcomeSummary, ...]:
@@ -103,13 +103,14 @@ def _effect(outcomes: Sequence[Outcome], share: float) -> OutcomeSummary:
     outages = [outcome.outage_seconds for outcome in outcomes if outcome.outage_seconds is not None]
     outage = span(outages) if len(outages) == len(outcomes) else None
     stops = [outcome.seconds for outcome in outcomes if outcome.seconds is not None]
+    losses = [outcome.lost for outcome in outcomes if outcome.lost is not None]
     return OutcomeSummary(
         kind=outcomes[0].kind,
         share=share,
         writers=tuple(sorted(writers, key=lambda name: (-writers[name], name))),
         outage=(0.0, 0.0) if outage and max(outages) < UNNOTICED_SECONDS else outage,
         stops_after=span(stops) if not writers and stops and max(stops) >= UNNOTICED_SECONDS else None,
-        lost_seconds=max(outcome.lost for outcome in outcomes) * COMMIT_EVERY_SECONDS,
+        lost_seconds=max(losses) * COMMIT_EVERY_SECONDS if len(losses) == len(outcomes) else None,
         two_writers_seconds=max(outcome.two_writers_seconds for outcome in outcomes),
         stranded=tuple(sorted({name for outcome in outcomes for name in outcome.stranded})),
     )
@@ -166,8 +167,8 @@ class SimulationSummary:
 
     @property
     def loses(self) -> float:
-        """The fraction of all runs in which acknowledged commits are lost."""
-        return sum(run.lost > 0 for run in self.outcomes) / len(self.outcomes)
+        """The fraction of all runs in which acknowledged commits are known to be lost."""
+        return sum(bool(run.lost) for run in self.outcomes) / len(self.outcomes)
 
 
 def prediction_from(traces: Sequence[Trace]) -> Prediction:

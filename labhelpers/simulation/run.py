@@ -13,6 +13,7 @@ from labhelpers.simulation.engine.faults import Faults
 from labhelpers.simulation.engine.world import World
 from labhelpers.simulation.engine.world_cache import WorldCache
 from labhelpers.simulation.model import (
+    MACHINE_LOSSES,
     RUNS,
     STANDBY,
     Fault,
@@ -261,7 +262,25 @@ class _Run:
         world = self._world
         lost = {name: world.lost(name) for name in world.nodes}
         outcome = outcome_of(self._times(), world.initial_state.leader, world.seconds, lost, self._blocked_times())
+        if not outcome.writers and self._is_loss_unknown():
+            outcome = replace(outcome, lost=None)
         return replace(outcome, stranded=self._stranded()) if self._active_faults.are_over and world.leader else outcome
+
+    def _is_loss_unknown(self) -> bool:
+        """Return whether the last leader's machine is lost, and no member with every commit has taken its place."""
+        world = self._world
+        lost_machines = {
+            name
+            for fault in self._faults
+            if fault.kind in MACHINE_LOSSES and (fault.until is None or fault.until > world.seconds)
+            for name in fault.nodes
+        }
+        holders = [change.holder for change in self._keys() if change.holder]
+        if lost_machines.isdisjoint(holders):
+            return False
+        # In strict mode, a promoted standby has every commit although it cannot acknowledge another.
+        successor = holders[-1]
+        return successor in lost_machines or world.servers[successor].standby or world.lost(successor) > 0
 
     def _replay_past_faults(self) -> None:
         """Replay the past faults, shortening each gap between them to the time that can have an effect."""

@@ -109,7 +109,8 @@ class Outcome:
         seconds: The time from the fault to the change, or None if there is no change.
         outage_seconds: The longest time in which a client cannot commit, or None if the outage lasts until the end.
             A client that reaches a former primary whose commits wait cannot commit, although another member writes.
-        lost: The number of acknowledged commits that the final writer does not have.
+        lost: The number of acknowledged commits that the final writer does not have. None, for unknown, if the
+            leader's machine is lost and nobody takes over: the loss then depends on a manual promotion.
         two_writers_seconds: The time during which two members both acknowledged commits.
         stranded: The members that do not follow the leader at the end, although all faults are over.
     """
@@ -118,7 +119,7 @@ class Outcome:
     writers: tuple[str, ...]
     seconds: float | None
     outage_seconds: float | None
-    lost: int
+    lost: int | None
     two_writers_seconds: float
     stranded: tuple[str, ...] = ()
 

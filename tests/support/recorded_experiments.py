@@ -33,7 +33,7 @@ class Observation:
 
     outcome: str
     seconds: float | None = None
-    lost: int = 0
+    lost: int | None = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -55,8 +55,8 @@ def assumptions_sentence(spec: ClusterSpec) -> str:
 def limits_sentence() -> str:
     """Return the failures that a reader could wrongly take as covered by a scenario."""
     return tr(
-        "Not simulated: stalled storage, which caused no failover on a real cluster (postgres-hung only suspends "
-        "processes); the loss of the backup host of a restore_command; load; lag, except in *-lagging."
+        "Not simulated: load; lag, except in *-lagging; a manual promotion; a lost backup host; stalled storage, which "
+        "caused no failover on a real cluster."
     )
 
 

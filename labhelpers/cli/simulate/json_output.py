@@ -13,7 +13,7 @@ from labhelpers.simulation.spec.cluster import ClusterSpec
 
 SCHEMA_VERSION = 4
 UNBOUNDED_SECONDS = 1e9
-"""Stands for a time without a bound. JSON has no infinity, and ``null <= 30`` is true in jq and in JavaScript."""
+"""Stands for an endless or unknown time. JSON has no infinity, and ``null <= 30`` is true in JavaScript."""
 
 
 def document(
@@ -88,8 +88,8 @@ def _outcome_document(effect: OutcomeSummary) -> schemas.OutcomeSummaryJson:
     }
 
 
-def _seconds(seconds: float) -> float:
-    return round(float(min(seconds, UNBOUNDED_SECONDS)), 2)
+def _seconds(seconds: float | None) -> float:
+    return UNBOUNDED_SECONDS if seconds is None else round(float(min(seconds, UNBOUNDED_SECONDS)), 2)
 
 
 def finding_document(finding: Surprise) -> schemas.SurpriseJson:

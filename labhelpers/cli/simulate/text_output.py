@@ -73,9 +73,11 @@ class Sheet:
 
     def _column_widths(self, indent: int) -> list[int]:
         """Return the widths for the writers and for the outage, which leave room for the lost commits."""
-        outage_width = max(OUTAGE_WIDTH, len(tr("Outage")))
-        free_width = self.width - indent - NAME_WIDTH - outage_width - NARROWEST_COLUMN - 3 * len("  ")
-        return [max(min(self._writers_width, free_width), len(tr("Accepts writes"))), outage_width]
+        room = self.width - indent - NAME_WIDTH - NARROWEST_COLUMN - 3 * len("  ")
+        outage_width = len(tr("until an operator intervenes"))
+        if self._writers_width + outage_width >= room:
+            outage_width = max(OUTAGE_WIDTH, len(tr("Outage")))
+        return [max(min(self._writers_width, room - outage_width), len(tr("Accepts writes"))), outage_width]
 
     def row(self, result: ScenarioResult, synchronous: bool, prefix: str = "", show_name: bool = True) -> None:
         """Print a scenario's result, with one line for each kind of outcome.
@@ -104,6 +106,9 @@ class Sheet:
         texts = texts if texts[-1] else texts[:-1]
         widths = self._column_widths(len(prefix) + 2)[: len(texts) - 1]
         widths.append(max(self.width - len(prefix) - NAME_WIDTH - 4 - sum(widths) - 2 * len(widths), NARROWEST_COLUMN))
+        if len(texts) == 3:  # a long outage borrows the room that the lost commits leave
+            borrowed = max(min(len(texts[1]) - widths[1], widths[2] - len(texts[2])), 0)
+            widths[1:] = widths[1] + borrowed, widths[2] - borrowed
         columns = (
             textwrap.wrap(printable(text), width, break_on_hyphens=False)
             for text, width in zip(texts, widths, strict=True)

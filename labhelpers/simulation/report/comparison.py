@@ -94,8 +94,9 @@ def _measures(outcome: Outcome) -> tuple[float, ...]:
         math.inf if outcome.outage_seconds is None else outcome.outage_seconds,
         (outcome.seconds or 0.0) if outcome.outage_seconds is None else 0.0,
         math.inf if is_split else outcome.two_writers_seconds,
-        outcome.lost > 0,
-        math.inf if is_split else outcome.lost // 8,  # in steps of two seconds
+        outcome.lost is None,
+        bool(outcome.lost),
+        math.inf if is_split else (outcome.lost or 0) // 8,  # in steps of two seconds
         outcome.kind == "another",
         bool(outcome.stranded),
     )

@@ -72,6 +72,8 @@ def loss_text(effect: OutcomeSummary) -> str:
     """
     if effect.is_open_ended:
         return tr("until an operator intervenes")
+    if effect.lost_seconds is None:
+        return tr("unknown")
     if not effect.lost_seconds:
         return ""
     if effect.lost_seconds < UNNOTICED_SECONDS:
@@ -124,6 +126,10 @@ def legend(seeds: range) -> Iterator[str]:
         "Outage: the time in which a client cannot commit, from the shortest run to the longest; – is less than a "
         "second. Lost commits: acknowledged, but missing on the member that writes afterwards. A ! marks a split "
         "brain, an outage that needs an operator, a refused switchover, or more loss than the replication mode allows."
+    )
+    yield tr(
+        "The loss is unknown if the leader's machine is lost and nobody takes over: it depends on which member an "
+        "operator promotes, or on whether that machine returns."
     )
     yield tr(
         "Runs of each scenario: {runs} (--runs), from seed {seed} (--seed). Rarer outcomes may be missing.",

@@ -119,7 +119,10 @@ class ScenarioResult:
     @property
     def worst_lost_seconds(self) -> float:
         """The longest period of lost commits; infinite if the loss does not end, or is not known."""
-        return self._worst(math.inf if effect.is_open_ended else effect.lost_seconds for effect in self.effects)
+        return self._worst(
+            math.inf if effect.is_open_ended or effect.lost_seconds is None else effect.lost_seconds
+            for effect in self.effects
+        )
 
     @property
     def worst_two_writers_seconds(self) -> float:
@@ -140,8 +143,9 @@ def _harm(run: Outcome) -> tuple[bool, ...]:
     return (
         run.two_writers_seconds > 0,
         run.outage_seconds is None,
-        run.lost * COMMIT_EVERY_SECONDS > UNNOTICED_SECONDS,
-        run.lost > 0,
+        (run.lost or 0) * COMMIT_EVERY_SECONDS > UNNOTICED_SECONDS,
+        bool(run.lost),
+        run.lost is None,
         (run.outage_seconds or 0) >= UNNOTICED_SECONDS,
     )
 
@@ -213,8 +217,8 @@ def _split_brains(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
 
 def _hanging_clients(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
     text = tr(
-        "A replica is promoted, but the former leader stays a primary whose commits wait for a standby. libpq stops at "
-        "the first primary in its list, so its clients hang there. Clients behind HAProxy recover (--clients haproxy)."
+        "A replica is promoted, but libpq clients hang on the former leader, whose commits wait for a standby. Clients "
+        "behind HAProxy recover (--clients haproxy)."
     )
     return _surprise("clients-hang", text, (one for one in results if one.clients_hang))
 
@@ -230,7 +234,7 @@ def _lost_commits(results: Sequence[ScenarioResult], synchronous: bool) -> Itera
         lossy = (result for result in results if any(effect.lost_seconds for effect in result.effects))
         return _surprise("synchronous-loss", text, lossy)
     text = tr("More than a second of acknowledged commits is lost.")
-    lossy = (result for result in results if result.effects and result.worst_lost_seconds > UNNOTICED_SECONDS)
+    lossy = (one for one in results if any((effect.lost_seconds or 0) > UNNOTICED_SECONDS for effect in one.effects))
     return _surprise("asynchronous-loss", text, filterfalse(_has_split_brain, lossy))
 
 

@@ -52,7 +52,7 @@ def test_row_agrees_with_the_real_cluster(real: Measurement, tmp_path: Path, cap
 
     assert writers.startswith(real["accepts_writes"])
     assert (outage != ENDLESS) == (real["client_writes"] == "yes")
-    assert loss or real["lost"] == "0"
+    assert loss not in ([], ["unknown"]) or real["lost"] == "0"
 
 
 def button_of(measurement: Measurement) -> str | None:

@@ -20,6 +20,8 @@ from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.tolerance import SurvivalLimit
 from tests.support.documents import read_document
 
+pytestmark = pytest.mark.usefixtures("english")
+
 Simulate = Callable[..., tuple[int, str]]
 
 
@@ -53,7 +55,7 @@ def test_the_table_fits_into_80_columns(
     _, replica = names = "db1", "db2"
     outcomes = (
         Outcome("both", names, 20, 0.25, 9, 30),
-        Outcome("read-only", (), 14, None, 0, 0),
+        Outcome("read-only", (), 14, None, None, 0),
         Outcome("another", (replica,), 302, 302, 400, 0),
         Outcome("another", (replica,), 310, 310, 400, 0),
     )
@@ -74,6 +76,20 @@ def test_permanent_outage_is_a_number_in_json_and_no_error(simulate: Simulate) -
     assert (status, document["seed"], document["settings"]["ttl"]) == (0, 5, 30) and "null" not in output
     assert document["scenarios"][0]["worst_outage_seconds"] == 1e9
     assert "failsafe_mode" in document["surprises"][0]["settings"]
+
+
+@pytest.mark.slow
+def test_loss_of_the_main_site_is_unknown_in_the_table_the_json_and_the_page(
+    simulate: Simulate, tmp_path: Path
+) -> None:
+    page = tmp_path / "page.html"
+    options = "--members 2 --site a=pg-1,e1,e2 --site b=pg-2,e3 --scenario site-a-lost --scenario dcs-lost --runs 1"
+    rows = [line for line in simulate("ttl: 30", options)[1].splitlines() if "  nobody" in line]
+    assert [(row.split()[1], row.endswith("unknown")) for row in rows] == [("dcs-lost", False), ("site-a-lost", True)]
+    document = json.loads(simulate("ttl: 30", f"{options} --json --html {page}")[1])
+    losses = [(row["worst_lost_seconds"], row["effects"][0]["lost_seconds"]) for row in document["scenarios"]]
+    assert losses == [(0, 0), (1e9, 1e9)]
+    assert page.read_text(encoding="utf-8").count("<td>unknown</td>") == 1
 
 
 @pytest.mark.slow

@@ -100,6 +100,7 @@ RUN = Outcome("another", ("pg-2",), 25, 25, 0, 0)
         ({"outage_seconds": None}, True),
         ({"kind": "resumed"}, True),
         ({"lost": 1}, True),
+        ({"lost": None}, True),
         ({"two_writers_seconds": 2}, True),
         ({"stranded": ("pg-1",)}, True),
     ],
@@ -139,6 +140,13 @@ def test_every_unending_outage_is_a_finding() -> None:
     results = [result_of("one-loss", READ_ONLY), result_of("dcs-lost", READ_ONLY)]
     findings = {finding.kind: finding.scenarios for finding in surprises(results, synchronous=False)}
     assert findings == {"no-failover": ("one-loss",), "no-dcs": ("dcs-lost",)}
+
+
+@pytest.mark.parametrize("synchronous", [False, True])
+def test_loss_that_is_unknown_in_one_run_is_unknown_and_no_finding(synchronous: bool) -> None:
+    [effect] = effects([READ_ONLY_RUN, replace(READ_ONLY_RUN, lost=None)])
+    assert effect.lost_seconds is None
+    assert [finding.kind for finding in surprises([result_of("site-a-lost", effect)], synchronous)] == ["no-failover"]
 
 
 def test_split_brain_and_synchronous_loss_name_their_scenarios() -> None:
