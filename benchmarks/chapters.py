@@ -47,7 +47,7 @@ SCENARIOS = {
     "14-cut-by-default": "primary-cut-from-etcd",
     "15-named": "replica-frozen",
     "15-quorum": "replica-frozen",
-    "15-strict": "site-b-lost --site b=pg-2,pg-3",
+    "15-strict": "site-b-lost --site a=pg-1,e1,e2,e3 --site b=pg-2,pg-3",
     "16-thin-line": "replicas-lagging",
     "17-switchover": "switchover",
     "17-freeze": "primary-frozen",

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from labhelpers.common.errors import UnknownNodeError
+from labhelpers.common.errors import UnknownNodeError, UsageError
+from labhelpers.common.i18n import tr
 from labhelpers.simulation import SimulatedCluster
 from labhelpers.simulation.sources.deployment import Caveat, Deployment, one_cluster
 from labhelpers.simulation.sources.keys import API_PASSWORDS, KeyReport, irrelevant, matches
@@ -32,7 +33,7 @@ class ClusterSpec:
     Attributes:
         cluster: The nodes and the settings.
         leader: The member that is leader before the faults.
-        sites: The machines of each site. A machine need not belong to any.
+        sites: The machines of each site.
         assumptions: Each fact that the results depend on, with its origin and the option that changes it.
         caveats: What else the user must know in order to trust the results.
         deployment: What the sources say.
@@ -78,8 +79,8 @@ def describe(sources: Sequence[str], options: ClusterOptions) -> ClusterSpec:
         The cluster to simulate.
 
     Raises:
-        UsageError: A source cannot be used, the sources do not belong together, or the cluster lacks a node that
-            ``options`` names.
+        UsageError: A source cannot be used, the sources do not belong together, the cluster lacks a node that
+            ``options`` names, or only some machines have a site.
         LabError: The REST API does not respond.
         NotSimulatedError: The cluster cannot be simulated.
     """
@@ -156,9 +157,7 @@ def _build_spec(deployment: Deployment, options: ClusterOptions) -> ClusterSpec:
         health_check=health_check,
         restart=restart,
     )
-    for name in (name for site in options.sites.values() for name in site):
-        if name not in cluster.machines:
-            raise UnknownNodeError(name, cluster.machines)
+    _check_sites(cluster, options.sites)
     all_assumptions = (
         *(settings_assumption, *member_assumptions, leader_assumption, dcs_assumption, *node_assumptions),
         *(watchdog_assumption, restart_assumption, *client_assumptions, *time_assumptions),
@@ -172,3 +171,25 @@ def _build_spec(deployment: Deployment, options: ClusterOptions) -> ClusterSpec:
         *deployment.caveats,
     )
     return ClusterSpec(cluster, leader, options.sites, all_assumptions, tuple(dict.fromkeys(caveats)), deployment)
+
+
+def _check_sites(cluster: SimulatedCluster, sites: Mapping[str, tuple[str, ...]]) -> None:
+    """Refuse a machine without a site, because it would survive the loss of every site."""
+    placed = [name for machines in sites.values() for name in machines]
+    for name in placed:
+        if name not in cluster.machines:
+            raise UnknownNodeError(name, cluster.machines)
+    missing = [name for name in cluster.machines if name not in placed]
+    if sites and missing:
+        site, machines = next(iter(sites.items()))
+        raise UsageError(
+            tr(
+                "With --site, every member and {dcs} server needs a site. These have none: {names}. Add each to its "
+                "site, as in --site {extended}, or to a new one, as in --site SITE={name}. If these are not your "
+                "machines, name yours with --members and --dcs-nodes.",
+                dcs=cluster.dcs.name,
+                names=", ".join(missing),
+                extended=f"{site}={','.join([*machines, missing[0]])}",
+                name=missing[0],
+            )
+        )

@@ -98,13 +98,23 @@ def test_the_files_of_all_members_are_one_cluster(tmp_path: Path) -> None:
 
 
 def test_declared_sites_get_site_loss_and_network_partition_scenarios(tmp_path: Path) -> None:
-    sites = {"paris": ("pg-1", "e1"), "lyon": ("pg-2", "e2"), "tours": ("e3",)}
-    names = [scenario.name for scenario in scenarios_for(described(tmp_path, "ttl: 30", sites=sites, members=5))]
+    sites = {"paris": ("pg-1", "pg-3", "e1"), "lyon": ("pg-2", "e2"), "tours": ("e3",)}
+    names = [scenario.name for scenario in scenarios_for(described(tmp_path, "ttl: 30", sites=sites))]
     assert {"site-paris-lost", "site-paris-cut-from-lyon", "site-tours-isolated"} <= set(names) and len(names) == len(
         set(names)
     )
     with pytest.raises(UnknownNodeError, match="pg-9"):
         described(tmp_path, "ttl: 30", sites={"paris": ("pg-9",)})
+
+
+@pytest.mark.usefixtures("english")
+@pytest.mark.parametrize(
+    ("second_site", "words"),
+    [(("pg-2",), "none: e1, e2, e3. .* --site a=pg-1,e1,"), (("e1", "e2", "e3"), "none: pg-2. .* --site SITE=pg-2")],
+)
+def test_machine_without_a_site_is_refused(tmp_path: Path, second_site: tuple[str, ...], words: str) -> None:
+    with pytest.raises(UsageError, match=words):
+        described(tmp_path, "ttl: 30", members=2, sites={"a": ("pg-1",), "b": second_site})
 
 
 def test_compared_settings_reuse_the_same_nodes(tmp_path: Path) -> None:

@@ -286,9 +286,8 @@ def test_restapi_allowlist_causes_a_warning_only_in_failsafe_mode(failsafe: bool
 @pytest.mark.parametrize("etcd", [("a", "b", "c"), ("a", "b", "x"), ("x", "y", "z"), ("x",), ("b",)])
 def test_scenario_names_are_unique_and_the_same_for_every_topology(etcd: tuple[str, ...]) -> None:
     def names(servers: tuple[str, ...]) -> list[str]:
-        spec = spec_of(
-            "ttl: 30", members=tuple("abc"), dcs_nodes=servers, sites={"primary": ("a",), "dcs": ("b",), "etcd": ("c",)}
-        )
+        sites = {"primary": ("a",), "dcs": ("b",), "etcd": ("c", *sorted(set(servers) - set("abc")))}
+        spec = spec_of("ttl: 30", members=tuple("abc"), dcs_nodes=servers, sites=sites)
         return [name for scenario in scenarios_for(spec) for name in (scenario.name, *scenario.aliases)]
 
     assert sorted(name for name in names(etcd) if name != "machine-majority-lost") == sorted(set(names(tuple("uvw"))))
