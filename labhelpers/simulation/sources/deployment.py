@@ -14,6 +14,7 @@ from labhelpers.simulation.allowlist import SHARED_PARAMETERS, chosen, own_setti
 from labhelpers.simulation.model import DcsSettings
 from labhelpers.simulation.settings import dcs_sections, is_usable_address, local_configuration
 from labhelpers.simulation.sources.documents import UnusableSourceError, refuse_placeholders
+from labhelpers.simulation.sources.hba import login_settings
 from labhelpers.simulation.sources.keys import KeyReport
 
 NAME = re.compile(r"\w[\w.:-]{0,252}")
@@ -65,6 +66,8 @@ class ConfiguredMember:
             machines.
         has_file: False if only the REST API describes it.
         can_bootstrap: Whether it has a ``bootstrap`` section, without which it never creates the cluster.
+        login: The ``hba.login_settings`` of its local configuration.
+        bootstrap_login: Those of its ``bootstrap.dcs``.
     """
 
     name: str
@@ -77,6 +80,8 @@ class ConfiguredMember:
     unusable_addresses: frozenset[str] = frozenset()
     has_file: bool = True
     can_bootstrap: bool = False
+    login: Mapping[str, Any] = field(default_factory=dict)
+    bootstrap_login: Mapping[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,6 +97,7 @@ class Deployment:
         leader: The current leader, if the cluster is running.
         patroni_version: The version that the cluster runs, or an empty string.
         api_passwords_agree: Whether each member with a file sends the password that the others' REST API asks for.
+        login: The ``hba.login_settings`` of the dynamic configuration that ``settings`` comes from.
     """
 
     members: tuple[ConfiguredMember, ...] = ()
@@ -102,6 +108,14 @@ class Deployment:
     leader: str | None = None
     patroni_version: str = ""
     api_passwords_agree: bool = False
+    login: Mapping[str, Any] = field(default_factory=dict)
+
+    @property
+    def dynamic_login(self) -> Mapping[str, Any]:
+        """``login``, or without a dynamic configuration that of the first ``bootstrap.dcs``."""
+        if self.settings is not None:
+            return self.login
+        return next((member.bootstrap_login for member in self.members if member.bootstrap is not None), {})
 
     @property
     def scope(self) -> str:
@@ -161,6 +175,8 @@ def configured_member(config: Mapping[Any, Any], source: str) -> ConfiguredMembe
         chosen(section(config, "postgresql", "parameters"), SHARED_PARAMETERS),
         frozenset(part for part in ("restapi", "postgresql") if _publishes_unusable_address(section(config, part))),
         can_bootstrap="bootstrap" in config,
+        login=login_settings(effective, is_dynamic=False),
+        bootstrap_login=login_settings(bootstrap, is_dynamic=True),
     )
 
 

@@ -22,6 +22,7 @@ from labhelpers.simulation import allowlist, settings
 from labhelpers.simulation.model import SIMULATED_PARAMETERS
 from labhelpers.simulation.patroni_versions import patroni_version
 from labhelpers.simulation.sources.documents import UnusableSourceError
+from labhelpers.simulation.sources.hba import admits_replicas
 from labhelpers.simulation.sources.risks import is_safe_parameter, risk_of
 
 KeyStatus: TypeAlias = Literal["simulated", "irrelevant", "not-simulated", "ignored"]
@@ -313,17 +314,5 @@ def _status(path: str, value: object, siblings: Mapping[Any, Any]) -> KeyStatus:
         # An address that is published but unusable has its own caveat.
         is_reported = _LOOPBACK.fullmatch(str(siblings.get("connect_address")))
         return "irrelevant" if is_reported else "not-simulated"
-    is_safe = _admits_replicas(value) if path.endswith(".pg_hba") else matches(path, _IRRELEVANT)
+    is_safe = admits_replicas(value) if path.endswith(".pg_hba") else matches(path, _IRRELEVANT)
     return "irrelevant" if is_safe or value in (None, False, "none", [], {}) else "not-simulated"
-
-
-def _admits_replicas(lines: object) -> bool:
-    """Return whether a line of ``pg_hba`` admits replication connections from another machine."""
-    rules = (str(line).partition("#")[0].split() for line in (lines if isinstance(lines, list) else ()))
-    return any(
-        "replication" in databases.split(",")
-        and "reject" not in method
-        and not _LOOPBACK.fullmatch(address.split("/")[0])
-        for kind, databases, _, address, *method in (rule for rule in rules if len(rule) > 4)
-        if kind.startswith("host")
-    )

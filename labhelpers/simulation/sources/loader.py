@@ -24,6 +24,7 @@ from labhelpers.simulation.sources.deployment import (
     one_cluster,
 )
 from labhelpers.simulation.sources.documents import UnusableSourceError, parse_yaml, read_text
+from labhelpers.simulation.sources.hba import login_settings
 from labhelpers.simulation.sources.keys import KeyReport
 from labhelpers.simulation.sources.member_files import Fragment
 from labhelpers.simulation.sources.rest_api import TlsFiles, read_rest_api
@@ -120,6 +121,7 @@ def _with_running_cluster(configured: Deployment, running: Deployment) -> Deploy
         configured,
         members=tuple(members),
         settings=running.settings,
+        login=running.login,
         # The REST API shows whether the replicas stream, whatever became of the first pg_hba.conf.
         keys=(*_superseded(configured.keys, keys.DYNAMIC, _FIRST_HBA), *running.keys),
         caveats=(*running.caveats, *configured.caveats),
@@ -321,7 +323,8 @@ def _file_for(name: str, files: Sequence[Fragment], source: str) -> Fragment | N
 def _with_dynamic(deployment: Deployment, dynamic: Fragment) -> Deployment:
     """Let the current dynamic configuration replace ``bootstrap.dcs``."""
     reports = (*_superseded(deployment.keys, keys.DYNAMIC), *dynamic.keys)
-    return replace(deployment, settings=dynamic_settings(dynamic.config, dynamic.source), keys=reports)
+    settings = dynamic_settings(dynamic.config, dynamic.source)
+    return replace(deployment, settings=settings, login=login_settings(dynamic.config, is_dynamic=True), keys=reports)
 
 
 def _superseded(reports: Sequence[KeyReport], *prefixes: str) -> tuple[KeyReport, ...]:

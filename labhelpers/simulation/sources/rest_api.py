@@ -25,6 +25,7 @@ from labhelpers.simulation.sources.deployment import (
     one_cluster,
 )
 from labhelpers.simulation.sources.documents import LARGEST_BYTES
+from labhelpers.simulation.sources.hba import login_settings
 
 RESPONSE_TIMEOUT_SECONDS = 5.0
 """The time limit for one request, from its start to its last byte."""
@@ -103,6 +104,7 @@ def read_rest_api(url: str, tls: TlsFiles) -> Deployment:
         lists_all_members=True,
         leader=leader,
         patroni_version=version if re.fullmatch(r"[0-9.]{1,16}", version) else "?",
+        login=login_settings(config, is_dynamic=True),
     )
 
 

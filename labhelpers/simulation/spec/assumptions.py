@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import astuple
+from itertools import permutations
 from typing import Any
 
 from labhelpers.common.errors import UnknownNodeError, UsageError
@@ -14,8 +15,17 @@ from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.allowlist import flattened, section
 from labhelpers.simulation.model import DcsSettings, Durations, HealthCheck, RestartPolicy, SimulatedCluster, Span
 from labhelpers.simulation.patroni_versions import install_command, patroni_version, supported_versions
-from labhelpers.simulation.settings import LOCAL_COMMIT_LEVELS, TIMES, Settings, is_on, may_lead, watchdog_mode
+from labhelpers.simulation.settings import (
+    LOCAL_COMMIT_LEVELS,
+    TIMES,
+    Settings,
+    is_on,
+    may_be_synchronous,
+    may_lead,
+    watchdog_mode,
+)
 from labhelpers.simulation.sources.deployment import Caveat, Deployment
+from labhelpers.simulation.sources.hba import missing_login_rule
 from labhelpers.simulation.spec.options import Assumption, ClusterOptions, Topic, origin_of
 from labhelpers.simulation.spec.topology import standby_names
 
@@ -231,6 +241,8 @@ def caveats_for(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[C
     if cluster.dcs.kind == "kubernetes" and cluster.watchdogs:
         yield Caveat("pod-watchdog", tr("A watchdog device is simulated, but a Pod normally has none."))
     yield from _replication_caveats(cluster)
+    yield from _strict_mode_caveats(cluster)
+    yield from _timeline_caveats(deployment, cluster)
     member_names = {name.lower() for name in cluster.members}
     if strangers := [
         name for name in standby_names(cluster.settings, cluster.members) if name.lower() not in member_names
@@ -320,3 +332,51 @@ def _replication_caveats(cluster: SimulatedCluster) -> Iterator[Caveat]:
         if is_synchronous and names:
             text = tr("In synchronous mode, Patroni overwrites synchronous_standby_names.")
             yield Caveat("standby-names-overwritten", text)
+
+
+def _strict_mode_caveats(cluster: SimulatedCluster) -> Iterator[Caveat]:
+    """Warn if a new leader may be left without a standby. Simulated replicas never diverge, since none is ahead."""
+    settings = Settings.from_config(cluster.settings)
+    if settings.synchronous == "off" or not settings.strict:
+        return
+    tags = {name: section(config, "tags") for name, config in cluster.members.items()}
+    candidates = [name for name in tags if may_lead(tags[name])]
+    standbys = {name for name in tags if may_be_synchronous(tags[name])}
+    followers = {name for name in standbys if _can_rejoin(cluster, name)}
+    if settings.synchronous == "quorum" or settings.synchronous_nodes > 1:
+        followers.update(candidates)  # of several synchronous standbys, the one with the most WAL is promoted
+    for leader, successor in permutations(candidates, 2):
+        spares = standbys - {leader, successor}
+        level = str(parameters_of(cluster, successor).get("synchronous_commit")).lower()
+        if successor in standbys and spares and spares.isdisjoint(followers) and level not in LOCAL_COMMIT_LEVELS:
+            text = tr(
+                "In strict mode, a failover can stop writes until an operator intervenes, which the table does not "
+                "show: a replica with more WAL than the promoted one cannot follow it, or confirm its commits. With "
+                "use_pg_rewind, which needs wal_log_hints or data checksums, commits wait only for pg_rewind."
+            )
+            yield Caveat("strict-without-rewind", text)
+            return
+
+
+def _can_rejoin(cluster: SimulatedCluster, member: str) -> bool:
+    """Return whether Patroni is certain to rewind a member that has diverged, or to copy it again."""
+    postgresql = {**section(cluster.settings, "postgresql"), **section(cluster.members[member], "postgresql")}
+    can_rewind = postgresql.get("use_pg_rewind") and is_on(parameters_of(cluster, member).get("wal_log_hints", True))
+    return bool(can_rewind or postgresql.get("remove_data_directory_on_diverged_timelines"))
+
+
+def _timeline_caveats(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[Caveat]:
+    """Warn of members that cannot pass ``check_timeline``. The simulated PostgreSQL admits every local login."""
+    if len(cluster.members) < 2 or not Settings.from_config(cluster.settings).check_timeline:
+        return
+    logins = {member.name: member.login for member in deployment.members} or {"": {}}
+    lines = {name: missing_login_rule({**deployment.dynamic_login, **login}) for name, login in logins.items()}
+    if names := [name for name, line in lines.items() if line]:
+        text = tr(
+            "check_timeline is on, but pg_hba does not admit the local replication login with which Patroni reads the "
+            "timeline ({members}). Such a replica is never promoted, which the table does not show. Put this line "
+            "first, with your replication role: {line}",
+            members=", ".join(cluster.members if len(names) == len(lines) == 1 else names),
+            line=lines[names[0]],
+        )
+        yield Caveat("no-local-replication", text)

@@ -101,7 +101,7 @@ def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> 
     before, after = first.deployment, _read_sources([source], options)
     names = tuple(first.cluster.members)
     if not after.members:
-        deployment = replace(before, settings=after.settings, keys=after.keys)
+        deployment = replace(before, settings=after.settings, login=after.login, keys=after.keys)
     elif len(after.members) == 1 and not after.lists_all_members:
         [member] = after.members
         member = member if member.name in names else replace(member, name=names[0])
@@ -110,14 +110,15 @@ def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> 
             for other in before.members
             if other.name not in (member.name, "")
         ]
-        settings = after.settings
+        settings, login = after.settings, after.login
         if settings is None and member.bootstrap is None:
-            settings = first.cluster.settings
+            settings, login = first.cluster.settings, before.dynamic_login
         members = one_cluster([replace(other, scope="", dcs=member.dcs or before.dcs) for other in (member, *others)])
         deployment = replace(
             before,
             members=members,
             settings=settings,
+            login=login,
             keys=after.keys,
             caveats=after.caveats,
             api_passwords_agree=False,

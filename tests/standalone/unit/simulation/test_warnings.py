@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import json
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -15,7 +16,7 @@ from labhelpers.cli.simulate import description
 from labhelpers.common.errors import UsageError
 from labhelpers.simulation.sources.rest_api import RestApi
 from labhelpers.simulation.spec.clamping import effective_settings
-from labhelpers.simulation.spec.cluster import ClusterSpec, describe
+from labhelpers.simulation.spec.cluster import ClusterSpec, describe, describe_other
 from labhelpers.simulation.spec.options import ClusterOptions
 
 pytestmark = pytest.mark.usefixtures("english")
@@ -351,3 +352,98 @@ def test_report_prints_results_then_assumptions_then_the_note_on_stalled_storage
     assert output.index("postgres-hung") < output.index("Assumed") < output.index("stalled storage")
     assert "--etcd-two-names" not in output
     assert "--etcd-two-names" in simulate("--scenario postgres-hung --verbose", DEFAULTS)[1]
+
+
+STRICT_MODE = {"synchronous_mode": True, "synchronous_mode_strict": True}
+REWIND = {"use_pg_rewind": True}
+
+
+@pytest.mark.parametrize(
+    ("dynamic", "third_member", "is_warned"),
+    [
+        ({}, {}, True),
+        ({"postgresql": REWIND}, {}, False),
+        ({"postgresql": {"remove_data_directory_on_diverged_timelines": True}}, {}, False),
+        ({"postgresql": {"remove_data_directory_on_rewind_failure": True}}, {}, True),
+        ({"postgresql": {**REWIND, "parameters": {"wal_log_hints": "off"}}}, {}, True),
+        ({"postgresql": REWIND}, {"postgresql": {"use_pg_rewind": False}}, True),
+        ({}, {"postgresql": REWIND, "tags": {"nofailover": True}}, False),
+        ({"synchronous_mode_strict": False}, {}, False),
+        ({"synchronous_mode": False}, {}, False),
+        ({"synchronous_mode": "quorum"}, {}, False),
+        ({"synchronous_node_count": 2}, {}, False),
+        ({"synchronous_mode": "quorum"}, {"tags": {"nofailover": True}}, True),
+        ({}, None, False),
+    ],
+)
+def test_strict_mode_is_warned_of_unless_a_spare_replica_is_certain_to_follow(
+    dynamic: dict[str, Any], third_member: dict[str, Any] | None, is_warned: bool
+) -> None:
+    files = [*two_files("", ""), json.dumps(STRICT_MODE | dynamic)]
+    if third_member is not None:
+        files.append(json.dumps({"scope": "shop", "name": "db3", **third_member}))
+    assert ("use_pg_rewind" in caveats(*files).get("strict-without-rewind", "")) == is_warned
+
+
+REMOTE_RULE = "host replication replicator 192.0.2.0/24 ldap ldapbindpasswd=hunter2"
+SOCKET = {"use_unix_socket_repl": True}
+
+
+def member_with(**postgresql: Any) -> str:
+    defaults = {"listen": "0.0.0.0:5432", "authentication": {"replication": {"username": "replicator"}}}
+    return f"{MEMBER}postgresql: {json.dumps(defaults | postgresql)}\n"
+
+
+def timeline_check(*rules: str) -> dict[str, Any]:
+    return {"check_timeline": True, "postgresql": {"pg_hba": [*rules, REMOTE_RULE]}}
+
+
+@pytest.mark.parametrize(
+    ("rules", "postgresql", "is_warned"),
+    [
+        ("host all all 127.0.0.1/32 md5", {}, True),
+        ("host replication replicator 127.0.0.1/32 md5", {}, False),
+        ("host replication all 127.0.0.1 255.255.255.255 md5", {}, False),
+        ("host replication all 10.0.0.0 255.0.0.0 md5", {}, True),
+        ("hostssl replication +standbys 0.0.0.0/0 md5", {}, False),
+        ("host replication all samenet md5", {}, False),
+        ("host replication all localhost md5", {}, False),
+        ("host replication all .example.org md5", {}, True),
+        ("host replication backup 127.0.0.1/32 md5", {}, True),
+        ("host replication all ::1/128 md5", {}, True),
+        ("host replication all ::1/128 md5", {"listen": "*:5432"}, False),
+        ("host replication all 127.0.0.0/8 reject; host replication all all md5", {}, True),
+        ("hostnossl replication all all reject; hostssl replication all all md5", {}, False),
+        ("local replication all md5", {}, True),
+        ("local replication all md5", SOCKET, False),
+        ("local replication all peer", SOCKET, True),
+        ("local replication all peer map=patroni", SOCKET, False),
+        ("host replication all all md5", SOCKET, True),
+        ("", {"listen": "192.0.2.7:5432"}, False),
+        ("", {"listen": "192.0.2.7,127.0.0.1:5432"}, True),
+        ("", {"listen": "db1:5432"}, False),
+        ("", {"pg_hba": ["host replication all all md5"]}, False),
+        ("", {"parameters": {"hba_file": "/etc/hba.conf"}}, False),
+        ("include more.conf", {}, False),
+    ],
+)
+def test_check_timeline_is_warned_of_if_pg_hba_refuses_patronis_own_replication_login(
+    rules: str, postgresql: dict[str, Any], is_warned: bool
+) -> None:
+    spec = spec_of(member_with(**postgresql), json.dumps(timeline_check(*rules.split("; "))))
+    assert ("no-local-replication" in {caveat.topic for caveat in spec.caveats}) == is_warned
+    assert "hunter2" not in repr(spec)
+
+
+def test_check_timeline_warning_uses_the_pg_hba_that_is_in_force(api: dict[str, Any]) -> None:
+    wrong, right = timeline_check(), timeline_check("host replication all samehost md5")
+    member = f"{member_with()}bootstrap: {json.dumps({'dcs': wrong})}"
+    assert "(db1, db2, db3)" in caveats(member)["no-local-replication"]
+    assert "no-local-replication" in caveats(json.dumps(wrong))
+    assert "no-local-replication" not in caveats(member, json.dumps(right))
+    assert "no-local-replication" not in caveats(member, json.dumps(wrong | {"check_timeline": False}))
+    api["/config"] = wrong
+    assert "no-local-replication" in caveats(URL).keys() & caveats(URL, member_with()).keys()
+    for text, is_warned in ((json.dumps(right), False), (member_with(), True)):
+        other = describe_other(write("new.yml", text), ClusterOptions(), spec_of(member))
+        assert ("no-local-replication" in {caveat.topic for caveat in other.caveats}) == is_warned
