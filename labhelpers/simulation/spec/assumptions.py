@@ -59,7 +59,7 @@ def choose_settings(deployment: Deployment) -> tuple[Mapping[str, Any], Assumpti
         )
         caveats.append(Caveat("bootstrap-differs", f"{text} {remedy}"))
     text = tr("The settings are those of bootstrap.dcs, which Patroni reads only when it creates a cluster.")
-    summary = tr("patronictl show-config agrees with bootstrap.dcs")
+    summary = tr("show-config agrees with bootstrap.dcs")
     return settings, Assumption("settings", "bootstrap.dcs", "assumed", "", f"{text} {remedy}", summary), caveats
 
 
@@ -140,11 +140,16 @@ def choose_clients(options: ClusterOptions) -> tuple[HealthCheck | None, list[As
         raise UsageError(tr("--health-check is for --clients haproxy."))
     option = options.clients or ("haproxy" if options.health_check else None)
     if option != "haproxy":
-        text = tr(
-            "Clients use libpq's target_session_attrs. They immediately leave a server that is silent, but stay on a "
-            "primary whose commits wait."
+        text = tr("Clients use libpq's target_session_attrs. They stay on a primary whose commits wait.")
+        timeouts = tr(
+            "Clients have timeouts, and leave a silent server at once. By default libpq has none, and can wait for "
+            "many minutes: set connect_timeout, tcp_user_timeout and keepalives."
         )
-        return None, [Assumption("clients", "libpq", origin_of(option), "--clients", text, tr("no proxy"))]
+        summary = tr("client timeouts (libpq has no connect_timeout by default)")
+        return None, [
+            Assumption("clients", "libpq", origin_of(option), "--clients", text, tr("no proxy")),
+            Assumption("client_timeouts", True, "assumed", "", timeouts, summary),
+        ]
     check = options.health_check or HealthCheck()
     text = tr(
         "HAProxy checks with inter {interval:g}s, fall {fall}, rise {rise} and on-marked-down shutdown-sessions.",

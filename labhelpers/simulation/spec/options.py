@@ -12,7 +12,7 @@ from labhelpers.simulation.model import DcsKind, HealthCheck, RestartPolicy, Spa
 Topic: TypeAlias = Literal[
     "settings", "members", "leader", "dcs", "dcs_nodes", "dcs_placement", "etcd_two_names", "watchdog", "restart",
     "clients", "health_check", "crash_recovery", "shutdown", "promotion", "patroni", "consul_agent", "dcs_model",
-    "member_files",
+    "member_files", "client_timeouts",
 ]  # fmt: skip
 Origin: TypeAlias = Literal["assumed", "configuration", "option"]
 """Whether a value is the simulator's guess, follows from the user's sources, or was given on the command line."""

@@ -447,3 +447,8 @@ def test_check_timeline_warning_uses_the_pg_hba_that_is_in_force(api: dict[str, 
     for text, is_warned in ((json.dumps(right), False), (member_with(), True)):
         other = describe_other(write("new.yml", text), ClusterOptions(), spec_of(member))
         assert ("no-local-replication" in {caveat.topic for caveat in other.caveats}) == is_warned
+
+
+@pytest.mark.parametrize("clients", [None, "libpq"])
+def test_assumptions_say_that_the_simulated_client_has_timeouts(clients: str | None) -> None:
+    assert "connect_timeout" in description.assumptions_sentence(spec_of(DEFAULTS, clients=clients))
