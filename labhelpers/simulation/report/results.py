@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from itertools import chain, filterfalse
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.model import COMMIT_EVERY_SECONDS
+from labhelpers.simulation.model import COMMIT_EVERY_SECONDS, MACHINE_LOSSES
 from labhelpers.simulation.outcomes import OutcomeSummary, SimulationSummary, effects
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.scenarios import Scenario
@@ -308,7 +308,7 @@ def _why_nobody_writes(result: ScenarioResult, synchronous: bool, dcs_nodes: Seq
 def _breaks_quorum(trace: Trace, dcs_nodes: set[str]) -> bool:
     """Return whether the faults of a run leave no majority of the DCS's servers, on either side of a partition."""
     faults = [fault for fault in trace.faults if fault.until is None]
-    running = dcs_nodes.difference(*(fault.nodes for fault in faults if fault.kind in ("power-cut", "freeze")))
+    running = dcs_nodes.difference(*(fault.nodes for fault in faults if fault.kind in MACHINE_LOSSES))
     sides = [running.difference(group) for fault in faults for group in fault.groups] or [running]
     return 2 * max(map(len, sides)) <= len(dcs_nodes)
 

@@ -180,3 +180,10 @@ def test_an_outage_that_only_some_runs_have_is_explained_by_one_of_those() -> No
     reset = replace(steady, outcome=READ_ONLY_RUN, lines=(LogLine(24, "pg-1", WATCHDOG_RESET, ""),))
     result = ScenarioResult.of(Scenario("dcs-lost", "", ()), [steady, reset, steady])
     assert [finding.kind for finding in surprises([result], synchronous=False)] == ["watchdog-reset"]
+
+
+@pytest.mark.parametrize("kind", ["power-cut", "freeze", "shutdown"])
+def test_stopped_machine_that_takes_the_dcs_majority_with_it_is_blamed_on_the_dcs(kind: Any) -> None:
+    trace = Trace(0, "pg-1", READ_ONLY_RUN, {}, (), (), (), (), 90, (Fault(kind, ("pg-1",)),))
+    [finding] = surprises([result_of("primary-lost", READ_ONLY, trace=trace)], False, dcs_nodes=("pg-1", "pg-2"))
+    assert finding.kind == "no-quorum"
