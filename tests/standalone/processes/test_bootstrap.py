@@ -22,6 +22,7 @@ from pathlib import Path
 import pytest
 from pexpect.fdpexpect import fdspawn
 
+from labhelpers.cli.start import start
 from labhelpers.common import schemas
 from labhelpers.course.authoring.catalogue import clone_root
 from labhelpers.lifecycle.python_packages import INHERITED
@@ -84,6 +85,13 @@ def test_debians_python_comes_before_another_one_on_the_path(clone: Path) -> Non
     other.chmod(0o755)
     assert "Start here" in typed(clone / "workshop", "--help", PATH=f"{clone.parent}:/usr/bin:/bin").stdout
     assert not other.with_suffix(".ran").exists()
+
+
+@pytest.mark.parametrize("language", ["en", "fr"])
+def test_help_before_the_installation_names_the_options_of_start(clone: Path, language: str) -> None:
+    text = typed(clone / "workshop", "start", "--help", WORKSHOP_LANGUAGE=language).stdout
+    options = [parameter.opts[0] for parameter in start.params]
+    assert options and [option for option in options if option not in text] == []
 
 
 def test_simulate_installs_no_system_package_and_names_the_one_that_python_lacks(clone: Path) -> None:
