@@ -194,8 +194,12 @@ def _next_links(chapter: Chapter, language: Language, course: Sequence[Chapter])
     if ending_paths:
         yield _only_on(ending_paths, PATH_ENDS.translate(language).format(paths=_titles(ending_paths, language)))
     paths_by_next: dict[str, list[str]] = {later_chapters[0].number: []}
+    # A reader who has left their path continues in order, but is not led into a chapter that is on no path.
+    on_a_path = {number for numbers in PATHS.values() for number in numbers}
+    is_before_optional = chapter.number in on_a_path and later_chapters[0].number not in on_a_path
     for name, numbers in PATHS.items():
-        candidates = [entry for entry in later_chapters if chapter.number in numbers and entry.number in numbers]
+        follows_path = chapter.number in numbers or is_before_optional
+        candidates = [entry for entry in later_chapters if follows_path and entry.number in numbers]
         paths_by_next.setdefault((candidates or later_chapters)[0].number, []).append(name)
     for following in later_chapters:
         if (paths := paths_by_next.get(following.number)) is not None:

@@ -33,6 +33,10 @@ def test_chapter_outside_the_path_leads_to_the_following_one() -> None:
     assert "(09_" in footer_on_path("08", "two-hours")
 
 
+def test_chapter_outside_the_path_leads_back_to_it_rather_than_to_an_optional_chapter() -> None:
+    assert re.findall(r"\((\d\d)_", footer_on_path("01", "two-hours")) == ["05"]
+
+
 def test_goto_names_the_notebook_of_a_chapter_and_none_for_a_snapshot() -> None:
     assert "05_switchover.ipynb" in (what_to_open("5") or "")
     assert what_to_open("before-lunch") is None
