@@ -110,7 +110,7 @@ def lane_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
             parts = words(stretch)
             timeline = [] if stretch.timeline is None else [f"TL {stretch.timeline}"]
             labels = [SEPARATOR.join(parts), SEPARATOR.join(parts[:2]), parts[0], *timeline]
-            labels += {"down": [tr("down")], "unreachable": [tr("silent")]}.get(stretch.what, [])
+            labels += {"down": [tr("down")], "unreachable": ["?"]}.get(stretch.what, [])
             bars.append(Bar(row, stretch, member_style(stretch.what, colour), labels))
     for stretch in chart_data.stretches_of(chart_data.key.stretches, axis.begin, axis.end):
         style, label = {

@@ -87,6 +87,10 @@ def test_explicit_shell_escape_in_a_python_cell_runs_on_the_host(
     assert (tmp_path / "made").exists()
 
 
+def test_failed_host_cell_names_the_host_with_its_article(kernel: BlockingKernelClient) -> None:
+    assert "The command failed on the host." in str(error_of(kernel, "%%host\nfalse"))
+
+
 def test_program_in_a_host_cell_does_not_take_a_pipe_for_a_terminal(kernel: BlockingKernelClient) -> None:
     program = "from rich.console import Console; assert not Console().is_terminal and Console().width == 120"
     assert error_of(kernel, f"%%host\nCOLUMNS=120 {shlex.join([sys.executable, '-P', '-c', program])}") is None

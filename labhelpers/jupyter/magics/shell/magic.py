@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from IPython.core.magic import cell_magic, magics_class
@@ -193,11 +194,12 @@ class CommandMagics(WorkshopMagics):
             try:
                 result = run_on_host(command, name=name, lab=lab, timeout=args.timeout, on_line=view.add)
             except KeyboardInterrupt:
-                raise CellInterruptedError(view.interrupt()) from None
+                view.interrupt()
+                raise CellInterruptedError([tr("the host")]) from None
             view.finish(name, result.exited, result.error, result.seconds)
         if not args.expect_failure and (advice := host_advice(result)):
             raise UsageError(advice)
-        _raise_on_unexpected_result([result], args.expect_failure)
+        _raise_on_unexpected_result([replace(result, node=tr("the host"))], args.expect_failure)
 
 
 def secrets_of(words: Sequence[str], lab: Lab) -> dict[str, str]:

@@ -73,10 +73,10 @@ def text_frame(results: Sequence[NodeRows]) -> NodeFrame:
         results: One result for each node; at least one.
 
     Returns:
-        The values as PostgreSQL prints them, with the column ``node`` first. A failure is a row too.
+        The values as PostgreSQL prints them, after a column that names the node. A failure is a row too.
     """
-    names, columns = _combined(results, convert=False)
-    return NodeFrame(zip(*columns, strict=True), columns=names, dtype=object)
+    (_, *names), columns = _combined(results, convert=False)
+    return NodeFrame(zip(*columns, strict=True), columns=[tr("node"), *names], dtype=object)
 
 
 def value_frame(results: Sequence[NodeRows]) -> pd.DataFrame:

@@ -9,6 +9,7 @@ import pandas as pd
 import pytest
 
 from labhelpers.common.errors import CommandFailedError, UsageError
+from labhelpers.common.i18n import speaking
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.jupyter.magics.file import appended, diff_html, fields_of, merged, present, render
 from labhelpers.jupyter.magics.sql.execution import Column, Markers, NodeRows, ask_through_psql, parse_psql
@@ -161,6 +162,12 @@ def test_results_are_merged_with_the_node_as_first_column() -> None:
     assert list(frame.columns) == ["node", "a", "refused"]
     assert frame["node"].tolist() == ["pg-1", "pg-2", "pg-3"]
     assert "<td" in frame._repr_html_()
+
+
+def test_node_column_is_translated_for_display_only() -> None:
+    results = [NodeRows("pg-1", [Column("a", ["1"], int)])]
+    with speaking("fr"):
+        assert (text_frame(results).columns[0], value_frame(results).columns[0]) == ("nœud", "node")
 
 
 def test_folded_change_says_how_much_it_hides() -> None:

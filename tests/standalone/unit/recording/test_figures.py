@@ -554,7 +554,7 @@ def test_postgres_crash_gets_no_healed_marker_on_the_chart() -> None:
     assert [marker.text for marker in markers_of(chart_data_of([scenes.header(), mark]))] == ["pg-1: PostgreSQL crash"]
 
 
-@pytest.mark.parametrize(("answered", "label"), [(True, "down"), (False, "silent")])
+@pytest.mark.parametrize(("answered", "label"), [(True, "down"), (False, "?")])
 def test_member_without_postgres_has_a_short_label_and_no_pattern(answered: bool, label: str) -> None:
     samples = [MemberSample(Z + at, "pg-1", "running", answered) for at in (1, 1.5, 2)]
     chart_data = chart_data_of([scenes.header(), *samples])
