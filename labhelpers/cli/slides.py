@@ -41,6 +41,8 @@ def slides(selection: Selection, sources: tuple[Path, ...], output: Path | None)
     decks = make_decks(selection, sources, output or own_folder() / "slides")
     if decks.left_out:
         warn(tr("These chapters have no slides and are left out: {listed}.", listed=" ".join(decks.left_out)))
+    for error in decks.empty_slides:
+        warn(tr("A slide is empty: {error}", error=error))
     warn_of_runs(decks.material, decks.without_outputs)
     for language in selection.languages:
         click.echo(tr("The slides: {address}", address=page_address(decks.directory / language / AGENDA)))

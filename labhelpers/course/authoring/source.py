@@ -57,6 +57,7 @@ from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.lab.nodes.topology import Topology
 
 FILE_NAME = re.compile(r"(?P<number>\d\d)_(?P<slug>[a-z0-9_]+)\.md")
+SLIDE_FILTERS = ("lines", "columns")
 TEXT_MAGICS = ("%%predict", "%%markdown", "%%html")
 FOLDED_TAGS = frozenset({"predict", "solution", "hide-input"})
 """Cells with these tags are folded: a question is shown below its cell, and a solution only on request."""
@@ -510,3 +511,12 @@ def _slide_errors(path: Path, cells: Sequence[Cell], slides: Sequence[Cell]) -> 
             yield SourceError(path, slide.line, "the code cell after this slide is not a question (%%predict)")
         elif kind == "output" and (following is None or is_question):
             yield SourceError(path, slide.line, "the code cell after this slide has no output to show")
+        yield from _filter_errors(path, slide)
+
+
+def _filter_errors(path: Path, slide: Cell) -> Iterator[SourceError]:
+    for name in SLIDE_FILTERS:
+        try:
+            re.compile(slide.metadata.get(name, ""))
+        except (re.error, TypeError) as error:
+            yield SourceError(path, slide.line, f'"{name}" is not a regular expression: {error}')

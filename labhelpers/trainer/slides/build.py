@@ -31,12 +31,14 @@ class Decks:
         material: The selected chapters and their runs, also those without slides.
         translations: The chapter and language of each deck that was written.
         without_outputs: The decks that lack an output or an answer, because no run has it.
+        empty_slides: The slides that show nothing of a cell that has run. Another run would not help them.
     """
 
     directory: Path
     material: Material
     translations: tuple[Translation, ...]
     without_outputs: tuple[Translation, ...]
+    empty_slides: tuple[SourceError, ...]
 
     @property
     def left_out(self) -> tuple[str, ...]:
@@ -86,7 +88,8 @@ def make_decks(selection: Selection, sources: Sequence[Path], output: Path) -> D
             write_text(output / language / deck.page, page)
             if any(slide.lacks_run for slide in slides):
                 incomplete.append(deck)
-    return Decks(output.absolute(), material, tuple(decks), tuple(incomplete))
+    empty_slides = {str(slide.error): slide.error for slides in decks.values() for slide in slides if slide.error}
+    return Decks(output.absolute(), material, tuple(decks), tuple(incomplete), tuple(empty_slides.values()))
 
 
 def _slides_by_deck(material: Material) -> tuple[dict[Translation, list[Slide]], list[SourceError]]:

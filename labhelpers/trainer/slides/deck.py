@@ -14,11 +14,13 @@ from html import escape
 
 from labhelpers.common.i18n import Language, speaking, tr
 from labhelpers.common.typography import french
+from labhelpers.course.authoring.errors import SourceError
 from labhelpers.course.authoring.figures import REFERENCE, with_figures
+from labhelpers.course.authoring.source import SLIDE_FILTERS, Cell
 from labhelpers.course.authoring.tasks import ChapterTask
 from labhelpers.course.checks import find_check
 from labhelpers.course.toolkit.questions import QuestionCheck
-from labhelpers.trainer.predictions import Outcome, Predictions
+from labhelpers.trainer.predictions import Outcome, Predictions, has_failed
 from labhelpers.trainer.selection import Translation
 from labhelpers.trainer.slides.exhibits import exhibit
 from labhelpers.trainer.slides.lesson import Entry, lesson_of, section_at
@@ -43,6 +45,7 @@ class Slide:
         question: The question that it asks or answers, as plain text.
         outcome: The result of that question.
         lacks_run: True if it should show an output or a result that the run does not have.
+        error: Why it shows nothing although its cell has run.
     """
 
     style: str
@@ -52,6 +55,7 @@ class Slide:
     question: Question | None = None
     outcome: Outcome | None = None
     lacks_run: bool = False
+    error: SourceError | None = None
 
 
 def slides_of(translation: Translation) -> list[Slide]:
@@ -75,10 +79,8 @@ def _slide(translation: Translation, lesson: Sequence[Entry], index: int, notes_
         text = with_figures(typeset(entry.source.text, language), entry.source, chapter)
     slide = Slide("title" if text.startswith("# ") else entry.kind, _html(text, language), notes)
     if entry.code and entry.source:
-        cell = next((cell for cell in translation.notebook.cells if cell.get("id") == entry.code.id), None)
         lines = sum(math.ceil(len(line) / TEXT_CHARACTERS) for line in text.splitlines()[1:])
-        shown = cell and exhibit(cell, BODY_PIXELS - lines * TEXT_LINE_PIXELS, entry.source.metadata)
-        return replace(slide, shown=shown, lacks_run=shown is None)
+        return _with_output(slide, translation, entry.source, entry.code, BODY_PIXELS - lines * TEXT_LINE_PIXELS)
     if entry.kind == "answer" and entry.question:
         outcome = Predictions(translation.notebook.cells).outcome_of(entry.question)
         is_repeated = any(other.kind == "question" and other.question == entry.question for other in lesson)
@@ -86,6 +88,17 @@ def _slide(translation: Translation, lesson: Sequence[Entry], index: int, notes_
         question = outcome.question if outcome else entry.question  # an outdated run has its own
         return replace(slide, text=heading, question=question, outcome=outcome, lacks_run=outcome is None)
     return replace(slide, question=entry.question)
+
+
+def _with_output(slide: Slide, translation: Translation, source: Cell, code: Cell, height: int) -> Slide:
+    cell = next((cell for cell in translation.notebook.cells if cell.get("id") == code.id), None)
+    if cell and (shown := exhibit(cell, height, source.metadata)):
+        return replace(slide, shown=shown)
+    if cell is None or cell.execution_count is None or has_failed(cell) or translation.is_outdated:
+        return replace(slide, lacks_run=True)
+    filters = " and ".join(f'"{name}": "{source.metadata[name]}"' for name in SLIDE_FILTERS if name in source.metadata)
+    reason = f"nothing in the next cell's output matches {filters}" if filters else "the next cell printed nothing"
+    return replace(slide, error=SourceError(translation.chapter.path, source.line, reason))
 
 
 def _turn(translation: Translation, lesson: Sequence[Entry], index: int) -> str:

@@ -35,7 +35,7 @@ LOG_LINE = re.compile(r"\b(INFO|WARNING|ERROR|CRITICAL|LOG|DETAIL|FATAL|PANIC):"
 
 
 def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) -> str | None:
-    """Return a cell's last chart, else its last table or picture, else its command and text; None without an output.
+    """Return a cell's last chart, else its last table or picture, else its command and text; None if nothing is left.
 
     Args:
         cell: An executed cell, in nbformat's structure.
@@ -110,11 +110,12 @@ def _terminal(commands: Sequence[Listing], texts: Sequence[str], height: int, op
         first = list(accumulate(first, _with_node))
     lines = list(chain(first, *others))
     shown = [line for line in lines if re.search(options.get("lines", ""), line)]
-    if not shown:
-        return None
     if "columns" in options:
         shown = _with_columns(shown, options["columns"])
-    shown += ["…"] * (len(shown) < len(lines))
+    if not shown:
+        return None
+    if len(shown) < len(lines):
+        shown.append("…")
     typed = [line for listing in commands for line in ("…", *listing.body.splitlines())]  # a caption takes one row
     parts = [f"<small>{escape(listing.caption)}</small>\n<b>{escape(listing.body)}</b>" for listing in commands]
     text = "\n".join([*parts, *map(escape, shown)])
@@ -132,7 +133,9 @@ def _font_size(typed: Sequence[str], shown: Sequence[str], height: int) -> int:
     for size in TERMINAL_FONT_PIXELS:
         columns = (PAGE_WIDTH - TERMINAL_PADDING) // (size * CHARACTER_WIDTH)
         rows = sum(math.ceil(len(line) / columns) for line in (*typed, *shown))
-        unbroken = [line for line in shown if not LOG_LINE.search(line)] + [*typed] * (size > WRAPPED_COMMAND_PIXELS)
+        unbroken = [line for line in shown if not LOG_LINE.search(line)]
+        if size > WRAPPED_COMMAND_PIXELS:
+            unbroken += typed
         is_wrapped = any(len(line) > columns for line in unbroken)
         if rows * size * LINE_HEIGHT <= height - TERMINAL_PADDING and not is_wrapped:
             break
@@ -140,8 +143,10 @@ def _font_size(typed: Sequence[str], shown: Sequence[str], height: int) -> int:
 
 
 def _with_columns(lines: Sequence[str], pattern: str) -> list[str]:
-    """Keep those columns of a table drawn with ``|`` whose heading matches, and mark the cut."""
+    """Keep those columns of a table drawn with ``|`` whose heading matches, and mark the cut; empty if none does."""
     headings = next((line.split("|") for line in lines if line.startswith("|")), [])
     kept = [index for index, heading in enumerate(headings) if re.fullmatch(pattern, heading.strip())]
+    if not kept:
+        return []
     rows = (line.split("|") for line in lines)
     return ["|".join(["", *(row[index] for index in kept), " …"] if len(row) == len(headings) else row) for row in rows]

@@ -226,6 +226,13 @@ def test_a_slide_that_shows_nothing_is_refused(slide: str, why: str) -> None:
     assert errors_of(HEADER + slide + BODY) == [(7, why), (10, why)]
 
 
+@pytest.mark.parametrize("option", ['"lines": "(Leader"', '"columns": "*"', '"lines": 3', '"columns": ["Role"]'])
+def test_filter_of_a_slide_must_be_a_regular_expression(option: str) -> None:
+    errors = errors_of(HEADER + SLIDE.format(kind="output").replace('"output"', f'"output", {option}') + BODY)
+    assert [line for line, _ in errors] == [7, 10]
+    assert errors[0][1].startswith(f"{option.partition(':')[0]} is not a regular expression: ")
+
+
 def test_output_slide_without_a_code_cell_is_refused() -> None:
     errors = errors_of(HEADER + BODY + "\n" + SLIDE.format(kind="output"))
     assert {reason for _, reason in errors} == {"the code cell after this slide has no output to show"}

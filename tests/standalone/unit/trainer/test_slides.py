@@ -242,6 +242,28 @@ def test_chosen_lines_keep_their_node_and_a_wide_table_its_chosen_columns() -> N
     assert shown("e1 | ID | TERM |\n   | 8e | 2 |", columns="TERM") == ["| TERM | …", "| 2 | …"]
 
 
+@pytest.mark.parametrize("option", ['"lines": "Leeder"', '"columns": "Rôle"'])
+def test_filter_that_matches_nothing_is_reported_and_asks_for_no_run(option: str, tmp_path: Path) -> None:
+    decks = own_decks(tmp_path, SLIDES.replace('"lines": "Leader"', option))
+    [error] = decks.empty_slides
+    assert error.why == f"nothing in the next cell's output matches {option}"
+    assert SLIDES.splitlines()[error.line - 1] == "## The members"
+    assert [deck.language for deck in decks.without_outputs] == ["fr"]
+
+
+def test_filter_is_not_blamed_for_a_cell_that_failed(course: Path, tmp_path: Path) -> None:
+    executed_course.execute(course, tmp_path / "runs", "07_loss", "en", stop=True)
+    decks = make_decks(Selection(["07"], ["en"], notebooks=course), [tmp_path / "runs"], tmp_path / "slides")
+    assert (decks.empty_slides, len(decks.without_outputs)) == ((), 1)
+
+
+def test_output_on_a_slide_runs_no_script() -> None:
+    table = f"<table><tr><td>{executed_course.HOSTILE}</td></tr></table>"
+    html = exhibit({"source": "rows", "outputs": [{"data": {"text/html": table}}]}, 500, {}) or ""
+    assert "bold" in html
+    assert BeautifulSoup(html, "html.parser").select("script, link, img, [onclick]") == []
+
+
 def test_answer_comes_before_an_output_that_would_give_it_away() -> None:
     outcome = "```{code-cell} ipython3\n%outcome who --unit s 26.7\n```\n"
     chapter = parse_chapter(Path("07_loss.md"), SLIDES.replace(outcome, "") + f"\n{outcome}")
