@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, expect
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.catalogue import notebooks_directory
@@ -12,20 +12,7 @@ from labhelpers.trainer.slides import Decks, make_decks
 from tests.support.axe import serious_findings
 from tests.support.book_page import reading
 from tests.support.slide_outputs import write_runs
-
-SLIDE = {"width": 1280, "height": 720}
-OVERFLOWING = """() => [...document.querySelectorAll('.page')].flatMap((page, number) => {
-  const paper = page.getBoundingClientRect();
-  const bottom = page.querySelector('footer')?.getBoundingClientRect().top ?? paper.bottom - 40;
-  const overflows = (part) => {
-    const box = part.getBoundingClientRect();
-    const cutOff = getComputedStyle(part).display !== 'inline' && part.scrollWidth > part.clientWidth + 1;
-    return cutOff || box.bottom > bottom + 1 || box.right > paper.right - 59 || box.top < paper.top;
-  };
-  return [...page.querySelectorAll(':not(footer, footer *, svg *)')]
-    .filter((part) => part.offsetParent && overflows(part))
-    .map((part) => `slide ${number + 1}: ${part.tagName} ${part.textContent.trim().slice(0, 40)}`);
-})"""
+from tests.support.slide_page import SLIDE, assert_complete_and_fitting, overflowing
 
 
 @pytest.fixture(scope="module")
@@ -39,20 +26,9 @@ def address(decks: Decks, language: Language, chapter: str) -> str:
     return f"{decks.directory.as_uri()}/{language}/{chapter}.html"
 
 
-def overflowing(page: Page) -> list[str]:
-    page.locator(".pdf-page footer").first.wait_for()
-    parts: list[str] = page.evaluate(OVERFLOWING)
-    return parts
-
-
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_nothing_overflows_a_slide(browser: Browser, decks: Decks, language: Language) -> None:
-    parts_by_chapter = {}
-    for deck in decks.translations:
-        if deck.language == language:
-            with reading(browser, f"{address(decks, language, deck.chapter.name)}?print-pdf", viewport=SLIDE) as page:
-                parts_by_chapter[deck.chapter.number] = overflowing(page)
-    assert {number: parts for number, parts in parts_by_chapter.items() if parts} == {}
+    assert_complete_and_fitting(browser, decks, language)
 
 
 def test_overflow_check_detects_a_text_that_is_too_long(browser: Browser, decks: Decks) -> None:

@@ -29,6 +29,7 @@ from labhelpers.trainer.batch.report import write_report
 from labhelpers.trainer.batch.versions import versions
 from labhelpers.trainer.book import build_book
 from labhelpers.trainer.selection import Selection
+from labhelpers.trainer.slides import make_decks
 from tests.support.axe import serious_findings
 from tests.support.book_links import broken
 from tests.support.book_page import PHONE, reading
@@ -42,6 +43,7 @@ from tests.support.notebook_selection import selected_chapters
 from tests.support.portrait import Portrait, changes, portrait
 from tests.support.prediction_positions import is_usually_last, right_positions
 from tests.support.screen import open_lines
+from tests.support.slide_page import assert_complete_and_fitting
 from tests.support.small_notebooks import write_notebook
 from tests.support.tasks import complaint
 
@@ -205,6 +207,13 @@ def test_book_pages_are_accessible_and_fit_a_phone(course: Course, book: Path) -
             with reading(browser, address, viewport=PHONE, has_touch=True) as page:
                 width = partial(page.evaluate, "document.documentElement.scrollWidth")
                 assert settled(width, PHONE["width"]) == PHONE["width"]
+
+
+def test_slides_of_this_run_have_their_outputs_and_fit(course: Course, tmp_path: Path) -> None:
+    selection = Selection([path.stem for path, _ in executed(course)], [course.language], edition=EDITION)
+    decks = make_decks(selection, [course.output], tmp_path)
+    with sync_playwright() as playwright, closing(launch(playwright)) as browser:
+        assert_complete_and_fitting(browser, decks, course.language)
 
 
 def test_wrong_command_fails_the_papermill_run(course: Course, tmp_path: Path) -> None:
