@@ -211,7 +211,7 @@ CHAPTER = ChapterSpec(
         shared_tasks.pg_2_leads,
         question(
             "row-timeline",
-            LazyText("Find the timeline on which the oldest row of tick was written"),
+            LazyText("Find the timeline on which the oldest row of the table tick was written"),
             LookupTask("pg-1", _timeline_of_oldest_row),
             LazyText("The row has a time, in the column at. Patroni's history has the time when each timeline ended."),
             "psql app -c 'select min(at) from tick'; patronictl history",

@@ -294,7 +294,7 @@ def _rows(lab: Lab, node: str, table: str) -> list[tuple[tuple[object, ...], str
 
 @task(
     "rescued-rows",
-    LazyText("The table rescued holds the rows that only the old primary has"),
+    LazyText("A table named rescued holds the rows that only the old primary has"),
     LazyText(
         "The old primary still answers queries: copy its table "
         "commits into rescued on the leader, then delete the rows that the leader has too."
@@ -354,7 +354,7 @@ def pg_1_follows(lab: Lab) -> None:
 
 @task(
     "rewind-rule",
-    LazyText("The rule for rewind is in effect on the three nodes"),
+    LazyText("The rule for the role rewind is in effect on the three nodes"),
     LazyText(
         "The rules are listed below postgresql, pg_hba. Each has five fields: host, the database, the role, "
         "the clients' network, and the authentication method."

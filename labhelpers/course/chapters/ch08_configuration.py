@@ -30,7 +30,7 @@ _RECOVERY = ("restore_command", "recovery_target", "recovery_end_command", "arch
 """Prefixes of the settings that pgBackRest and Patroni themselves write into ``postgresql.auto.conf``."""
 
 
-@check("08.applied", title=LazyText("max_connections is stored and in use on all three"))
+@check("08.applied", title=LazyText("max_connections is stored, and in use on all three nodes"))
 def applied(lab: Lab) -> Findings:
     """Check that ``max_connections`` is in the dynamic configuration and in effect, with no restart pending."""
     probes = {

@@ -125,7 +125,7 @@ def synchronous(lab: Lab) -> None:
 
 @task(
     "asynchronous-role",
-    LazyText("The commits of app wait for the standby, and those of clicks do not"),
+    LazyText("Commits of the role app wait for the standby, and those of the role clicks do not"),
     LazyText("The parameter is synchronous_commit. A role can have its own value of a parameter."),
     "alter role … set … = …",
 )

@@ -124,7 +124,7 @@ def _is_ignored(slot: dict[str, str], entries: list[dict[str, object]]) -> bool:
 
 @task(
     "wal-logical",
-    LazyText("wal_level is logical on all three"),
+    LazyText("wal_level is logical on all three nodes"),
     LazyText(
         "wal_level belongs in postgresql.parameters, and needs a restart. Wait until patronictl list shows a "
         "pending restart for every member."
