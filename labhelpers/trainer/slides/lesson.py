@@ -18,7 +18,8 @@ from labhelpers.trainer.titles import Question, read_question
 
 OUTCOME = re.compile(r"^ *%outcome (\S+)", re.M)
 SECTION = re.compile(r"^###? (.+)", re.M)
-TASKS_PER_SLIDE = 3
+TASKS_PER_SLIDE = 2
+"""Two titles fit a slide even if each takes three lines."""
 
 
 @dataclass(slots=True)
