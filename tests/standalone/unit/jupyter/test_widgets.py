@@ -112,7 +112,8 @@ def test_known_outcome_is_labelled_answer_instead_of_measured() -> None:
 def test_question_is_not_repeated_directly_below_itself(
     monkeypatch: pytest.MonkeyPatch, previous_code: str, is_repeated: bool
 ) -> None:
-    question, outputs = parse_question("k", BODY), []
+    question = parse_question("k", BODY)
+    outputs: list[str] = []
     monkeypatch.setattr("IPython.display.display", lambda bundle, **_: outputs.append(bundle["text/html"]))
     monkeypatch.setattr(PredictionMagics, "names", {"_i": previous_code})
     magics: Any = PredictionMagics(None, NotebookSession(predictions={"k": question}))

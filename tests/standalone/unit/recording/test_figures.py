@@ -7,7 +7,7 @@ import sys
 import threading
 import time
 import xml.etree.ElementTree as ET
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import replace
 from html.parser import HTMLParser
@@ -136,7 +136,8 @@ def test_live_chart_shows_the_predicted_time_only_once_it_is_measured(measure: s
     second = Mark(Z + 21, "m2", "replica-power-cut", ("pg-3",))
     before = scenes.until(records, 20.5 if measure == "last commit" else 45)
     assert sentence in live_headline(chart_data_of([*records, first])).details
-    for other_records in (records, [*before, first], [*records, first, second]):
+    others: list[Iterable[Record]] = [records, [*before, first], [*records, first, second]]
+    for other_records in others:
         assert "Simulated" not in str(live_headline(chart_data_of(other_records)))
 
 
