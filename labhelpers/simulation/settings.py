@@ -208,21 +208,6 @@ def watchdog_mode(watchdog: Mapping[str, Any]) -> str:
         return parse_mode(watchdog.get("mode", "automatic"))
 
 
-def watchdog_timeout(watchdog: Mapping[str, Any], ttl: int) -> int:
-    """Return the seconds without a keepalive after which the watchdog resets the leader's machine.
-
-    Args:
-        watchdog: The ``watchdog`` section of a member's configuration, which may be empty.
-        ttl: Patroni's ``ttl``.
-    """
-    _config_class()
-    from patroni.watchdog.base import WatchdogConfig
-
-    config: Any = {"watchdog": watchdog, "ttl": ttl, "loop_wait": 0}
-    with _silence("patroni.watchdog.base"):
-        return WatchdogConfig(config).timeout
-
-
 def is_on(value: Any) -> bool:
     """Return whether Patroni reads a value as true.
 
