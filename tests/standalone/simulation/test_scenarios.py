@@ -133,7 +133,7 @@ def test_primary_start_timeout_limits_a_recovery_that_does_not_end() -> None:
 
 def test_maximum_lag_on_failover_chooses_between_an_outage_and_a_loss() -> None:
     assert effect(DEFAULT, "replicas-lagging").kind == "nobody"
-    assert effect(configured(maximum_lag_on_failover=2**30), "replicas-lagging").lost_seconds > 5
+    assert (effect(configured(maximum_lag_on_failover=2**30), "replicas-lagging").lost_seconds or 0) > 5
 
 
 def test_the_old_leader_returns_only_with_pg_rewind() -> None:
@@ -188,7 +188,7 @@ def test_a_commit_stays_lost_when_another_member_reuses_its_timeline_number() ->
     cluster = SimulatedCluster({"a": {}, "b": {}}, ("a", "b", "e3"))
     faults = [Fault("power-cut", ("a",), until=100), Fault("power-cut", ("b",), at=80)]
     trace = simulate(cluster, faults, InitialState("a"), watch_seconds=220)
-    assert trace.outcome.lost >= len(trace.acknowledged["b"]) > 0
+    assert (trace.outcome.lost or 0) >= len(trace.acknowledged["b"]) > 0
 
 
 @pytest.mark.parametrize(

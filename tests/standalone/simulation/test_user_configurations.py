@@ -34,7 +34,7 @@ def test_cluster_inferred_from_one_file_with_etcd_on_localhost_fails_over(tmp_pa
 def test_local_commits_are_lost_in_synchronous_mode(tmp_path: Path) -> None:
     text = "{synchronous_mode: true, postgresql: {parameters: {synchronous_commit: local}}}"
     [effect] = result_of(tmp_path, "primary-isolated", text).effects
-    assert effect.lost_seconds > 5
+    assert (effect.lost_seconds or 0) > 5
 
 
 def test_a_short_wal_sender_timeout_shortens_the_stall(tmp_path: Path) -> None:
