@@ -47,8 +47,8 @@ class _Rule:
             return self.address == "localhost"
         try:
             return ipaddress.ip_address(client) in ipaddress.ip_network(self.address, strict=False)
-        except ValueError:  # either is a host name
-            return False if self.is_local else None
+        except ValueError:  # a host name, or an IPv6 mask in a column of its own
+            return False if self.is_local and client not in _LOOPBACK else None
 
     @property
     def is_local(self) -> bool:
@@ -62,7 +62,7 @@ def _rules(lines: object) -> Iterator[_Rule]:
         words = str(line).partition("#")[0].split()
         if words[:1] == ["local"]:
             words.insert(3, _SOCKET)
-        elif len(words) > 5 and words[4][0].isdigit():  # the mask has a column of its own
+        elif len(words) > 5 and set(words[4]) & set(".:"):  # the mask has a column of its own
             words[3:5] = [f"{words[3]}/{words[4]}"]
         if len(words) > 4 and "replication" in words[1].split(","):
             kind, _, users, address, method, *options = words

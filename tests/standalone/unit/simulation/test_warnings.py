@@ -414,6 +414,8 @@ def timeline_check(*rules: str) -> dict[str, Any]:
         ("host replication all ::1/128 md5", {"listen": "*:5432"}, False),
         ("host replication all 127.0.0.0/8 reject; host replication all all md5", {}, True),
         ("hostnossl replication all all reject; hostssl replication all all md5", {}, False),
+        ("host replication all ::1 ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff md5", {"listen": "*:5432"}, False),
+        ("local replication all peer; host replication all 127.0.0.1/32 md5", {"listen": "db1,127.0.0.1:5432"}, False),
         ("local replication all md5", {}, True),
         ("local replication all md5", SOCKET, False),
         ("local replication all peer", SOCKET, True),
