@@ -9,11 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import state_text, tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.diagnosis.health import health_problems
-from labhelpers.lab.diagnosis.log_messages import why_it_fails, with_unreadable_logs
+from labhelpers.lab.diagnosis.log_messages import patroni_stopped, why_it_fails, with_unreadable_logs
 from labhelpers.lab.diagnosis.node_reports import Runs, reports
 from labhelpers.lab.diagnosis.problem import Problem, silent_node
 from labhelpers.lab.diagnosis.restore import RESTORE_IN_PROGRESS
@@ -52,6 +54,8 @@ def assess(lab: Lab, cluster: Cluster | None, nodes: Nodes) -> list[Problem]:
         problems.insert(
             0, Problem("no-leader", None, tr("there is no leader, so no client can write"), affects_clients=True)
         )
+    if cluster:
+        problems += _scheduled_operations(cluster)
     leader = cluster.leader.node if cluster and cluster.leader else None
     return without_remedies_for_consequences(problems, leader, lab.topology.postgres)
 
@@ -76,7 +80,7 @@ def _nodes_not_running(lab: Lab, states: Mapping[str, str], problems: Sequence[P
 def _unexplained_members(
     lab: Lab, cluster: Cluster | None, nodes: Runs, states: Mapping[str, str], problems: Sequence[Problem]
 ) -> Iterator[Problem]:
-    """Yield a problem for each node whose Patroni is set up, does not work, and has no problem yet."""
+    """Yield a problem for each node that should be a member, does not work, and has no problem yet."""
     topology = lab.topology
     working = {member.node for member in cluster.members if member.works} if cluster else set()
     if cluster and cluster.leader is None:  # no replica can stream
@@ -98,6 +102,32 @@ def _unexplained_members(
             remedy = tr("if this lasts, read its log: journalctl -u {unit} -n 20", unit=topology.patroni_unit)
             unknown = with_unreadable_logs(Problem("cause-unknown", node, text, remedy=remedy), report)
             yield why_it_fails(report, topology) or unknown
+        elif report.is_disabled_member and report.system == _system_in_dcs(lab):
+            yield patroni_stopped(report, topology)
+
+
+def _system_in_dcs(lab: Lab) -> str | None:
+    """Return the cluster's system identifier, which the DCS keeps while no member runs; None if it is unknown."""
+    with suppress_and_log(EtcdUnreachableError):  # etcd's own problems say why
+        return lab.etcd.get(lab.etcd.patroni_key("initialize"))
+    return None
+
+
+def _scheduled_operations(cluster: Cluster) -> Iterator[Problem]:
+    """Yield a warning for each switchover or restart that Patroni will carry out later."""
+    if cluster.has_scheduled_switchover:
+        text = tr(
+            "a switchover is scheduled; patronictl list shows when. To cancel it: patronictl flush {scope} switchover",
+            scope=cluster.scope,
+        )
+        yield Problem("scheduled-switchover", None, text, is_warning=True)
+    for member in cluster.members:
+        if member.name in cluster.scheduled_restarts:
+            text = tr(
+                "a restart is scheduled; patronictl list shows when. To cancel it: patronictl flush {scope} restart",
+                scope=cluster.scope,
+            )
+            yield Problem("scheduled-restart", member.node, text, is_warning=True)
 
 
 def without_remedies_for_consequences(

@@ -181,6 +181,19 @@ def patroni_stopped(report: NodeReport, topology: Topology) -> Problem:
     Returns:
         The problem, with the error with which Patroni exited. A mere start is advised only if there is no such error.
     """
+    problem = _why_stopped(report, topology)
+    if not report.is_disabled_member or problem.kind == "other-system":
+        return problem
+    unit = topology.patroni_unit
+    return replace(
+        problem,
+        text=tr("{text}. Its service is disabled, so Patroni does not start with the node", text=problem.text),
+        remedy=re.sub(f"systemctl (re)?start {unit}", f"systemctl enable --now {unit}", problem.remedy),
+        endangers_failover=True,  # healing waits only for the members that are enabled
+    )
+
+
+def _why_stopped(report: NodeReport, topology: Topology) -> Problem:
     unit, text = topology.patroni_unit, tr("Patroni does not run ({active})", active=report.active)
     stopped = Problem("patroni-stopped", report.node, text, remedy=f"systemctl start {unit}", is_permanent=True)
     if report.enabled == "masked":

@@ -83,6 +83,7 @@ class NodeReport:
         started_seconds: Seconds since the unit was last started; infinite if unknown.
         unreadable: The reasons why messages may be missing from ``lines``, in the user's language.
         accepts_writes: Whether its PostgreSQL has answered that it is not in recovery.
+        has_other_scope: Whether Patroni's unit is not enabled, and its file names another cluster.
     """
 
     node: str
@@ -93,6 +94,7 @@ class NodeReport:
     started_seconds: float = math.inf
     unreadable: tuple[str, ...] = ()
     accepts_writes: bool = False
+    has_other_scope: bool = False
 
     def find(self, pattern: re.Pattern[str], max_age_seconds: float) -> LogLine | None:
         """Search the log lines.
@@ -128,6 +130,11 @@ class NodeReport:
     def is_set_up(self) -> bool:
         """Whether Patroni is enabled on this node, or has been started."""
         return self.enabled in ("enabled", "masked") or self.active in ("active", "activating", "failed")
+
+    @property
+    def is_disabled_member(self) -> bool:
+        """Whether the node has data, and a Patroni for this cluster that neither runs nor starts with the node."""
+        return self.enabled == "disabled" and not self.patroni_runs and bool(self.system) and not self.has_other_scope
 
     @property
     def system(self) -> str:
@@ -196,6 +203,10 @@ if grep -qsE "^[\\"']?log\\W" $patroni_file; then
   { read -r level; read -r directory; } < <(python3 -c 'import sys, yaml
 log = yaml.safe_load(open(sys.argv[1]))["log"]
 print(log.get("level") or "", log.get("dir") or "", sep="\\n")' $patroni_file 2>/dev/null)
+fi
+if ! systemctl is-enabled -q $unit 2>/dev/null && [ -e $patroni_file ]; then
+  python3 -c 'import sys, yaml
+print("setting scope", yaml.safe_load(open(sys.argv[1]))["scope"])' $patroni_file 2>/dev/null
 fi
 from_environment=$(sed -n 's/^PATRONI_LOG_DIR=//p' /etc/patroni/env.conf 2>/dev/null | tr -d \\"\\')
 directory=${from_environment:-$directory}
@@ -287,7 +298,10 @@ def read(node: str, output: str, topology: Topology) -> NodeReport:
     )
     unreadable += _hiding_settings(settings)
     accepts_writes = settings.get("in_recovery") == "f"
-    return NodeReport(node, active, enabled, lines, control, started_seconds, tuple(unreadable), accepts_writes)
+    has_other_scope = settings.get("scope", topology.scope) != topology.scope
+    return NodeReport(
+        node, active, enabled, lines, control, started_seconds, tuple(unreadable), accepts_writes, has_other_scope
+    )
 
 
 def _hiding_settings(settings: Mapping[str, str]) -> Iterator[str]:

@@ -207,3 +207,15 @@ def test_member_with_a_tablespace_is_rebuilt(lab: Lab) -> None:
     finally:
         cluster_lab.sql(lab, leader, "drop tablespace space")
     lab.patroni.wait_for_healthy(timeout=60)
+
+
+def test_heal_names_a_disabled_member_and_leaves_it_stopped(lab: Lab) -> None:
+    node = cluster_lab.replica_of(lab)
+    lab.nodes[node].run(f"systemctl disable --now {UNIT}")
+    try:
+        report = incidents.heal(lab)
+        assert report.healthy is False and f"systemctl enable --now {UNIT}" in str(report)
+        assert lab.nodes[node].try_run(f"systemctl is-active {UNIT}").failed
+    finally:
+        lab.nodes[node].run(f"systemctl enable --now {UNIT}")
+    assert incidents.heal(lab).healthy

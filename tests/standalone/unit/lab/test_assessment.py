@@ -15,6 +15,7 @@ from tests.support import scripted_lab
 from tests.support.scripted_driver import HEALTHY, ScriptedContainers
 
 WITHOUT_PG_3 = replace(HEALTHY, members=HEALTHY.members[:2])
+DISABLED_WITH_DATA = "inactive disabled\ncontrol Database system identifier:"
 NO_MAJORITY = Problem("etcd-no-majority", None, "", endangers_failover=True)
 
 
@@ -30,7 +31,8 @@ def assessed(cluster: Cluster | None, unit: str = "active enabled", frozen: Sequ
     containers = ScriptedContainers(scripted_lab.topology().names)
     containers.freeze(*frozen)
     patroni = SimpleNamespace(runs_another=lambda _: False, refusal=lambda _: None)
-    lab = scripted_lab.lab(lambda *_: (0, f"unit {unit}\n", ""), containers=containers, patroni=patroni)
+    etcd = SimpleNamespace(patroni_key=str, get={"initialize": "7"}.get)
+    lab = scripted_lab.lab(lambda *_: (0, f"unit {unit}\n", ""), containers=containers, patroni=patroni, etcd=etcd)
     return assess(lab, cluster, lab.nodes)
 
 
@@ -45,6 +47,9 @@ def assessed(cluster: Cluster | None, unit: str = "active enabled", frozen: Sequ
         (WITHOUT_PG_3, "active enabled", ("pg-3", "e1"), {"pg-3": "frozen", "e1": "frozen"}),
         (None, "active enabled", (), dict.fromkeys(("pg-1", "pg-2", "pg-3"), "cause-unknown")),
         (None, "inactive disabled", (), {}),
+        (None, f"{DISABLED_WITH_DATA} 7", (), dict.fromkeys(("pg-1", "pg-2", "pg-3"), "patroni-stopped")),
+        (None, f"{DISABLED_WITH_DATA} 8", (), {}),
+        (None, f"{DISABLED_WITH_DATA} 7\nsetting scope lyon", (), {}),
         (replace(HEALTHY, members=HEALTHY.members[1:]), "inactive disabled", (), {None: "no-leader"}),
     ],
 )
@@ -73,3 +78,10 @@ def test_remedy_is_omitted_for_a_problem_that_another_problem_causes(
     diagnosed += [cause, Problem(kind, node, "", remedy="repair it")]
     _, problem = assessed(HEALTHY)
     assert bool(problem.remedy) is has_remedy
+
+
+@pytest.mark.usefixtures("diagnosed")
+def test_scheduled_switchover_and_restart_are_warnings() -> None:
+    switchover, restart = assessed(replace(HEALTHY, has_scheduled_switchover=True, scheduled_restarts=("pg-2",)))
+    assert switchover.is_warning and "patronictl flush 17-main switchover" in switchover.text
+    assert restart.is_warning and restart.node == "pg-2" and "patronictl flush 17-main restart" in restart.text

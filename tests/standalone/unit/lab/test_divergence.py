@@ -220,6 +220,19 @@ def test_stopped_patroni_is_started_before_anything_is_deleted(enabled: str, tex
         assert_problem(problem, "patroni-stopped", "", True, text, remedy)
 
 
+def test_disabled_member_endangers_a_failover_and_is_advised_to_enable_its_service() -> None:
+    report = report_with(active="inactive", enabled="disabled")
+    for problem in (diagnose(report), diagnose_unlisted(report)):
+        assert_problem(problem, "patroni-stopped", "", True, "* is disabled*", "systemctl enable --now patroni@17-main")
+        assert problem and problem.endangers_failover
+
+
+@pytest.mark.parametrize(("system_id", "has_other_scope"), [("", False), ("8", False), (SYSTEM_ID, True)])
+def test_disabled_node_that_is_not_a_member_endangers_nothing(system_id: str, has_other_scope: bool) -> None:
+    report = report_with("", system_id, active="inactive", enabled="disabled", has_other_scope=has_other_scope)
+    assert not any(problem and problem.endangers_failover for problem in (diagnose(report), diagnose_unlisted(report)))
+
+
 @pytest.mark.parametrize(("line", "enabled"), [("", "enabled"), (OTHER_SYSTEM, "masked")])
 def test_data_of_another_instance_is_never_overwritten(line: str, enabled: str) -> None:
     report = report_with(line, system_id="8", enabled=enabled)
