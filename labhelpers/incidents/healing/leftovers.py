@@ -395,7 +395,7 @@ def heal(
     if wait and latest.members:
         outcome = wait_for_health(engine.driver, latest.members, is_interrupted, timeout, progress)
         end_if_busy()
-        if repairs and outcome.healthy is not None:
+        if (repairs or latest.leftovers) and outcome.healthy is not None:
             latest = _survey_when_started(engine.driver, repairs, SETTLE_SECONDS if outcome.healthy else 0)
     elif wait:
         outcome = wait_for_etcd(engine.driver, SETTLE_SECONDS if repairs or report.undone else 0)
@@ -461,7 +461,10 @@ def _repair_all(
             for leftover in latest.leftovers:
                 progress(tr("repairing: {residue}", residue=leftover))
             _repair_once(driver, latest.leftovers, repairs)
+        attempted = {leftover.subject for leftover in latest.leftovers}
         latest = _survey_when_settled(driver)
+        if attempted == {leftover.subject for leftover in latest.leftovers} and not any(repairs.values()):
+            break  # the same repairs would have the same result
     return latest
 
 

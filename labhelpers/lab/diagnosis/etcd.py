@@ -32,11 +32,12 @@ FILE = "/etc/default/etcd"
 SECONDS = 10.0
 """The time limit for a node's report on its service."""
 LINES = 60
-OUTSIDE = re.compile(
+_OUTSIDE = re.compile(
     r"has been permanently removed from the cluster|has already been bootstrapped|member count is unequal"
     r"|error validating peerURLs"
 )
 """Matches messages that say that a node's data, or its lack of data, does not fit the cluster. No restart helps."""
+_MISMATCH = re.compile(r'cluster ID mismatch.*"local-member-cluster-id":"(\w+)"')
 _ERROR_LEVELS = ("error", "fatal", "panic")
 
 LAST_RUN = (
@@ -61,17 +62,14 @@ class ServiceReport:
         active: The output of ``systemctl is-active``.
         line: The log line that best explains a failure; empty if there is none.
         installed: Whether the systemd unit exists.
+        is_outside: Whether the log says that this etcd does not belong to the cluster of the other nodes.
     """
 
     enabled: bool = False
     active: str = ""
     line: str = ""
     installed: bool = False
-
-    @property
-    def is_outside(self) -> bool:
-        """Whether the log says that this etcd does not belong to the cluster of the other nodes."""
-        return bool(OUTSIDE.search(self.line))
+    is_outside: bool = False
 
 
 def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Problem]:
@@ -94,7 +92,7 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
     members = tuple(membership.members.values()) if leading else ()
     running = [node for node in topology.etcd if states.get(node) == "running"]
     unreachable = [node for node in running if node not in statuses and node not in refusals]
-    service_reports = _reports(nodes, unreachable)
+    service_reports = _reports(nodes, unreachable, membership.cluster_id)
     problems = [silent_node(node) for node in unreachable if node not in service_reports]
     if service_reports and not (statuses or refusals or any(report.installed for report in service_reports.values())):
         return problems
@@ -263,7 +261,7 @@ def _unreachable_problem(
         return Problem(
             "etcd-removed",
             node,
-            tr("etcd does not belong to the others' cluster and stops after every start"),
+            tr("etcd does not belong to the others' cluster, and no restart changes that"),
             log,
             report.line,
             command_hint("heal", topology.lab),
@@ -277,11 +275,17 @@ def _unreachable_problem(
     else:
         text = tr("etcd does not run ({active})", active=report.active or "?")
     remedy = "systemctl restart --no-block etcd"  # without a majority, etcd's start does not end
-    if report.active == "active":
+    needs_correction = report.is_outside or (report.active == "failed" and bool(report.line))
+    if report.is_outside:  # healing joins a member only to a cluster that has a leader
+        text = tr("etcd does not belong to the others' cluster, and no restart changes that")
+        remedy = command_hint("check 03 --hint", topology.lab)
+    elif report.active == "active":
         remedy = tr("check ETCD_LISTEN_CLIENT_URLS in /etc/default/etcd and the firewall, then: systemctl restart etcd")
-    elif report.active == "failed" and report.line:
+    elif needs_correction:
         remedy = tr("correct the error in this log line, then: systemctl restart {unit}", unit="etcd")
-    return Problem("etcd-down", node, text, log, report.line, remedy, endangers_failover=True)
+    return Problem(
+        "etcd-down", node, text, log, report.line, remedy, endangers_failover=True, is_permanent=needs_correction
+    )
 
 
 def _separate_cluster_problem(node: str, topology: Topology) -> Problem:
@@ -295,40 +299,64 @@ def _separate_cluster_problem(node: str, topology: Topology) -> Problem:
     )
 
 
-def _reports(nodes: Runs, names: Sequence[str]) -> dict[str, ServiceReport]:
+def _reports(nodes: Runs, names: Sequence[str], cluster_id: str) -> dict[str, ServiceReport]:
     if not names:
         return {}
     return {
-        result.node: read(result.stdout)
+        result.node: read(result.stdout, cluster_id)
         for result in nodes.try_run(list(names), _SCRIPT, timeout=SECONDS)
         if result.exited is not None
     }
 
 
-def read(output: str) -> ServiceReport:
+def outside_line(log: Sequence[str], active: str, cluster_id: str) -> str:
+    """Find the message that says that a node's etcd does not belong to the others' cluster.
+
+    Both sides log a cluster ID mismatch, so that message counts only if the node's own ID is not the cluster's. If no
+    member tells the cluster's ID, it counts for an etcd that is trying to start.
+
+    Args:
+        log: The lines since etcd's last start.
+        active: The output of ``systemctl is-active etcd``.
+        cluster_id: The ID that the answering members report; empty if none answers.
+
+    Returns:
+        The latest such message; empty if there is none.
+    """
+    for line in reversed(log):
+        mismatch = _MISMATCH.search(line)
+        has_other_id = mismatch and mismatch[1] != cluster_id and (cluster_id or active == "activating")
+        if has_other_id or _OUTSIDE.search(line):
+            return _read_line(line)[1]
+    return ""
+
+
+def read(output: str, cluster_id: str = "") -> ServiceReport:
     """Parse the output of the script that reports on a node's etcd service.
 
     Args:
         output: Lines that begin with ``enabled``, ``active`` or ``log``.
+        cluster_id: The ID that the answering members report; empty if none answers.
 
     Returns:
-        The report. Its ``line`` is the latest one that matches ``OUTSIDE``, or else the latest error.
+        The report. Its ``line`` is that of ``outside_line``, or else the latest error.
     """
     facts: dict[str, str] = {}
-    lines = []
+    log = []
     for line in output.splitlines():
         kind, _, rest = line.partition(" ")
         if kind == "log":
-            lines.append(_read_line(rest))
+            log.append(rest)
         else:
             facts[kind] = rest.strip()
-    errors = [text for level, text in lines if OUTSIDE.search(text)] or [
-        text for level, text in lines if level in _ERROR_LEVELS
-    ]
-    if not errors and facts.get("active") == "failed":  # etcd rejects a setting with a warning, or in plain text
+    unit_state, active = facts.get("enabled", ""), facts.get("active", "")
+    lines = [_read_line(line) for line in log]
+    errors = [text for level, text in lines if level in _ERROR_LEVELS]
+    if not errors and active == "failed":  # etcd rejects a setting with a warning, or in plain text
         errors = [text for level, text in lines[-1:] if level != "info"]
-    unit_state, line = facts.get("enabled", ""), errors[-1] if errors else ""
-    return ServiceReport(unit_state == "enabled", facts.get("active", ""), line, unit_state not in ("", "not-found"))
+    outside = outside_line(log, active, cluster_id)
+    line = outside or (errors[-1] if errors else "")
+    return ServiceReport(unit_state == "enabled", active, line, unit_state not in ("", "not-found"), bool(outside))
 
 
 def _read_line(text: str) -> tuple[str, str]:

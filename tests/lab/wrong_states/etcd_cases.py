@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from labhelpers.course.chapters import ch03_etcd, ch06_dcs_loss, shared_faults
+from labhelpers.lab.diagnosis.etcd import DATA as ETCD_DATA
 from tests.lab.wrong_states.case import Case, container, edited, faulty, on, put_aside, right, wrong
 
 ETC = "/etc/default/etcd"
@@ -75,6 +76,11 @@ CASES: tuple[Case, ...] = (
           faulty(shared_faults.FROZEN_ETCD_MEMBER, etcd_member="e2")),
     wrong("etcd was started alone", "03.cluster", "cluster-old-data", "e3",
           faulty(ch03_etcd.FOUNDED_ALONE, node="e3", token="etcd-cluster")),
+    wrong("etcd was first started with another token", "03.cluster", "cluster-old-data", "e3",
+          on("e3", "systemctl stop etcd", "systemctl start etcd"), put_aside(ETCD_DATA, "e3"),
+          edited(ETC, "e3", _set("ETCD_INITIAL_CLUSTER_TOKEN", "other") + "\n" +
+                 _set("ETCD_INITIAL_CLUSTER_STATE", "new")),
+          on("e3", "systemctl start --no-block etcd", "systemctl stop etcd")),
     wrong("one etcd member is started, and waits for a majority", "03.cluster", "etcd-stopped", "e1",
           on("e1 e2 e3", "systemctl stop etcd", "systemctl start etcd"),
           on("e1", "systemctl start --no-block etcd", "true")),

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 
-from labhelpers.common.errors import EtcdUnreachableError
+from labhelpers.common.errors import EtcdUnreachableError, quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch03_etcd.config import EtcdFault, faults, members_of, parse_environment
@@ -23,7 +23,7 @@ from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, Repa
 from labhelpers.course.toolkit.tasks import NotDoneError, TaskCheck, task
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
-from labhelpers.lab.diagnosis.etcd import LAST_RUN, OUTSIDE, peer_url
+from labhelpers.lab.diagnosis.etcd import LAST_RUN, outside_line, peer_url
 from labhelpers.lab.diagnosis.etcd_membership import member_of, statuses_of
 from labhelpers.lab.lab import Lab
 
@@ -310,6 +310,8 @@ def cluster(lab: Lab) -> Findings:
     active = [node for node, fact in facts.items() if fact["state"] == "active"]
     statuses, errors = statuses_of(lab.etcd, active)
     members = next((lab.etcd.members(via=node) for node, status in statuses.items() if status.leader_id), ())
+    cluster_ids = [status.cluster_id for status in statuses.values()]
+    cluster_id = max(cluster_ids, key=cluster_ids.count, default="")
     local_facts = yield from probe(lab, errors, members=_LOCAL_MEMBERS)
     for node, fact in facts.items():
         if node in local_facts and _is_alone(local_facts[node]):
@@ -317,7 +319,7 @@ def cluster(lab: Lab) -> Findings:
         elif node in errors:
             yield _unreachable(node, errors[node])
         elif node not in statuses:
-            yield _stopped(lab, node, fact, members)
+            yield _stopped(lab, node, fact, members, cluster_id)
     yield from _membership_findings(lab, statuses)
     if statuses:
         states = {node: lab.containers.state(node) for node in lab.topology.etcd}
@@ -347,7 +349,7 @@ def _unreachable(node: str, error: EtcdUnreachableError) -> Finding:
     )
 
 
-def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) -> Finding:
+def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember], cluster_id: str) -> Finding:
     """Return the finding for a node whose etcd service is not active."""
     state, log = fact["state"] or "?", fact["log"]
     expected = "systemctl is-active etcd: active"
@@ -355,8 +357,8 @@ def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) ->
         observed = tr("etcd: {state}; it is not a member of the others' cluster", state=state)
         hint = tr("Which members do the others list? etcdctl member list -w table")
         return _old_data(lab, node, observed, hint)
-    if OUTSIDE.search(log):
-        return _old_data(lab, node, f"etcd: {state}")
+    if error := outside_line(log.splitlines(), state, cluster_id):
+        return _old_data(lab, node, tr("{state}; its last error: {error}", state=f"etcd: {state}", error=quoted(error)))
     observed = f"systemctl is-active etcd: {state}"
     if state == "activating":
         observed = tr("etcd is starting, and has not reached a majority of the members yet")

@@ -531,6 +531,12 @@ def test_service_that_fails_again_is_not_called_repaired(
     assert heal(engine, wait=wait, progress=start).repaired == []
 
 
+def test_repair_that_changed_nothing_is_not_repeated(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
+    driver.nodes.answers["e3"] = "has etcd\ndown etcd\n"
+    assert not heal(engine).ok
+    assert sum("systemctl restart" in script for script in driver.nodes.scripts_on("e3")) == 1
+
+
 def test_slow_member_is_not_rebuilt_by_heal(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
     """On a busy machine it comes to the new timeline late; made again it would come much later."""
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "running", 2), *led_by_pg_2()))

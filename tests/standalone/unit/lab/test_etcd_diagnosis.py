@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -94,6 +95,24 @@ def test_removed_member_is_reported_with_etcds_log_line() -> None:
     problem = why(RecordedEtcd(members=("e1", "e2"), silent=("e3",)), e3=REMOVED)["etcd-removed"]
     assert problem.node == "e3" and "permanently removed" in problem.line and "heal" in problem.remedy
     assert problem.endangers_failover and problem.is_permanent
+
+
+def mismatch(active: str, own_id: str) -> str:
+    record = {"level": "warn", "msg": "request cluster ID mismatch", "local-member-cluster-id": own_id}
+    return f"enabled enabled\nactive {active}\nlog {json.dumps(record, separators=(',', ':'))}\n"
+
+
+def test_member_with_another_cluster_id_is_not_advised_to_restart() -> None:
+    problem = why(RecordedEtcd(silent=("e3",)), e3=mismatch("activating", "7"))["etcd-removed"]
+    assert "ID mismatch" in problem.line and "heal" in problem.remedy
+    without_quorum = why(RecordedEtcd(silent=("e2", "e3"), leader=None), e3=mismatch("activating", "7"))["etcd-down"]
+    assert "check 03" in without_quorum.remedy and without_quorum.is_permanent
+
+
+@pytest.mark.parametrize(("silent", "active"), [(("e3",), "activating"), (TOPOLOGY.etcd, "inactive")])
+def test_member_that_has_logged_the_mismatch_of_another_keeps_its_data(silent: Sequence[str], active: str) -> None:
+    problems = why(RecordedEtcd(silent=silent), e3=mismatch(active, "1"))
+    assert "etcd-removed" not in problems and "systemctl restart" in problems["etcd-down"].remedy
 
 
 def test_member_that_is_down_for_another_reason_is_not_called_removed() -> None:
