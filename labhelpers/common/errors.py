@@ -7,6 +7,7 @@ if a caller handles it or several modules raise it.
 from __future__ import annotations
 
 import difflib
+import re
 from collections.abc import Iterable, Sequence
 from unicodedata import category
 
@@ -18,6 +19,9 @@ from labhelpers.common.tls_errors import tls_remedy
 STDERR_LINES = 5
 LONGEST_QUOTE = 1_000
 """Maximum number of characters that an error quotes from one line."""
+LONGEST_SUMMARY = 300
+"""Maximum number of characters that a message quotes from a whole output."""
+_ERROR_LINE = re.compile(r"\b(ERROR|FATAL|PANIC|CRITICAL|ALERT)\b|\b([Ee]rror|fatal|E): |\w(Error|Exception): ")
 
 
 def printable(text: str) -> str:
@@ -36,13 +40,24 @@ def printable(text: str) -> str:
 
 
 def quoted(output: str) -> str:
-    """Return a node's output as one short line without control characters, for use in a message."""
-    return printable(shortened(" ".join(output.split()), 300))
+    """Return a node's output as one short line without control characters. A long one begins with its error."""
+    lines = [" ".join(line.split()) for line in output.splitlines() if line.strip()]
+    if len(" ".join(lines)) > LONGEST_SUMMARY:
+        lines = lines[next((index for index, line in enumerate(lines) if _ERROR_LINE.search(line)), 0) :]
+    return printable(shortened(" ".join(lines), LONGEST_SUMMARY))
+
+
+def _last_lines(output: str, count: int) -> list[str]:
+    """Return an output's last lines, preceded by its last error if hints have pushed that out of them."""
+    lines = [line for line in output.splitlines() if line.strip()]
+    if any(map(_ERROR_LINE.search, lines[-count:])):
+        return lines[-count:]
+    return [*filter(_ERROR_LINE.search, lines)][-1:] + lines[-count:]
 
 
 def failure_reason(result: CommandResult) -> str:
     """Return a failed command's own error in one line or, if it printed none, its exit status."""
-    last_lines = " ".join(result.stderr.strip().splitlines()[-3:])
+    last_lines = "\n".join(_last_lines(result.stderr, 3))
     return quoted(result.error or last_lines) or tr("exit status {status}", status=result.exited)
 
 
@@ -128,7 +143,7 @@ def _describe(result: CommandResult) -> str:
     if result.exited is None:
         return f"{result.node}: {result.error}"
     sentence = tr("{node}: exit status {exited}", node=result.node, exited=result.exited)
-    last_lines = [line for line in result.stderr.splitlines() if line.strip()][-STDERR_LINES:]
+    last_lines = _last_lines(result.stderr, STDERR_LINES)
     return sentence + (" — " + "\n".join(shortened(line, LONGEST_QUOTE) for line in last_lines) if last_lines else "")
 
 

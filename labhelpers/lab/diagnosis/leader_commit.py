@@ -142,12 +142,13 @@ def _timed_out(lab: Lab, node: Node) -> CommitResult:
 
 def _failed(lab: Lab, node: str, reason: str) -> CommitResult:
     text = tr("a test commit on the leader fails ({reason})", reason=reason)
-    remedy = tr("free disk space (df -h)") if "No space left" in reason else _log_command(lab)
+    remedy = tr("free disk space (df -h)") if "No space left" in reason else _search_log(lab, "-E 'ERROR|PANIC'")
     return CommitResult([commit_failures.client_problem("commit-fails", node, text, remedy)])
 
 
-def _log_command(lab: Lab) -> str:
-    return f"tail {log_path(lab.topology)}"
+def _search_log(lab: Lab, grep_arguments: str) -> str:
+    """Return a command that finds an error in PostgreSQL's log, whose last lines may all be about refused logins."""
+    return f"grep {grep_arguments} {log_path(lab.topology)} | tail"
 
 
 def _archiving_problems(lab: Lab, node: str, connection: psycopg.Connection[Any]) -> list[Problem]:
@@ -157,5 +158,6 @@ def _archiving_problems(lab: Lab, node: str, connection: psycopg.Connection[Any]
         text = tr("WAL archiving has stalled: {file} has been waiting for more than a minute", file=row[0])
     else:
         return []
-    remedy = tr("correct archive_command, or bring the archive back; the reason is in: {log}", log=_log_command(lab))
+    search = _search_log(lab, "-B 4 -E 'archive command failed|archiving is not configured'")
+    remedy = tr("correct archive_command, or bring the archive back; the reason is in: {log}", log=search)
     return [Problem("archiving-fails", node, text, remedy=remedy, is_warning=True)]
