@@ -20,6 +20,7 @@ LARGEST_OUTPUT_BYTES = 1 << 20
 _CONTENTS = """
 /etc/patroni/{*.yml,env.conf} /etc/default/etcd /etc/hosts /etc/pgbackrest.conf /etc/pgbackrest/{,conf.d/}*.conf
 /etc/postgresql/$instance/{,conf.d/}*.conf $data/postgresql.auto.conf
+/etc/haproxy/haproxy.cfg /etc/pgbouncer/pgbouncer.ini
 /{etc,run,usr/lib}/systemd/system/{patroni,etcd,postgresql}*.service{,.d/*.conf}
 """
 _OWNERS = """

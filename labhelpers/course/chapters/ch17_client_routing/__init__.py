@@ -76,15 +76,18 @@ def haproxy(lab: Lab) -> Findings:
             up = [server for name, server, state in servers if name == proxy and state.startswith(TAKES_CONNECTIONS)]
             if up != [leader]:
                 observed = tr("{proxy} passes connections on to: {up}", proxy=proxy, up=", ".join(up) or tr("nobody"))
-                remedy = tr("Only the leader answers 200 to /primary. After a change of leader, wait a few seconds.")
+                remedy = tr(
+                    "Only the leader answers 200 to /primary, on Patroni's port: each server needs check port 8008. "
+                    "After a change of leader, wait a few seconds."
+                )
                 yield Finding(
                     "wrong-servers",
                     node,
                     observed=observed,
                     expected=leader,
-                    hint=tr("What does HAProxy ask each Patroni, and who answers 200?"),
+                    hint=tr("What does HAProxy ask each node, on which port, and who answers 200?"),
                     remedy=remedy,
-                    command=on_cell(node, f"grep httpchk {HAPROXY}\n{STATUS}"),
+                    command=on_cell(node, f"grep -E 'httpchk|server ' {HAPROXY}\n{STATUS}"),
                 )
 
 

@@ -76,3 +76,8 @@ def test_haproxy_default_server_of_one_proxy_does_not_apply_to_the_next() -> Non
 
 def test_haproxy_defaults_apply_to_missing_settings() -> None:
     assert seconds_until_up("listen a\n    server pg-1 pg-1:5432 check\n") == 4.0
+
+
+def test_solution_for_a_wrong_route_shows_the_port_of_the_health_check() -> None:
+    finding = run_check(told(status=status()), "17.haproxy").findings[0]
+    assert "check port 8008" in finding.remedy and "server " in finding.command
