@@ -4,6 +4,7 @@
 * A notebook that builds on a failed one is skipped.
 * The course's notebooks run on a lab of the tests' own, in their own language.
 * If the chapters that a notebook builds on were not executed just before, its lab is prepared as by ``workshop run``.
+* Several workers of pytest-xdist are refused.
 * A misspelt magic fails: IPython only prints its ``UsageError``, and nbval sees nothing wrong in that.
 * A task that passes before it is done fails.
 * A cell fails if its output is not what the prose says (:mod:`tests.support.expected_outputs`).
@@ -51,6 +52,10 @@ PROGRESS = pytest.StashKey[Progress]()
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[PROGRESS] = Progress()
     if config.getoption("nbval", False) or config.getoption("nbval_lax", False):
+        if len(config.getoption("tx", [])) > 1:
+            raise pytest.UsageError(
+                "Run nbval without -n: the cells of a chapter need one kernel, and the chapters share one lab."
+            )
         import nbval.kernel
         from jupyter_client.manager import KernelManager
 

@@ -35,6 +35,12 @@ def test_a_failed_cell_stops_its_notebook(tmp_path: Path) -> None:
     assert not marker.exists()
 
 
+def test_several_workers_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-n 2")
+    result = nbval(tmp_path, "a = 1", "a")
+    assert result.returncode == pytest.ExitCode.USAGE_ERROR and "without -n" in result.stderr
+
+
 def test_the_summary_of_a_failed_cell_names_its_error(tmp_path: Path) -> None:
     nbval(tmp_path, "raise ValueError('no leader\\nsecond line')")
     assert [case.reason for case in read_cases(tmp_path / "junit.xml")] == ["ValueError: no leader"]
