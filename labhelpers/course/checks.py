@@ -40,7 +40,7 @@ PROPAGATION_TIMEOUT_SECONDS = 3.0
 """Seconds within which most changes reach the nodes."""
 CYCLE_TIMEOUT_SECONDS = 12.0
 """Seconds within which Patroni rereads its file after a reload: an HA loop cycle is ``loop_wait``, 10 s by default."""
-UNTIL_NEXT_CYCLE = ("tag-not-in-use", "watchdog-missing", "rest-protected")
+UNTIL_NEXT_CYCLE = ("tag-not-in-use", "watchdog-missing", "rest-protected", "hba-by-hand")
 """The keys of findings that may disappear with Patroni's next HA loop cycle."""
 
 

@@ -98,6 +98,8 @@ CASES: tuple[Case, ...] = (
           WHOLE, faulty(ch05_switchover.LEADER_ELSEWHERE, node="pg-2"), WHOLE, fast=True),
     wrong("pg_hba lets the client in from another network", "04.client", "hba-missing", "pg-1",
           faulty(ch04_patroni.ANOTHER_NETWORK, network="192.168.56.0/24")),
+    wrong("a rule for the client is only in pg_hba.conf", "04.client", "hba-by-hand", "pg-2",
+          edited(f"/etc/postgresql/{VERSION}/main/pg_hba.conf", "pg-2", "echo 'host app app samenet md5' >>$f")),
     wrong("the client's password differs", "04.client", "client-password", None,
           Step(lambda lab: lab.nodes.run([lab.patroni.leader() or "pg-1"],
               "psql -Xc \"alter role app password 'x'\"", user="postgres"),

@@ -5,11 +5,10 @@ The checks of Patroni's files and service are in ``service``, and those of the r
 
 from __future__ import annotations
 
-import re
 import shlex
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.cluster_checks import client, cluster_findings, profile
+from labhelpers.course.chapters.ch04_patroni.cluster_checks import APP_RULE, client, cluster_findings, profile
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml, replication_login
 from labhelpers.course.chapters.ch04_patroni.service import FIRST_PATRONI, config, dcs, enabled
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD, trusted_login
@@ -250,7 +249,6 @@ def _logins(lab: Lab, primary: str, primary_login: str, primary_password: str) -
             )
 
 
-_APP_RULE = re.compile(r"host\w*\s+(app|all)\s+(app|all)\s+(?!\s|127\.|::1)")
 _NO_WIDER_RULE = """\
 holds "select count(*) = 0 from pg_hba_file_rules
   where database && '{app,all}' and user_name && '{app,all}'
@@ -278,7 +276,7 @@ def app_rule(lab: Lab) -> None:
     rules = settings["postgresql"].get("pg_hba")
     if not isinstance(rules, list):
         raise NotDoneError(tr("postgresql.pg_hba in the dynamic configuration is not a list of rules"))
-    if not any(_APP_RULE.match(str(rule)) for rule in rules):
+    if not any(APP_RULE.match(str(rule)) for rule in rules):
         raise NotDoneError(
             misplacement(settings, "postgresql.pg_hba")
             or tr("postgresql.pg_hba in the dynamic configuration has no rule for app")

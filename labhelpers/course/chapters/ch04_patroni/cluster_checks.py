@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from labhelpers.common.errors import PatroniUnreachableError, PostgresUnreachableError
+from labhelpers.common.errors import PatroniUnreachableError, PostgresUnreachableError, quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
+from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.toolkit import Finding, Findings, check, check_helpers
 from labhelpers.course.toolkit.check_helpers import Facts, all_running, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
@@ -16,6 +17,7 @@ from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.diagnosis import Problem, health_problems
 from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation.allowlist import section
 
 
 @check("04.cluster", title=LazyText("A leader and two streaming replicas"))
@@ -253,7 +255,7 @@ def _not_streaming(lab: Lab, node: str, observed: str, expected: str, remedy: st
 
 @check("04.client", title=LazyText("An application can connect to each node"))
 def client(lab: Lab) -> Findings:
-    """Check that the application can connect to every PostgreSQL node and has the privileges it needs."""
+    """Check that the application can connect to every PostgreSQL node with its privileges, also after a switchover."""
     yield from all_running(lab, lab.topology.postgres)
     reported_keys: set[str] = set()
     for node in lab.topology.postgres:
@@ -263,6 +265,49 @@ def client(lab: Lab) -> Findings:
         if finding and (finding.key == "hba-missing" or finding.key not in reported_keys):
             reported_keys.add(finding.key)
             yield finding
+    if not reported_keys:
+        yield from _rules_added_by_hand(lab)
+
+
+APP_RULE = re.compile(r"host\w*\s+(app|all)\s+(app|all)\s+(?!\s|127\.|::1)")
+"""Matches a rule of ``pg_hba`` that applies to the application on another machine."""
+
+
+def _rules_added_by_hand(lab: Lab) -> Findings:
+    """Yield a finding for each node whose pg_hba.conf has a rule for the application that Patroni will erase."""
+    topology = lab.topology
+    facts = yield from probe(
+        lab,
+        [node for node in topology.postgres if lab.containers.state(node) == "running"],
+        hba=topology.fill("cat $config_dir/pg_hba.conf"),
+        local=f"cat {topology.patroni_config}",
+        dynamic=f"cat {topology.data_directory}/patroni.dynamic.json",  # the version that this node has applied
+    )
+    for node, fact in facts.items():
+        local, dynamic = (read_yaml(fact.require(name, unless="No such file"))[0] for name in ("local", "dynamic"))
+        rules = section(local, "postgresql").get("pg_hba") or section(dynamic, "postgresql").get("pg_hba")
+        if not isinstance(rules, list):
+            continue  # Patroni leaves the file alone
+        known = [str(rule).split() for rule in rules]
+        for line in fact.require("hba").splitlines():
+            if APP_RULE.match(line) and line.split() not in known:
+                yield Finding(
+                    "hba-by-hand",
+                    node,
+                    observed=tr("this rule is only in pg_hba.conf: {rule}", rule=quoted(line)),
+                    expected=tr("the rule is in the dynamic configuration"),
+                    hint=tr("Patroni rewrites pg_hba.conf at a restart or a switchover. From which setting?"),
+                    remedy=tr("Add the entry to postgresql.pg_hba, so that all nodes get it, and the next leader too."),
+                    command=_add_app_rule(lab),
+                )
+
+
+def _add_app_rule(lab: Lab) -> str:
+    return postgres_cell(
+        "leader",
+        f'patronictl show-config | sed "/pg_hba:/a\\  - host app app {lab.topology.subnet} scram-sha-256" |\n'
+        "  patronictl edit-config --replace - --force",
+    )
 
 
 CLIENT_SECONDS = 10.0
@@ -322,11 +367,7 @@ def _refused(lab: Lab, node: str, error: PostgresUnreachableError) -> Finding:
             expected=f"host app app {lab.topology.subnet} scram-sha-256",
             hint=tr("pg_hba.conf says who may connect, and from where. Patroni writes that file."),
             remedy=tr("Add the entry to postgresql.pg_hba, so that all nodes get it, and the next leader too."),
-            command=postgres_cell(
-                "leader",
-                f'patronictl show-config | sed "/pg_hba:/a\\  - host app app {lab.topology.subnet} scram-sha-256" |\n'
-                "  patronictl edit-config --replace - --force",
-            ),
+            command=_add_app_rule(lab),
         )
     if "password authentication failed" in reason:
         return Finding(
