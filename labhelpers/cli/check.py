@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from contextlib import closing
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import click
@@ -109,15 +110,23 @@ def _run_checks(lab: Lab, chapter: str, level: int) -> list[CheckResult]:
 
 def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed: bool, lab: str) -> None:
     from labhelpers.course.checks import cannot_tell, leaves_no_trace
+    from labhelpers.course.toolkit.check_helpers import NODE_AWAY
     from labhelpers.jupyter.magics.check_results import result_text
     from labhelpers.jupyter.widgets.display import plain_bar
 
     passed_count = sum(result.passed for result in results)
     heading = tr("Chapter {number}", number=chapter)
     click.echo(f"{heading}  {plain_bar(passed_count, len(results))} {passed_count}/{len(results)}")
+    # A node that does not run fails most checks. It is reported once, below the first of them.
+    away = [finding for result in results for finding in result.findings if finding.key in NODE_AWAY]
     for result in results:
+        findings = [finding for finding in result.findings if finding.key not in NODE_AWAY]
+        if len(findings) < len(result.findings):
+            findings = away + findings
+            away = []
         if not (only_failed and result.passed):
-            click.echo("  " + result_text(result, level).replace("\n", "\n  "))
+            shown = replace(result, findings=tuple(findings)) if findings else result
+            click.echo("  " + result_text(shown, level, brief=not findings).replace("\n", "\n  "))
     if passed_count == len(results):
         if leaves_no_trace(chapter):
             click.echo(f"  {cannot_tell(chapter)}")

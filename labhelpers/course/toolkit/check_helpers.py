@@ -203,21 +203,23 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
     state = lab.containers.state(node)
     if state == "running":
         return None
-    path = lxc_option(lab.topology)
-    observed, remedy = {
-        "frozen": (tr("the node is frozen"), f"sudo lxc-unfreeze{path} {node}"),
-        "stopped": (tr("the node is stopped"), f"sudo lxc-start{path} {node}"),
-        "absent": (tr("the node does not exist"), command_hint("up", lab.topology.lab)),
+    up = command_hint("up", lab.topology.lab)  # after a reboot of this machine, lxc-start lacks the lab's network
+    observed, command = {
+        "frozen": (tr("the node is frozen"), f"sudo lxc-unfreeze{lxc_option(lab.topology)} {node}"),
+        "stopped": (tr("the node is stopped"), up),
+        "absent": (tr("the node does not exist"), up),
     }[state]
-    advice = tr("Bring the node back, then wait a few seconds.")
+    hint = tr("Start the lab's nodes: {up}", up=up)
+    if state == "frozen":
+        hint = tr("Look at the state of the containers: sudo lxc-ls{lxc} -f", lxc=lxc_option(lab.topology))
     return Finding(
         f"node-{state}",
         node,
         observed=observed,
         expected=tr("the node runs"),
-        hint=tr("Look at the state of the containers: sudo lxc-ls -f"),
-        remedy=advice,
-        command=remedy,
+        hint=hint,
+        remedy=tr("Bring the node back, then wait a few seconds."),
+        command=command,
     )
 
 

@@ -6,11 +6,13 @@ import importlib
 import pkgutil
 from collections.abc import Callable
 from dataclasses import replace
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from click.testing import CliRunner
 
+from labhelpers.cli.check import _print
 from labhelpers.cli.check import check as check_command
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES
@@ -90,6 +92,32 @@ def test_frozen_node_is_a_finding_with_a_remedy() -> None:
     assert "lxc-unfreeze" in silent[0].command
 
 
+def test_stopped_nodes_are_reported_once_with_the_command_that_starts_them(capsys: pytest.CaptureFixture[str]) -> None:
+    stopped = ScriptedContainers(dict.fromkeys(topology().names, "stopped"))
+    stopped_lab = lab(lambda *_: (None, "", ""), containers=stopped)
+    results = [run_check(stopped_lab, name) for name in ("04.packages", "03.packages", "04.profile")]
+    _print("04", results, 1, only_failed=False, lab=stopped_lab.name)
+    output = capsys.readouterr().out
+    assert output.count("✗") == 3 and "pg-1 pg-2 pg-3 e1 e2 e3" in output
+    assert output.count("the node is stopped") == output.count("workshop up") == 1
+
+
+@pytest.mark.parametrize(
+    ("local", "dynamic", "keys"),
+    [
+        ("", '["local all all peer"]', {"hba-by-hand"}),
+        ("", '["host app app 192.168.56.0/24 md5"]', {"hba-by-hand"}),
+        ("", '["host  app  app samenet md5"]', set()),
+        ("postgresql: {pg_hba: [host app app samenet md5]}", '["local all all peer"]', set()),
+        ("", "null", set()),
+    ],
+)
+def test_rule_for_the_application_must_survive_a_switchover(local: str, dynamic: str, keys: set[str]) -> None:
+    files = answering(hba="host app app samenet md5", local=local, dynamic=f'{{"postgresql": {{"pg_hba": {dynamic}}}}}')
+    postgres = SimpleNamespace(query=lambda *_, **__: ([], [(True, True)]))
+    assert {finding.key for finding in run_check(lab(files, postgres=postgres), "04.client").findings} == keys
+
+
 def test_packages_missing_on_all_three_show_as_one_finding() -> None:
     result = run_check(lab(answering(commands="curl jq ping", unit="")), "03.packages")
     assert not result.passed
@@ -157,13 +185,13 @@ def test_stopped_node_is_reported_first() -> None:
     results = start_results(scripted_lab, "03")
     assert len(results) == 1
     error = wrong_state("03", results)
-    assert error and "pg-2" in str(error) and "lxc-start" in str(error)
+    assert error and "pg-2" in str(error) and "workshop up" in str(error)
 
 
 def test_node_stopped_by_another_chapters_experiment_gets_no_start_command() -> None:
     results = start_results(lab(containers=ScriptedContainers({"pg-2": "stopped"})), "25")
     message = str(wrong_state("25", results, experiment="07-freeze"))
-    assert "The experiment '07-freeze' is running" in message and "lxc-start" not in message
+    assert "The experiment '07-freeze' is running" in message and "workshop up" not in message
 
 
 def test_resumed_chapter_warns_of_missing_prerequisites_but_not_of_its_own_changes() -> None:
