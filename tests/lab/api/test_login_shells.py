@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 from collections.abc import Iterator
 
 import pytest
@@ -73,3 +74,8 @@ def test_appending_to_a_file_adds_no_login_script_output(lab: Lab, noisy: str) -
 def test_a_login_that_fails_says_why(lab: Lab) -> None:
     result = lab.nodes[NODE].try_run("true", user="nobody-there", login=True)
     assert result.exited is None and "nobody-there" in (result.error or "")
+
+
+def test_locale_of_the_host_does_not_reach_a_node(lab: Lab) -> None:
+    ssh = ["ssh", "-F", str(lab.paths.ssh_config), "-o", "SetEnv=LC_TIME=fr_FR.UTF-8", "pg-1", "printenv"]
+    assert "LC_TIME" not in subprocess.run(ssh, capture_output=True, text=True, timeout=30, check=True).stdout
