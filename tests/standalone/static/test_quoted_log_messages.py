@@ -65,6 +65,12 @@ def test_each_message_that_the_page_attributes_to_patroni_occurs_in_it() -> None
     assert [message for message in messages if not _occurs_in_patroni(message)] == []
 
 
+def test_refused_rewind_login_is_not_explained_as_a_failure_of_replication() -> None:
+    page = read_runbook(notebooks_directory() / "src/runbooks/messages.md")["en"]
+    [entry] = (entry for entry in page.split("\n### ") if "`Exception when working with leader`" in entry)
+    assert "rewind" in entry and "new copy" not in entry
+
+
 def test_page_lists_the_same_messages_in_both_languages() -> None:
     assert _listed_messages("en") == _listed_messages("fr")
 
