@@ -148,7 +148,7 @@ def _failed(lab: Lab, node: str, reason: str) -> CommitResult:
 
 def _search_log(lab: Lab, grep_arguments: str) -> str:
     """Return a command that finds an error in PostgreSQL's log, whose last lines may all be about refused logins."""
-    return f"grep {grep_arguments} {log_path(lab.topology)} | tail"
+    return f"grep {grep_arguments} {log_path(lab.topology)} | grep -v HINT | tail"
 
 
 def _archiving_problems(lab: Lab, node: str, connection: psycopg.Connection[Any]) -> list[Problem]:
@@ -158,6 +158,6 @@ def _archiving_problems(lab: Lab, node: str, connection: psycopg.Connection[Any]
         text = tr("WAL archiving has stalled: {file} has been waiting for more than a minute", file=row[0])
     else:
         return []
-    search = _search_log(lab, "-B 4 -E 'archive command failed|archiving is not configured'")
+    search = _search_log(lab, "-B 12 -E 'archive command failed|archiving is not configured'")
     remedy = tr("correct archive_command, or bring the archive back; the reason is in: {log}", log=search)
     return [Problem("archiving-fails", node, text, remedy=remedy, is_warning=True)]
