@@ -35,10 +35,14 @@ RUN chmod +x labhelpers/lab/playbook/*.sh labhelpers/lab/playbook/files/*.sh && 
     rm -rf /usr/share/patroni-workshop/log /usr/share/patroni-workshop/images/*/root/var/cache/apt/*.bin \
       /var/lib/apt/lists/* /var/cache/apt/*
 
+# setuptools comes first and builds the packages that have no wheel: an isolated build would download unpinned tools.
 COPY container/requirements.lock container/
 RUN --mount=type=secret,id=pip.conf --mount=type=secret,id=certificates \
-    python3 -m venv .venv && PIP_CONFIG_FILE=/run/secrets/pip.conf \
-    .venv/bin/pip install --progress-bar=off --no-cache-dir --no-compile --no-deps --require-hashes -r container/requirements.lock && \
+    python3 -m venv .venv && export PIP_CONFIG_FILE=/run/secrets/pip.conf && \
+    options='--progress-bar=off --no-cache-dir --no-compile --no-deps --require-hashes --no-build-isolation --use-pep517' && \
+    grep -A2 '^setuptools==' container/requirements.lock >.venv/setuptools.txt && \
+    .venv/bin/pip install $options -r .venv/setuptools.txt && \
+    .venv/bin/pip install $options -r container/requirements.lock && \
     echo 'Compiling the Python packages' && .venv/bin/python3 -W ignore -m compileall -q -x '/tests?/' .venv
 
 COPY . .

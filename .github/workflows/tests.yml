@@ -118,7 +118,10 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: ${{ matrix.python }}
-      - run: python -m pip install --require-hashes -r labhelpers/requirements-simulate.lock
+      - run: grep -A2 '^setuptools==' labhelpers/requirements-simulate.lock > setuptools.txt
+        shell: bash
+      - run: python -m pip install --require-hashes -r setuptools.txt
+      - run: python -m pip install --require-hashes --no-build-isolation --use-pep517 -r labhelpers/requirements-simulate.lock
       - run: python -m pip install --no-deps --no-build-isolation .
       - run: python -m pip install pytest pytest-timeout
       - run: python -m pip install --upgrade patroni

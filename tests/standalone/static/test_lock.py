@@ -71,6 +71,23 @@ def test_simulator_lock_has_its_dependency_group_and_the_build_backend() -> None
     assert {canonicalize_name(Requirement(item).name) for item in group} <= locked(SIMULATOR_LOCK).keys()
 
 
+@pytest.mark.parametrize(
+    ("recipe", "lock"),
+    [
+        ("Containerfile", "container/requirements.lock"),
+        ("docs/simulate.md", "labhelpers/requirements-simulate.lock"),
+        (".github/workflows/tests.yml", "labhelpers/requirements-simulate.lock"),
+    ],
+)
+def test_recipe_installs_the_locked_setuptools_first_and_builds_without_isolation(recipe: str, lock: str) -> None:
+    text = (ROOT / recipe).read_text(encoding="utf-8")
+    command = f"grep -A2 '^setuptools==' {lock}"
+    assert re.search(rf"{re.escape(command)}.*-r \S*setuptools.txt.*-r {lock}", text, re.DOTALL)
+    assert "--no-build-isolation --use-pep517" in text
+    entry = subprocess.check_output(command, shell=True, cwd=ROOT, text=True)
+    assert locked(entry) == {"setuptools": locked()[canonicalize_name("setuptools")]}
+
+
 @pytest.mark.parametrize("lock", [LOCK, SIMULATOR_LOCK], ids=["course", "simulator"])
 def test_lock_names_no_host(lock: str) -> None:
     assert "://" not in lock
@@ -137,16 +154,17 @@ def test_lock_can_be_installed_without_a_compiler(python: str, tmp_path: Path) -
 
 @pytest.mark.slow
 def test_packages_without_a_wheel_are_built_from_a_directory_and_no_index(tmp_path: Path) -> None:
-    """As at a site that has the lock's packages on a disk."""
+    """As at a site that has the lock's packages on a disk. Only the installed setuptools can build them."""
     entries = tmp_path / "requirements.txt"
     packages = locked_for(f"{sys.version_info.major}.{sys.version_info.minor}")
-    entries.write_text("\n".join(packages[canonicalize_name(name)] for name in (*SOURCES, "setuptools")) + "\n")
+    entries.write_text("\n".join(packages[canonicalize_name(name)] for name in SOURCES) + "\n")
     download = ["-m", "pip", "download", "--quiet", "--no-deps", "--dest", str(tmp_path / "disk")]
     install = [
         "-m",
         "labhelpers.lifecycle.python_packages",
         "install",
         "--no-deps",
+        "--no-build-isolation",
         "--target",
         str(tmp_path / "site"),
     ]
