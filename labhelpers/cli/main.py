@@ -154,6 +154,10 @@ def _introduction() -> str:
 def workshop(ctx: click.Context, debug: bool) -> None:
     configure_logging(debug=debug)
     logger.info("workshop %s", ctx.invoked_subcommand)
+    if ctx.invoked_subcommand not in ("doctor", "simulate"):  # the others may pass the proxy on to another program
+        from labhelpers.lifecycle.proxy import check_environment
+
+        check_environment()
 
 
 def main(argv: list[str] | None = None) -> None:

@@ -21,7 +21,7 @@ from http.client import HTTPException
 from pathlib import Path
 from urllib.request import ProxyHandler, Request, build_opener
 
-from labhelpers.lifecycle.proxy import apt_proxies, proxy_variables
+from labhelpers.lifecycle.proxy import ProxyAddressError, apt_proxies, check_addresses, proxy_variables
 
 PIP = (sys.executable, "-P", "-m", "pip")
 """``-P``: nothing is imported from the current directory."""
@@ -42,8 +42,11 @@ SECTIONS = ("global", "install", ":env:")
 LIST_ALL_FILES = {"PIP_USER": "0", "PIP_GLOBAL": "0", "PIP_SITE": "0"}
 """``pip config list`` takes ``user = true`` for its own option, and would then list only the user's file."""
 
-PIP_OVERRIDES = {"PIP_CONFIG_FILE": os.devnull, "PIP_DISABLE_PIP_VERSION_CHECK": "1", "PIP_NO_INPUT": "1"}
-"""Variables that are always set for pip. With that configuration file, pip reads no other."""
+PIP_OVERRIDES = {
+    "PIP_CONFIG_FILE": os.devnull, "PIP_DISABLE_PIP_VERSION_CHECK": "1", "PIP_NO_INPUT": "1", "PIP_USE_PEP517": "1",
+}  # fmt: skip
+"""Variables that are always set for pip. With that configuration file, pip reads no other. Without PEP 517, an older
+pip needs the package ``wheel`` to build, or else runs ``setup.py install``."""
 
 TO_UV = {
     "PIP_INDEX_URL": "UV_DEFAULT_INDEX", "PIP_EXTRA_INDEX_URL": "UV_INDEX", "PIP_FIND_LINKS": "UV_FIND_LINKS",
@@ -148,6 +151,10 @@ def uv_installs(arguments: Sequence[str], settings: Mapping[str, str]) -> bool:
 if __name__ == "__main__":
     verb, *arguments = sys.argv[1:]
     settings = network_settings()
+    try:
+        check_addresses({"pip config": settings.get("PIP_PROXY", "")})
+    except ProxyAddressError as error:
+        sys.exit(str(error))
     if "--no-index" not in arguments:
         settings |= apt_proxy_for_pypi(settings)
     if not (verb == "install" and UV.exists() and uv_installs(arguments, settings)):

@@ -226,6 +226,77 @@ def test_first_setup_imports_nothing_from_the_working_directory(clone: Path) -> 
     assert not marker.exists(), marker.read_text()
 
 
+OFFLINE_PYTHON = '[ "$2" != venv ] || { mkdir -p "$3/bin"; cp "$0" "$3/bin/python"; }; [ "${5-}" != install ]'
+"""A Python that makes environments at once, and fails to install a package."""
+
+
+def failed_installation(clone: Path) -> str:
+    """Return what the launcher says where no package can be downloaded."""
+    python = clone.parent / "python3"
+    python.write_text(f"#!/bin/sh\n{OFFLINE_PYTHON}\n")
+    python.chmod(0o755)
+    result = typed(clone / "workshop", "notebooks", WORKSHOP_PYTHON=str(python))
+    assert result.returncode == 1
+    return result.stderr
+
+
+def test_users_own_environment_survives_failed_installations(clone: Path) -> None:
+    failed_installation(clone)
+    shutil.rmtree(clone / ".venv")
+    subprocess.run([clone.parent / "python3", "-m", "venv", clone / ".venv"], check=True)
+    (clone / ".venv/mine").touch()
+    for _ in range(2):
+        assert "packages could not be installed" in failed_installation(clone)
+    assert (clone / ".venv/mine").exists()
+
+
+@pytest.mark.parametrize("files", [["mine"], ["mine", ".workshop-stamp", ".workshop-unfinished"]])
+def test_unusable_environment_without_the_mark_is_named_and_kept(files: list[str], clone: Path) -> None:
+    (clone / ".venv").mkdir()
+    for name in files:
+        (clone / ".venv" / name).touch()
+    assert re.search(f"{clone}/.venv is not a working .* Remove or rename", failed_installation(clone))
+    assert {path.name for path in (clone / ".venv").iterdir()} == set(files)
+
+
+def test_launchers_own_incomplete_environment_is_made_again(clone: Path) -> None:
+    failed_installation(clone)
+    (clone / ".venv/half-installed").touch()
+    assert "Making the Python environment" in failed_installation(clone)
+    assert not (clone / ".venv/half-installed").exists()
+
+
+def test_only_its_owner_reads_the_installations_log(clone: Path) -> None:
+    (clone / ".venv.log").touch(0o644)
+    failed_installation(clone)
+    assert (clone / ".venv.log").stat().st_mode & 0o777 == 0o600
+
+
+@pytest.mark.parametrize("setting", ["https_proxy", "HTTP_PROXY", "apt", "PIP_PROXY"])
+def test_proxy_that_cannot_be_parsed_gets_one_sentence_and_reaches_no_log(setting: str, clone: Path) -> None:
+    address = "http://ada:s3cret#pw@127.0.0.1:9"
+    fakes = {
+        "python3": f'[ "$2" = venv ] || exec {sys.executable} "$@"; mkdir "$3/bin"; cp "$0" "$3/bin/python"',
+        "apt-config": f"""echo 'Acquire::http::Proxy "{address}";'""" if setting == "apt" else "",
+    }
+    variables = {"PATH": f"{fake_tools(clone, fakes)}:/usr/bin:/bin", "WORKSHOP_PYTHON": "python3", setting: address}
+    (clone / "labhelpers" / "requirements-simulate.lock").write_text("no package\n")
+    result = typed(clone / "workshop", "simulate", "patroni.yml", **variables)
+    assert result.returncode == 1
+    assert "percent-encoding" in result.stderr.splitlines()[-1]
+    assert "s3cret" not in result.stderr + "".join(log.read_text() for log in clone.glob(".venv.log"))
+
+
+def test_launcher_installs_the_locked_setuptools_first_and_builds_without_isolation(clone: Path) -> None:
+    python = """[ "$2" != venv ] || { mkdir -p "$3/bin"; cp "$0" "$3/bin/python"; }
+        [ "${5-}" = install ] || exit 0
+        case $* in *--no-build-isolation*--require-hashes*) for f; do :; done; grep -o '^[a-z].*==' "$f" ;; esac"""
+    tools = fake_tools(clone, {"python3": python})
+    typed(clone / "workshop", "simulate", "patroni.yml", WORKSHOP_PYTHON=str(tools / "python3"))
+    packages = re.findall(r"^(\S+)==$", (clone / ".venv.log").read_text(), re.MULTILINE)
+    assert packages[0] == "setuptools" and "ydiff" in packages
+
+
 def test_killed_setup_releases_its_lock(clone: Path) -> None:
     """Its line with the seconds, which a terminal gets, goes on for a moment, and a next ./workshop must not wait."""
     slow = clone.parent / "python3"
@@ -277,7 +348,7 @@ def test_pip_inherits_only_index_and_network_settings(variables: dict[str, str],
     settings = dict(re.findall(r"^:env:\.(.+)='(.*)'$", success, re.MULTILINE))
     assert (settings["index-url"], settings["cert"]) == ("https://site.example/simple", "/etc/site.pem")
     assert settings["trusted-host"] == "a.example b.example"
-    assert settings.keys() <= INHERITED | {"config-file", "disable-pip-version-check", "no-input"}
+    assert settings.keys() <= INHERITED | {"config-file", "disable-pip-version-check", "no-input", "use-pep517"}
     assert len(settings) == len(success.splitlines())
 
 

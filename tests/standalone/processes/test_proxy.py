@@ -10,10 +10,12 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
 
-from labhelpers.lifecycle.proxy import apt_proxies, apt_settings, unreachable_proxy
+from labhelpers.cli.main import main
+from labhelpers.lifecycle.proxy import apt_proxies, apt_settings, is_valid_address, unreachable_proxy
 
 LOGIN = "ada:s3cret"
 PROXY = f"http://{LOGIN}@127.0.0.1:3128"
@@ -87,3 +89,29 @@ def test_apt_reads_the_settings_for_a_node_as_they_were_meant(monkeypatch: pytes
 def test_proxy_is_blamed_only_if_apt_could_not_connect_to_it(error: str, host: str | None) -> None:
     proxies = {"acquire::http::proxy": PROXY, "acquire::https::proxy": "http://cache:3142"}
     assert unreachable_proxy(proxies, f"E: Failed to fetch http://deb.debian.org/debian  {error}") == host
+
+
+@pytest.mark.parametrize("password", ["a#b", "12#b", "a/b", "12/b", "a?b", "a[b", "a]b", "a b", "a\\b", "a\uff03b"])
+def test_address_with_an_unencoded_password_is_invalid(password: str) -> None:
+    assert not is_valid_address(f"http://ada:{password}@proxy:3128")
+    assert not is_valid_address(f"ada:{password}@proxy:3128")
+    assert is_valid_address(f"http://ada:{quote(password, safe='')}@proxy:3128")
+
+
+@pytest.mark.parametrize(
+    "address",
+    ["proxy:3128", "http://proxy", "http://[::1]:3128/", "socks5h://ada:a@b!$@proxy:1080", "http://c:3142/x", "DIRECT"],
+)
+def test_usual_address_is_valid(address: str) -> None:
+    assert is_valid_address(address)
+
+
+@pytest.mark.parametrize("address", ["http://ada:s3cret[@proxy:3128", "http://ada:s3cret", "http://ada:s3cret@p:99999"])
+def test_installed_command_refuses_an_address_that_cannot_be_parsed(
+    address: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("https_proxy", address)
+    with pytest.raises(SystemExit, match="1"):
+        main(["packages", "--lab", "test-absent"])
+    [sentence] = capsys.readouterr().err.splitlines()
+    assert "https_proxy" in sentence and "percent-encoding" in sentence and "s3cret" not in sentence
