@@ -1,7 +1,8 @@
 """Copies the notebooks into a user's own folder, and later updates them.
 
 **Invariant.** A notebook that the user has edited is never overwritten. The subfolder ``.delivered`` keeps each
-notebook as it was delivered; a notebook that still equals that copy has not been edited.
+notebook as it was delivered; a notebook that still equals that copy has not been edited. Nothing is written or
+removed through a symbolic link below the user's folder.
 """
 
 from __future__ import annotations
@@ -12,12 +13,13 @@ import stat
 import tempfile
 from pathlib import Path
 
-from labhelpers.common.i18n import LANGUAGES
+from labhelpers.common.errors import UsageError
+from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.catalogue import LINKED_FOLDERS, notebooks_directory, own_folder, read_valid_chapters
 from labhelpers.course.authoring.generator import generate
 from labhelpers.course.authoring.runbook_pages import RUNBOOKS, course_pages, without_documentation_links
-from labhelpers.course.authoring.user_files import DELIVERED, is_replaceable
+from labhelpers.course.authoring.user_files import DELIVERED, has_link, is_replaceable
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
 
@@ -46,10 +48,15 @@ def install(edition: Edition) -> list[str]:
 
     Raises:
         OSError: A file cannot be read or written.
+        UsageError: The edition's folder is a link.
     """
     course, folder = notebooks_directory(), edition_folder(edition)
     if edition == DEFAULT_EDITION:
         return deliver(course, folder)
+    if folder.is_symlink():
+        raise UsageError(
+            tr("{folder} is a link, which the course does not follow. Replace it by a folder.", folder=folder)
+        )
     if not os.path.lexists(folder / "runs"):  # JupyterLab shows nothing above the edition's folder
         folder.mkdir(parents=True, exist_ok=True)
         (own_folder() / "runs").mkdir(exist_ok=True)
@@ -89,8 +96,11 @@ def deliver(notebooks: Path, own: Path) -> list[str]:
             _put(user_copy, content, is_script)
         elif not _holds(delivered_copy, content) and not _holds(user_copy, content):
             outdated_names.append(str(name))
-        _put(delivered_copy, content, is_script)
+        if not has_link(own, DELIVERED / name):
+            _put(delivered_copy, content, is_script)
     for name in _deliverable_names(own / DELIVERED) - names:
+        if has_link(own, DELIVERED / name):
+            continue
         if is_replaceable(own, name):
             (own / name).unlink(missing_ok=True)
         (own / DELIVERED / name).unlink()
@@ -117,7 +127,9 @@ def _put(path: Path, content: bytes, is_script: bool) -> None:
         return
     path.parent.mkdir(parents=True, exist_ok=True)
     temporary = path.with_name(f".{path.name}.new")
-    temporary.write_bytes(content)
+    temporary.unlink(missing_ok=True)  # it may be a link
+    with temporary.open("xb") as file:
+        file.write(content)
     if is_script:
         temporary.chmod(0o755)
     temporary.replace(path)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import itertools
+import os
 import stat
 from collections.abc import Iterable
 from pathlib import Path
@@ -23,11 +24,22 @@ def have_same_content(path: Path, other: Path) -> bool:
     return path.is_file() and other.is_file() and path.read_bytes() == other.read_bytes()
 
 
+def has_link(folder: Path, name: Path) -> bool:
+    """Return whether a relative path is a symbolic link in a folder, or leads through one."""
+    return any((folder / part).is_symlink() for part in (name, *name.parents[:-1]))
+
+
 def is_replaceable(own: Path, name: Path) -> bool:
     """Return whether a file of the user's folder is absent, or is the course's and has not been edited."""
     path = own / name
+    if has_link(own, name):
+        return False
     # What was delivered can have work in it too: an image is built from the clone as it is.
-    return not path.exists() or (have_same_content(path, own / DELIVERED / name) and not has_work(path))
+    return not path.exists() or (_is_as_delivered(path, own, name) and not has_work(path))
+
+
+def _is_as_delivered(path: Path, own: Path, name: Path) -> bool:
+    return not has_link(own, DELIVERED / name) and have_same_content(path, own / DELIVERED / name)
 
 
 def keep(path: Path, own: Path, name: Path) -> Path:
@@ -39,9 +51,14 @@ def keep(path: Path, own: Path, name: Path) -> Path:
         name: The copy's path in that folder. If other work has that name, a number is added.
     """
     names = itertools.chain([name], (name.with_stem(f"{name.stem}-{number}") for number in itertools.count(2)))
-    copy = own / next(other for other in names if have_same_content(path, own / other) or is_replaceable(own, other))
-    write_text(copy, path.read_bytes(), mode=stat.S_IMODE(path.stat().st_mode))
-    if have_same_content(copy, own / DELIVERED / name):
+    for other in names:
+        copy = own / other
+        if not os.path.lexists(copy) or is_replaceable(own, other):
+            write_text(copy, path.read_bytes(), mode=stat.S_IMODE(path.stat().st_mode))
+            break
+        if not copy.is_symlink() and have_same_content(path, copy):
+            break
+    if _is_as_delivered(copy, own, name):
         (own / DELIVERED / name).unlink()  # otherwise the copy would count as unedited
     return copy
 

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+import shutil
 from pathlib import Path
 
 import pytest
 
-from labhelpers.course.authoring.installer import deliver
+from labhelpers.common.errors import UsageError
+from labhelpers.course.authoring.installer import deliver, edition_folder, install
+from labhelpers.lab.edition import NEXT_EDITION
 
 
 def generated(title: str) -> str:
@@ -109,3 +112,33 @@ def test_script_keeps_its_run_bit(course: Path, own: Path) -> None:
     script.chmod(0o755)
     deliver(course, own)
     assert (own / "monitoring" / "probe").stat().st_mode & 0o100
+
+
+def test_chapter_that_is_a_link_to_an_absent_disk_stays(course: Path, own: Path, tmp_path: Path) -> None:
+    (own / "en/01_one.ipynb").unlink()
+    (own / "en/01_one.ipynb").symlink_to(tmp_path / "usb/01_one.ipynb")
+    deliver(course, own)
+    assert (own / "en/01_one.ipynb").is_symlink()
+
+
+@pytest.mark.parametrize("link", [".delivered", ".delivered/en", "en", "en/.01_one.ipynb.new"])
+def test_nothing_is_written_or_removed_through_a_link(course: Path, own: Path, tmp_path: Path, link: str) -> None:
+    outside = tmp_path / "outside"
+    (outside / "en").mkdir(parents=True)
+    files = {outside / name: "mine" for name in ("thesis.ipynb", "01_one.ipynb", "en/thesis.ipynb")}
+    for path, text in files.items():
+        path.write_text(text)
+    shutil.rmtree(own / link, ignore_errors=True)
+    (own / link).symlink_to(outside / "thesis.ipynb" if link.endswith(".new") else outside)
+    publish(course, "en/01_one.ipynb")
+    deliver(course, own)
+    assert {path: path.read_text() for path in outside.rglob("*") if path.is_file()} == files
+
+
+def test_folder_of_an_edition_that_is_a_link_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("WORKSHOP_NOTEBOOKS", str(tmp_path))
+    (tmp_path / "outside").mkdir()
+    edition_folder(NEXT_EDITION).symlink_to(tmp_path / "outside")
+    with pytest.raises(UsageError, match="is a link"):
+        install(NEXT_EDITION)
+    assert not any((tmp_path / "outside").iterdir())
