@@ -28,7 +28,8 @@ from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.recording.charts import palette
 
 REFERENCE = re.compile(r"(?<!`)!\[(?P<description>[^]]*)\]\((?!\w+:)(?P<path>[^)]+)\)")
-"""A picture in a file. One with a URL is left as it is."""
+"""A picture in a file. ``require_figures`` refuses one with a URL."""
+URL = re.compile(r"\s*(?!data:)(\w+:|//)", re.IGNORECASE)
 PICTURE = re.compile(r"figures/(?P<name>[^/]+)\.(?P<type>png|svg)")
 PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
 SUFFIX = ".svg.j2"
@@ -110,8 +111,23 @@ def require_figures(chapter: Chapter) -> None:
         try:
             if cell.kind == "markdown":
                 with_figures(cell.text, cell, chapter)
+                _refuse_urls(cell, chapter)
         except SourceError as error:
             raise error if error.path == chapter.path else SourceError(chapter.path, cell.line, str(error)) from None
+
+
+def _refuse_urls(cell: Cell, chapter: Chapter) -> None:
+    """Raise ``SourceError`` for a picture with a URL, in any notation: the book and the slides use no network."""
+    if not re.search(r"!\[|<img", REFERENCE.sub("", cell.text), re.IGNORECASE):
+        return  # the renderer is slow to import
+    from bs4 import BeautifulSoup
+    from nbconvert.filters import markdown2html
+
+    for image in BeautifulSoup(markdown2html(cell.text), "html.parser").select("img[src]"):
+        if URL.match(str(image["src"])):
+            folder = chapter.path.parent / "figures"
+            message = f"a picture can't have a URL. Save it in {folder}, and write: ![Its text](figures/NAME.png)"
+            raise SourceError(chapter.path, cell.line, message)
 
 
 def _read_picture(sources: Path, name: str) -> tuple[str, bytes]:

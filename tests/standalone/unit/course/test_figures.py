@@ -12,6 +12,7 @@ from bs4 import BeautifulSoup
 from labhelpers.common.i18n import Language
 from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.course.authoring.errors import SourceError
+from labhelpers.course.authoring.figures import require_figures
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.course.authoring.source import Chapter, parse_chapter
 from labhelpers.lab.edition import NEXT_EDITION
@@ -125,3 +126,16 @@ def test_no_other_file_is_embedded(tmp_path: Path, reference: str, message: str)
     (tmp_path / "figures/text.png").write_text("a password", encoding="utf-8")
     with pytest.raises(SourceError, match=message):
         own_prose(tmp_path, reference)
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+@pytest.mark.parametrize("cell", ["+++", '+++ {"slide": "text"}'])
+@pytest.mark.parametrize(
+    "picture", ["![](https://a.example/a.png)", "![a][b]\n\n[b]: http://a.example/a.png", '<IMG src="//a.example/a">']
+)
+def test_picture_with_a_url_is_refused_unless_it_is_code(tmp_path: Path, cell: str, picture: str) -> None:
+    source = f"---\ntitle: {{en: Own}}\n---\n# Own\n\n{cell}\n\n## Picture\n\n"
+    require_figures(parse_chapter(tmp_path / "50_own.md", f"{source}```html\n{picture}\n```\n"))
+    with pytest.raises(SourceError, match=r"50_own\.md:\d+: a picture can't have a URL"):
+        require_figures(parse_chapter(tmp_path / "50_own.md", f"{source}{picture}\n"))
