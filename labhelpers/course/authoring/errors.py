@@ -87,3 +87,15 @@ class NotebooksMissingError(LabError):
                 simulate=f"{program()} simulate",
             )
         super().__init__(message)
+
+
+class ForeignFileError(UsageError):
+    """A command would replace a file in its output directory that it did not write."""
+
+    def __init__(self, path: Path) -> None:
+        message = tr(
+            "{path} was not written by this command, which would replace it. Move that file, or name another "
+            "directory: --output DIR",
+            path=path,
+        )
+        super().__init__(message)

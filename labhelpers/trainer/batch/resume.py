@@ -18,7 +18,8 @@ from labhelpers.common.errors import BusyError
 from labhelpers.common.i18n import Language, tr
 from labhelpers.common.locks import take
 from labhelpers.common.state_files import StateFileDamagedError, read, report_once, write
-from labhelpers.course.authoring.errors import NothingToResumeError
+from labhelpers.course.authoring.errors import ForeignFileError, NothingToResumeError
+from labhelpers.course.authoring.provenance import has_work
 from labhelpers.course.execution.results import RunRecord
 from labhelpers.lab.edition import DEFAULT_EDITION
 
@@ -84,12 +85,38 @@ def begin(request: RunRequest, directory: Path) -> None:
     Args:
         request: The new request.
         directory: The batch's directory.
+
+    Raises:
+        ForeignFileError: The batch would replace a file that no batch has written.
     """
+    if path := next(_foreign_files(request, directory), None):
+        raise ForeignFileError(path)
     for run_directory in request.directories(directory):
         (run_directory / REPORT).unlink(missing_ok=True)
     for name in (SUMMARY_PAGE, SUMMARY_JSON, SUMMARY_CSV):
         (directory / name).unlink(missing_ok=True)
     write(directory / REQUEST, request)
+
+
+def _foreign_files(request: RunRequest, directory: Path) -> Iterator[Path]:
+    """Yield the user's files that have the name of one of a request's results."""
+    paths = [directory / name for name in (REQUEST, SUMMARY_PAGE, SUMMARY_JSON, SUMMARY_CSV)]
+    for run_directory in request.directories(directory):
+        paths += [run_directory / name for name in (REPORT, "report.html")]
+        for chapter in request.chapters:
+            paths.append(run_directory / f"{chapter}.log")
+            notebook = run_directory / f"{chapter}.ipynb"
+            if notebook.exists() and has_work(notebook) and b'"papermill": {' not in notebook.read_bytes():
+                yield notebook
+    if not _has_request(directory):
+        yield from filter(Path.exists, paths)
+
+
+def _has_request(directory: Path) -> bool:
+    try:
+        return {"lab", "chapters"} <= read(directory / REQUEST, dict).keys()
+    except (FileNotFoundError, StateFileDamagedError):
+        return False
 
 
 def read_request(directory: Path) -> RunRequest:

@@ -7,8 +7,10 @@ request is stored in ``batch.json``, from which the batch can be inspected and c
 from __future__ import annotations
 
 import datetime
+import os
 import shutil
 import tarfile
+import tempfile
 import zlib
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -249,18 +251,20 @@ def take_in(batch: Batch, archive: Path, directory: Path) -> str:
     Args:
         batch: The batch that the reports belong to.
         archive: The fetched archive.
-        directory: The directory to unpack into.
+        directory: The directory to unpack into. Other files there stay.
 
     Returns:
         The reason why the reports cannot be read, or an empty string.
     """
-    directory.mkdir(exist_ok=True)
-    try:
-        _unpack(archive, directory)
-        _write_pages(batch, directory)
-    except UNREADABLE as error:
-        shutil.rmtree(directory)
-        return tr("{path} can't be read ({reason})", path=archive.name, reason=error)
+    with tempfile.TemporaryDirectory(prefix=".", dir=directory.parent) as temporary:
+        unpacked = Path(temporary, directory.name)
+        unpacked.mkdir()
+        try:
+            _unpack(archive, unpacked)
+            _write_pages(batch, unpacked)
+            shutil.copytree(unpacked, directory, copy_function=os.replace, dirs_exist_ok=True)
+        except UNREADABLE as error:
+            return tr("{path} can't be read ({reason})", path=archive.name, reason=error)
     return ""
 
 

@@ -51,9 +51,11 @@
         if git rev-parse -q --verify HEAD >/dev/null && [ -n "$(git status --porcelain)" ]; then
           git -c user.name=workshop -c user.email=workshop@localhost stash push -q --include-untracked
         fi
-        if git rev-parse -q --verify HEAD >/dev/null && ! git merge-base --is-ancestor HEAD FETCH_HEAD; then
-          git branch -f "before-$(git rev-parse --short HEAD)"
-        fi
+        for tip in HEAD refs/heads/main; do
+          if git rev-parse -q --verify $tip >/dev/null && ! git merge-base --is-ancestor $tip FETCH_HEAD; then
+            git branch -f "before-$(git rev-parse --short $tip)" $tip
+          fi
+        done
         git checkout -q -B main FETCH_HEAD
         [ $course = patroni-workshop ] || mv -T ~/$course ~/patroni-workshop
       changed_when: true

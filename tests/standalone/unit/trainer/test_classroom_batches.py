@@ -246,3 +246,11 @@ def test_invalid_archive_is_reported(classroom: Classroom, tmp_path: Path) -> No
     (tmp_path / "ada.tar.gz").write_text("no archive", encoding="utf-8")
     batch = new_batch(classroom, [], ["07"], 1, "en")
     assert "ada.tar.gz can't be read" in take_in(batch, tmp_path / "ada.tar.gz", tmp_path / "ada")
+
+
+def test_invalid_archive_removes_nothing_that_was_there(classroom: Classroom, tmp_path: Path) -> None:
+    (tmp_path / "ada.tar.gz").write_text("no archive", encoding="utf-8")
+    (tmp_path / "ada").mkdir()
+    (tmp_path / "ada/report.pdf").touch()
+    assert take_in(new_batch(classroom, [], ["07"], 1, "en"), tmp_path / "ada.tar.gz", tmp_path / "ada")
+    assert (tmp_path / "ada/report.pdf").exists()

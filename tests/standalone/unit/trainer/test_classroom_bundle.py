@@ -65,6 +65,18 @@ def test_course_update_keeps_a_trainees_changes_and_commits(course: Path, tmp_pa
 
 
 @pytest.mark.slow
+def test_course_update_keeps_commits_on_main_while_another_branch_is_checked_out(course: Path, tmp_path: Path) -> None:
+    unpack(tmp_path, course)
+    checkout = tmp_path / "patroni-workshop"
+    git(checkout, "commit", "-q", "--allow-empty", "-m", "mine")
+    local_commit = git(checkout, "rev-parse", "HEAD")
+    git(checkout, "checkout", "-q", "-b", "other", "HEAD~")
+    git(course, "commit", "-q", "--allow-empty", "-m", "third")
+    unpack(tmp_path, course)
+    assert git(checkout, "branch", "--contains", local_commit)
+
+
+@pytest.mark.slow
 def test_set_up_that_was_killed_in_the_middle_continues(course: Path, tmp_path: Path) -> None:
     checkout, partial_checkout = tmp_path / "patroni-workshop", tmp_path / ".patroni-workshop.new"
     for directory, text in ((partial_checkout, "third"), (checkout, "fourth")):

@@ -152,3 +152,20 @@ def test_an_unknown_parameter_is_reported_before_anything_runs(tmp_path: Path) -
     result = CliRunner().invoke(run_command, ["06", "-p", "tll", "20", "--output", str(tmp_path / "out")])
     assert isinstance(result.exception, UsageError)
     assert not (tmp_path / "out").exists()
+
+
+@pytest.mark.parametrize("name", ["00_a.ipynb", "01_b.log", "summary.csv", "report.html", "order.json"])
+def test_batch_replaces_no_file_of_the_users(tmp_path: Path, name: str) -> None:
+    (tmp_path / name).write_text('{"mine": 1}')
+    with pytest.raises(UsageError, match=f"{name} was not written by this command"):
+        begin(REQUEST, tmp_path)
+    assert [path.read_text() for path in tmp_path.iterdir()] == ['{"mine": 1}']
+
+
+def test_batch_replaces_an_earlier_one_beside_other_files(tmp_path: Path) -> None:
+    (tmp_path / "notes.txt").touch()
+    begin(REQUEST, tmp_path)
+    write_report(record("passed"), tmp_path)
+    (tmp_path / "00_a.ipynb").write_text(json.dumps({"metadata": {"papermill": {}}, "cells": []}))
+    begin(REQUEST, tmp_path)
+    assert read_record(tmp_path) is None
