@@ -1,4 +1,4 @@
-"""Builds the book in a temporary directory and then moves it into place, so that an interruption leaves the old one.
+"""Builds the book in a temporary directory and then moves its files into place. A user's files there stay.
 
 The book's files are:
 
@@ -7,10 +7,10 @@ The book's files are:
     book/en/05_switchover.html
     book/en/handout.html       all chapters on one page, for printing
     book/en/runbook-switchover.html
-    book/assets/               styles, scripts, plotly.js, and a search index for each language
+    book/assets/               scripts, plotly.js, and a search index for each language
     book/monitoring/           the files that chapter 23 links to
     book/production/           the configuration that chapter 27 links to, and the runbooks' functions
-    book/book.json             the notebook state that each page was made from
+    book/book.json             the files of this build, and the notebook state that each page was made from
 """
 
 from __future__ import annotations
@@ -29,6 +29,8 @@ from labhelpers.common.processes import Owner
 from labhelpers.common.state_files import StateFileDamagedError, read, write
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.authoring.catalogue import LINKED_FOLDERS
+from labhelpers.course.authoring.errors import ForeignFileError
+from labhelpers.course.authoring.user_files import has_link
 from labhelpers.trainer.batch.charts import plotly_js
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.pages import ASSETS, HANDOUT, Pages, first_page, search_index
@@ -72,7 +74,7 @@ def build_book(
     Args:
         selection: The chapters, the languages and the title.
         sources: The directories that are searched for executed notebooks, at any depth.
-        output: The book's directory. An earlier book there is replaced.
+        output: The book's directory. The files of an earlier build there are replaced.
         with_simulator: Include the simulator.
         on_page: Called as each page begins, with its translation, its number from 1, and the total.
 
@@ -81,7 +83,7 @@ def build_book(
 
     Raises:
         UsageError: No selected chapter was executed, or ``output`` contains something other than a book of
-            this course, or it cannot be written.
+            this course, or a user's file where the book needs one, or it cannot be written.
     """
     output = output.absolute()
     _require_ours(output)
@@ -103,7 +105,7 @@ def build_book(
         try:
             write(staging / MARK, {"kind": KIND})
             _write(staging, selection, material, on_page, with_simulator)
-            _put(staging, output)
+            _put(staging, output, _mark(material.translations))
         finally:
             shutil.rmtree(staging, ignore_errors=True)
     except OSError as error:
@@ -152,7 +154,7 @@ def _write(
     has_simulator: bool,
 ) -> None:
     assets = directory / "assets"
-    shutil.copytree(ASSETS, assets)
+    shutil.copytree(ASSETS, assets, ignore=shutil.ignore_patterns("*.css"))  # each page contains its styles
     for linked in LINKED_FOLDERS:
         shutil.copytree(linked, directory / linked.name)
     (assets / "plotly.min.js").write_text(plotly_js(), encoding="utf-8")
@@ -180,7 +182,6 @@ def _write(
         searchable += [(name, runbook.sections[0].title, runbook) for name, runbook in runbooks.items()]
         (assets / f"index-{language}.js").write_text(search_index(searchable), encoding="utf-8")
     (directory / "index.html").write_text(first_page(selection), encoding="utf-8")
-    write(directory / MARK, _mark(material.translations))
 
 
 def _mark(all_translations: Sequence[Translation]) -> dict[str, object]:
@@ -196,16 +197,30 @@ def _mark(all_translations: Sequence[Translation]) -> dict[str, object]:
     return {"kind": KIND, "pages": pages}
 
 
-def _put(staging: Path, output: Path) -> None:
-    old = staging.with_name(f"{staging.name}.old")
-    try:
-        with suppress(FileNotFoundError):
-            output.rename(old)
-        staging.rename(output)
-    finally:
-        if old.exists() and not output.exists():  # interrupted between the two renames: restore the old book
-            old.rename(output)
-        shutil.rmtree(old, ignore_errors=True)
+def _put(staging: Path, output: Path, mark: dict[str, object]) -> None:
+    """Move the new files into place, and remove the rest of the earlier build. A later build completes this."""
+    new_names = _file_names(staging) - {MARK}
+    old_mark = read(output / MARK, dict) if (output / MARK).exists() else {}
+    recorded_names = old_mark.get("files", new_names)  # an early version recorded none
+    old_names = {name for name in _file_names(output) if name in recorded_names}
+    for name in sorted(new_names - old_names):
+        if (output / name).exists() or has_link(output, Path(name)):
+            raise ForeignFileError(output / name)
+    write(output / MARK, mark | {"files": sorted(old_names | new_names)})
+    for name in new_names:
+        (output / name).parent.mkdir(parents=True, exist_ok=True)
+        (staging / name).replace(output / name)
+    for name in old_names - new_names:
+        (output / name).unlink()
+        with suppress(OSError):  # unless it is empty, the folder stays
+            (output / name).parent.rmdir()
+    write(output / MARK, mark | {"files": sorted(new_names)})
+
+
+def _file_names(directory: Path) -> set[str]:
+    """Return the relative paths of the files below a directory. Links are neither listed nor followed."""
+    paths = (Path(folder, name) for folder, _, names in os.walk(directory) for name in names)
+    return {path.relative_to(directory).as_posix() for path in paths if not path.is_symlink()}
 
 
 def _not_writable(directory: Path, error: OSError) -> UsageError:

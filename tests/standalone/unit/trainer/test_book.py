@@ -22,7 +22,6 @@ from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.predict import PredictionMagics
 from labhelpers.jupyter.widgets.question import parse_question
 from labhelpers.trainer.book import Book, build_book
-from labhelpers.trainer.book.build import _put
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.code_listing import Listing, listings
 from labhelpers.trainer.predictions import Outcome, Predictions
@@ -175,9 +174,9 @@ def test_invalid_output_name_gives_a_clear_error(course: Path, runs: Path, tmp_p
 def test_earlier_book_is_replaced_and_an_empty_directory_is_taken(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "book").mkdir()
     build_book(Selection(notebooks=course), [runs], tmp_path / "book")
-    (tmp_path / "book" / "en" / "00_gone.html").touch()
-    build_book(Selection(notebooks=course), [runs], tmp_path / "book")
-    assert not (tmp_path / "book" / "en" / "00_gone.html").exists()
+    build_book(Selection(["05"], ["en"], notebooks=course), [runs], tmp_path / "book")
+    assert not (tmp_path / "book" / "en" / "06_loss.html").exists()
+    assert not (tmp_path / "book" / "fr").exists()
     assert sorted(path.name for path in tmp_path.iterdir()) == ["book", "runs"]
 
 
@@ -211,13 +210,39 @@ def test_directory_of_a_killed_build_is_removed_by_the_next(course: Path, runs: 
     assert list(tmp_path.glob(".book.*")) == [users_folder]
 
 
-def test_interruption_at_the_last_moment_leaves_the_earlier_book(book: Book, tmp_path: Path) -> None:
-    """Between the two renames: here the second one fails."""
-    shutil.copytree(book.directory, tmp_path / "book")
-    with pytest.raises(FileNotFoundError):
-        _put(tmp_path / "nothing", tmp_path / "book")
-    assert [path.name for path in tmp_path.iterdir()] == ["book"]
-    assert (tmp_path / "book" / "index.html").exists()
+@pytest.mark.slow
+def test_users_files_in_the_book_stay(course: Path, runs: Path, book: Book, tmp_path: Path) -> None:
+    output = shutil.copytree(book.directory, tmp_path / "book")
+    own_files = [output / "en/handout.pdf", output / "fr/handout.pdf", output / "CNAME", tmp_path / "outside"]
+    for path in own_files:
+        path.write_text("mine")
+    mark = json.loads((output / "book.json").read_text())
+    (output / "book.json").write_text(json.dumps(mark | {"files": [*mark.get("files", ()), "../outside"]}))
+    build_book(Selection(["05"], ["en"], notebooks=course), [runs], output)
+    assert [path.read_text() for path in own_files] == ["mine"] * 4
+    (output / "en/06_loss.html").write_text("mine")
+    with pytest.raises(UsageError, match=r"06_loss\.html was not written by this command"):
+        build_book(Selection(languages=["en"], notebooks=course), [runs], output)
+    assert (output / "en/06_loss.html").read_text() == "mine"
+
+
+@pytest.mark.slow
+def test_next_build_completes_a_move_that_was_interrupted(
+    course: Path, runs: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    replace, output = Path.replace, tmp_path / "book"
+
+    def interrupted_replace(path: Path, target: Path) -> None:
+        replace(path, target)
+        if target.name == "06_loss.html":
+            raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr(Path, "replace", interrupted_replace)
+        build_book(Selection(languages=["en"], notebooks=course), [runs], output)
+    build_book(Selection(["05"], ["en"], notebooks=course), [runs], output)
+    assert broken(output) == []
+    assert not (output / "en/06_loss.html").exists()
 
 
 @pytest.mark.slow
