@@ -100,13 +100,12 @@ def render_standalone(notebook: Any, language: Language) -> str:
         language: The notebook's language.
 
     Returns:
-        The HTML of its cells, for a page whose Content Security Policy forbids scripts and requests.
+        The HTML of its cells, for a page that follows ``labhelpers.trainer.policy``.
     """
     soup = _parsed_cells(notebook, language, with_own=True)
     _group_tasks(soup, language)
     _make_scrollable(soup, language)
-    # That policy does not stop a redirection or a DNS prefetch. In the text, because parsers disagree on what is a tag.
-    return re.sub(r"(?i)<(?=meta|link|iframe)", "&lt;", str(soup))
+    return str(soup)
 
 
 def terms_of(notebook: Any) -> dict[str, str]:
@@ -156,11 +155,7 @@ def _parsed_cells(notebook: Any, language: Language, *, with_own: bool = False) 
 
 
 def make_inert(soup: BeautifulSoup) -> None:
-    """Remove everything from the outputs that would run or be fetched in the page.
-
-    Args:
-        soup: The parsed HTML, which is changed in place.
-    """
+    """Remove the usual scripts and remote pictures, which the page's policy would only refuse. This is no defence."""
     for tag in soup.select("script:not([type='application/json']), link, iframe, object, embed"):
         tag.decompose()
     for tag in soup.find_all(True):

@@ -23,6 +23,7 @@ from labhelpers.simulation.settings import TIMES
 from labhelpers.trainer.book.chapter import ChapterHtml, render_standalone
 from labhelpers.trainer.book.handout import for_print
 from labhelpers.trainer.book.simulator import page as simulator_page
+from labhelpers.trainer.policy import POLICY, digest, without_navigation
 from labhelpers.trainer.selection import Selection, Translation
 
 if TYPE_CHECKING:
@@ -79,9 +80,8 @@ class Pages:
 
     def handout(self, chapters: Mapping[Translation, ChapterHtml]) -> str:
         """Render all chapters on one page, which needs no other file."""
-        style = "".join((ASSETS / name).read_text(encoding="utf-8") for name in ("book.css", "handout.css"))
         parts = [(run, chapter.sections, for_print(run, chapter)) for run, chapter in chapters.items()]
-        return self._render("handout.html.j2", HANDOUT, style=style, parts=parts)
+        return self._render("handout.html.j2", HANDOUT, parts=parts)
 
     def without_broken_links(self, chapter: ChapterHtml) -> ChapterHtml:
         """Turn the links to chapters that the book lacks into text, and remove those to a language that it lacks."""
@@ -100,7 +100,7 @@ class Pages:
 
     def _render(self, template: str, page: str, **values: Any) -> str:
         values |= {"selection": self.selection, "translations": self.translations, "has_simulator": self.has_simulator}
-        return _environment(self.language).get_template(template).render(page=page, **values)
+        return _render_with_nonce(self.language, template, page=page, **values)
 
 
 def standalone_page(notebook: Any, name: str) -> str:
@@ -114,14 +114,13 @@ def standalone_page(notebook: Any, name: str) -> str:
         The page's HTML.
     """
     language: Language = "fr" if notebook.metadata.get("workshop", {}).get("language") == "fr" else "en"
-    style = (ASSETS / "book.css").read_text(encoding="utf-8")
     template = _environment(language).get_template("standalone.html.j2")
-    return template.render(name=name, style=style, html=render_standalone(notebook, language))
+    return template.render(name=name, html=render_standalone(notebook, language))
 
 
 def first_page(selection: Selection) -> str:
     """Return the HTML of the page that opens the front page in the browser's language, or else asks for one."""
-    return _environment("en").get_template("choose.html.j2").render(selection=selection)
+    return _render_with_nonce("en", "choose.html.j2", selection=selection)
 
 
 def search_index(pages: Sequence[tuple[str, str, ChapterHtml]]) -> str:
@@ -147,6 +146,20 @@ def search_index(pages: Sequence[tuple[str, str, ChapterHtml]]) -> str:
     return f"window.bookIndex = {json.dumps(entries, ensure_ascii=False, separators=(',', ':'))};\n"
 
 
+def _render_with_nonce(language: Language, template: str, **values: Any) -> str:
+    """Render a page whose nonce is its own hash: no output in it can contain that, and a build stays reproducible."""
+    render = functools.partial(_environment(language).get_template(template).render, values)
+    return render(nonce=digest(render(nonce="")))
+
+
+def _asset(name: str) -> str:
+    return (ASSETS / name).read_text(encoding="utf-8")
+
+
 @functools.cache
 def _environment(language: Language) -> Environment:
-    return html_templates.environment(language, "labhelpers.trainer.book", there=other(language), kernels=KERNELS)
+    jinja = html_templates.environment(
+        language, "labhelpers.trainer.book", there=other(language), kernels=KERNELS, policy=POLICY, asset=_asset
+    )
+    jinja.filters["without_navigation"] = without_navigation
+    return jinja

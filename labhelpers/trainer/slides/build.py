@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import os
+import re
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import zip_longest
@@ -13,13 +15,16 @@ from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import write_text
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.course.authoring.errors import InvalidSourcesError, SourceError
+from labhelpers.course.authoring.errors import ForeignFileError, InvalidSourcesError, SourceError
 from labhelpers.trainer.npm import NpmPackage
+from labhelpers.trainer.policy import POLICY, digest
 from labhelpers.trainer.selection import Material, Selection, Translation, collect
 from labhelpers.trainer.slides.deck import Slide, slides_of, typeset
 
 ASSETS = Path(__file__).parent / "assets"
 AGENDA = "index.html"
+MARK = b"\n<!-- reveal.js: "
+"""What tells our pages from a user's: the beginning of the licence in ``deck.html.j2``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +66,7 @@ def make_decks(selection: Selection, sources: Sequence[Path], output: Path) -> D
     Raises:
         UnknownChapterError: There is no such chapter.
         InvalidSourcesError: A chapter that was named has errors.
-        UsageError: None of the chapters has slides.
+        UsageError: None of the chapters has slides, or another file has the name of a deck.
         HostError: reveal.js is not cached and cannot be downloaded.
         OSError: A deck cannot be written.
     """
@@ -75,11 +80,17 @@ def make_decks(selection: Selection, sources: Sequence[Path], output: Path) -> D
         raise UsageError(
             tr("No slides are marked in {listed}. docs/own-chapter.md says how to mark them.", listed=listed)
         )
+    for deck in decks:
+        _require_ours(output / deck.language / AGENDA)
+        _require_ours(output / deck.language / deck.page)
     reveal, incomplete = reveal_files(), []
+    scripts = [reveal["dist/reveal.js"], reveal["dist/plugin/notes.js"], _asset("deck.js")]
+    hashes = " ".join(f"'sha256-{digest(script)}'" for script in (*scripts, *_speaker_scripts(reveal)))
+    values = {"selection": selection, "asset": _asset, "reveal": reveal, "agenda": AGENDA}
+    values |= {"policy": POLICY, "scripts": scripts, "script_hashes": hashes}
     for language in selection.languages:
         translated = [deck for deck in decks if deck.language == language]
         jinja = environment(language, "labhelpers.trainer.slides", typeset=partial(typeset, language=language))
-        values = {"selection": selection, "asset": _asset, "reveal": reveal, "agenda": AGENDA}
         agenda = jinja.get_template("agenda.html.j2").render(values, decks=translated, next=translated[0])
         write_text(output / language / AGENDA, agenda)
         for deck, following in zip_longest(translated, translated[1:]):
@@ -90,6 +101,17 @@ def make_decks(selection: Selection, sources: Sequence[Path], output: Path) -> D
                 incomplete.append(deck)
     empty_slides = {str(slide.error): slide.error for slides in decks.values() for slide in slides if slide.error}
     return Decks(output.absolute(), material, tuple(decks), tuple(incomplete), tuple(empty_slides.values()))
+
+
+def _require_ours(path: Path) -> None:
+    if os.path.lexists(path) and (path.is_symlink() or not path.is_file() or MARK not in path.read_bytes()):
+        raise ForeignFileError(path)
+
+
+def _speaker_scripts(reveal: Mapping[str, str]) -> list[str]:
+    """Return the scripts that notes.js writes into the speaker's view, from a JavaScript string."""
+    literals = re.findall(r"<script>(.*?)<\\/script>", reveal["dist/plugin/notes.js"], re.DOTALL)
+    return [literal.replace("\\\\", "\\") for literal in literals]
 
 
 def _slides_by_deck(material: Material) -> tuple[dict[Translation, list[Slide]], list[SourceError]]:

@@ -17,6 +17,7 @@ from labhelpers.recording.charts.svg import WIDTH, picture
 from labhelpers.trainer.book.cells import is_status
 from labhelpers.trainer.book.chapter import PICTURES, make_inert
 from labhelpers.trainer.book.code_listing import Listing, listings
+from labhelpers.trainer.policy import without_navigation
 
 PAGE_WIDTH = 1160
 """Pixels between the margins of a slide that shows an output, as in ``deck.css``."""
@@ -69,7 +70,8 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
         return None
     soup = BeautifulSoup(html, "html.parser")
     make_inert(soup)
-    return str(soup)
+    # reveal.js opens frames for attributes such as data-background-iframe, and parses an <aside> again as notes.
+    return re.sub(r"(?i)<(?=aside)|(?<=data)-", lambda match: f"&#{ord(match[0])};", without_navigation(str(soup)))
 
 
 def _is_chart(forms: Mapping[str, Any]) -> bool:

@@ -48,6 +48,7 @@ def test_speaker_view_changes_slides_and_shows_notes(browser: Browser, decks: De
         expect(popup.value.locator(".speaker-controls-notes")).to_contain_text(
             "This kind of failure is the hardest to detect"
         )
+        expect(popup.value.frame_locator("#current-slide iframe").locator(".reveal.ready")).to_be_attached()
 
 
 @pytest.mark.parametrize("slide", [0, 1, 5, 7, 10])

@@ -9,6 +9,7 @@
   function plotly() {
     library ??= new Promise((done, failed) => {
       const tag = document.createElement("script");
+      tag.nonce = script.nonce;
       tag.src = new URL("plotly.min.js", script.src).href;
       tag.onload = () => done(window.Plotly);
       tag.onerror = failed;

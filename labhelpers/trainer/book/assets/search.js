@@ -2,6 +2,8 @@
 // Words in any order, the beginnings of words, with or without accents; a heading counts more than a text.
 // A pasted log line has a time and names that no page has, so it is found by its longest phrase that a page has.
 (() => {
+  // The index's address comes from the same element as the nonce: an output named "body" would replace document.body.
+  const script = document.currentScript;
   const words = JSON.parse(document.body.dataset.words);
   const box = document.querySelector("search");
   const field = box.querySelector("input");
@@ -20,7 +22,8 @@
   function load() {
     index ??= new Promise((done, failed) => {
       const tag = document.createElement("script");
-      tag.src = document.body.dataset.index;
+      tag.nonce = script.nonce;
+      tag.src = script.dataset.index;
       tag.onload = () => done(window.bookIndex.map((entry) => ({
         ...entry,
         text: plain(entry.text),

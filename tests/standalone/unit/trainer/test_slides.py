@@ -308,6 +308,17 @@ def test_draft_with_an_unknown_task_fails_only_itself(tmp_path: Path) -> None:
     assert ["50_draft.md" in str(error) and "task.kernle" in str(error) for error in decks.material.errors] == [True]
 
 
+@pytest.mark.parametrize("name", ["index.html", "07_loss.html"])
+def test_slides_replace_only_earlier_slides(course: Path, tmp_path: Path, name: str) -> None:
+    selection = Selection(["07"], ["en"], notebooks=course)
+    for _ in range(2):
+        make_decks(selection, [], tmp_path)
+    (tmp_path / "en" / name).write_text("mine")
+    with pytest.raises(UsageError, match=f"{name} was not written by this command"):
+        make_decks(selection, [], tmp_path)
+    assert (tmp_path / "en" / name).read_text() == "mine"
+
+
 def test_slide_deck_is_self_contained(decks: Decks) -> None:
     page = BeautifulSoup((decks.directory / "en" / "07_loss.html").read_text(encoding="utf-8"), "html.parser")
     assert page.select("script[src], link[rel=stylesheet], img[src^=http], iframe") == []
