@@ -89,6 +89,7 @@ def _with_work(
 
     ``paired_ids`` names the cells whose counterpart in ``course`` has the trainee's work already.
     """
+    cells = list(_with_unique_ids(cells))
     unpaired_ids = course.keys() - paired_ids.values()
     new_ids = {cell["id"]: cell["id"] for cell in cells if cell["id"] in unpaired_ids} | dict(paired_ids)
     course, remaining = dict(course), []
@@ -101,6 +102,14 @@ def _with_work(
             elif keeps_edits:
                 remaining += _as_own(cell, chapter)
     return _merge(remaining, course, new_ids, chapter)
+
+
+def _with_unique_ids(cells: Sequence[Json]) -> Iterator[Json]:
+    """Yield the cells. A second one with the same ID, dragged from a copy, gets a new ID: it is the trainee's."""
+    ids = set()
+    for cell in cells:
+        yield cell | {"id": str(uuid.uuid4())} if cell["id"] in ids else cell
+        ids.add(cell["id"])
 
 
 def _effect(cell: Json) -> object:

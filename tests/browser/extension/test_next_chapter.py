@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import pytest
-from playwright.sync_api import Page, expect
+from playwright.sync_api import Page, Route, expect
 
 from labhelpers.jupyter.reference import reference_notebook
 from tests.support.jupyterlab import NOTEBOOK, JupyterLab, await_in_page, await_kernel, command, open_notebook, settled
 from tests.support.small_chapter import SETUP, code, notes
 from tests.support.trainee import Trainee
 
-NUMBERS = ("60", "61", "62", "63")
+NUMBERS = ("60", "61", "62", "63", "64", "65")
 DECLARATION = "from labhelpers.course.toolkit.chapter import ChapterSpec\nCHAPTER = ChapterSpec({!r}, needs_lab=False)"
 
 
@@ -60,3 +60,26 @@ def test_reopened_chapter_shows_its_results_and_repeats_no_step(trainee: Trainee
     expect(trainee.cells("due", "open", "failed", "running")).to_have_count(0)
     expect(trainee.notebook.get_by_text("The kernel has restarted")).to_be_hidden()
     assert notes(folder) == "setup"
+
+
+def test_chapter_stays_if_something_was_typed_during_its_save(trainee: Trainee, jupyterlab: JupyterLab) -> None:
+    page, file = trainee.page, jupyterlab.notebooks / "en/64_small.ipynb"
+    command(page, "docmanager:open", path="en/64_small.ipynb")
+    trainee.run("note(64)")
+    expect(trainee.notebook).to_contain_text("result 128")
+    page.evaluate(f"void (window.left = {NOTEBOOK})")
+
+    def type_during_save(route: Route) -> None:
+        if route.request.method == "PUT" and "My note" not in (route.request.post_data or ""):
+            page.evaluate("void left.model.sharedModel.addCell({cell_type: 'markdown', source: 'My note'})")
+        route.continue_()
+
+    def is_note_saved() -> bool:
+        page.evaluate("0")  # Playwright calls a route's handler only during one of its own calls
+        return "My note" in file.read_text()
+
+    page.evaluate("left.context.save()")
+    await_in_page(page, "!left.model.dirty")  # otherwise autosave might come first
+    page.route("**/api/contents/en/64_small.ipynb*", type_during_save)
+    go_on(trainee, "65")
+    assert settled(is_note_saved, True)

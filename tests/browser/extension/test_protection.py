@@ -184,3 +184,4 @@ def test_starting_again_restores_the_course_and_keeps_the_trainees_work(
     assert cells[cells.index(exercise) + 1] == ["own", "markdown", "My note"]
     save(page)
     assert "%task 1" in file.read_text()
+    assert '"edited"' in file.with_stem(f"{file.stem}-Copy1").read_text()

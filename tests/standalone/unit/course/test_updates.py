@@ -137,3 +137,12 @@ def test_cell_without_a_checksum_is_the_trainees(begun: Json) -> None:
 def test_two_tasks_cannot_share_an_identity() -> None:
     with pytest.raises(InvalidSourcesError, match="another task has this check"):
         generated(SOURCE + task("first"))
+
+
+def test_second_cell_with_the_same_id_is_the_trainees(begun: Json) -> None:
+    answer = next(cell for cell in begun["cells"] if has_tag(cell, "exercise"))
+    begun["cells"].append(answer | {"source": "dragged()", "execution_count": None})
+    restarted = restarted_cells(begun["cells"], generated(SOURCE), is_update=False)
+    for cells in (restarted, updated(begun, generated(SOURCE + code("last()")))["cells"]):
+        assert own_texts(cells) == ["note", "dragged()"]
+        assert "answer()" in texts(cells)

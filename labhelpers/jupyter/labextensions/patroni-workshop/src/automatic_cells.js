@@ -8,7 +8,7 @@ import { Flow } from "./flow.js";
 import { FlowView } from "./flow_view.js";
 import { createReader } from "./no_lab.js";
 import { PREPARE } from "./preparation.js";
-import { Reference, isUnedited } from "./reference.js";
+import { Reference, isUnedited, save } from "./reference.js";
 import { createClient } from "./server.js";
 import { buttonLabel, hasTag, isAutomatic, isOwn, isQuestion, isStep } from "./steps.js";
 
@@ -269,7 +269,7 @@ export async function createPlugin(importShared) {
     async #askToStartAgain() {
       const { startAgain, startAgainText, copyText, labText, resetLab, cancel } = this.#texts;
       const { id: labState } = await requestLabState("GET", { chapter: this.#reference.chapter.chapter });
-      const body = [startAgainText, this.#reference.isOutdated && copyText, labState && labText].filter(Boolean).join(" ");
+      const body = [startAgainText, copyText, labState && labText].filter(Boolean).join(" ");
       const labels = labState ? [startAgain, resetLab] : [startAgain];
       const buttons = [Dialog.cancelButton({ label: cancel }), ...labels.map(label => Dialog.warnButton({ label }))];
       const { button } = await showDialog({ title: startAgain, body, buttons, defaultButton: 0 });
@@ -279,8 +279,9 @@ export async function createPlugin(importShared) {
     /** Keep the notebook with its outputs beside the chapter. Jupyter names the copy. */
     async #keepCopy() {
       const { context } = this.#panel;
-      await context.save();
+      const isSaved = await save(context);
       await this.#app.serviceManager.contents.copy(context.path, PathExt.dirname(context.path));
+      return isSaved;
     }
 
     async #startAgain() {
@@ -292,10 +293,9 @@ export async function createPlugin(importShared) {
       if (!session.hasNoKernel) await session.restartKernel();
       await this.#flow.enqueue(async () => {
         try {
-          if (this.#reference.isOutdated) await this.#keepCopy();
           const { chapter } = this.#reference.chapter;
           if (resetsLab && !(await this.#app.commands.execute(PREPARE, { chapter, confirmed: "yes" }))) return;
-          await this.#reference.restore(requestReference);
+          await this.#reference.restore(requestReference, () => this.#keepCopy());
         } catch (error) {
           return showErrorMessage(startAgain, /** @type {Error} */ (error));
         }

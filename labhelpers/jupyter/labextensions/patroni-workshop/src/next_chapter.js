@@ -1,6 +1,6 @@
 // Saves and closes a finished chapter when the trainee follows its link "Next", and ends its kernel, which takes 200 MB.
 
-import { isUnedited } from "./reference.js";
+import { isUnedited, save } from "./reference.js";
 import { Steps, hasTag } from "./steps.js";
 
 const KERNEL_IS_NEEDED = "__import__('labhelpers.jupyter.activity', fromlist=['_']).is_kernel_needed(get_ipython())";
@@ -36,8 +36,8 @@ async function isActive(panel) {
  */
 async function close(app, panel) {
   if (!new Steps(panel.content).isAtEnd || (await isActive(panel))) return;
-  await panel.context.save();
-  if (panel.isDisposed || panel.isVisible || isRunning(panel)) return; // the trainee has come back meanwhile
+  const isSaved = await save(panel.context);
+  if (panel.isDisposed || !isSaved() || panel.isVisible || isRunning(panel)) return; // the trainee has come back meanwhile
   const sessionId = panel.sessionContext.session?.id;
   panel.dispose();
   if (sessionId) await app.serviceManager.sessions.shutdown(sessionId);

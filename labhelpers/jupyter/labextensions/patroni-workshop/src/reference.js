@@ -19,6 +19,23 @@ export const originalOf = cell => originals.get(cell.model);
  */
 export const isUnedited = cell => !cell.isDisposed && cell.model.sharedModel.source === originalOf(cell)?.source;
 
+/**
+ * Save a notebook, and return a function that says whether nothing has been typed since the save began.
+ * The flag `dirty` cannot tell: JupyterLab clears it when a save ends, whatever was typed meanwhile.
+ * @param {NotebookPanel["context"]} context
+ */
+export async function save(context) {
+  const texts = () => JSON.stringify(context.model.sharedModel.cells.map(cell => cell.source));
+  const savedTexts = texts();
+  await context.save();
+  return () => {
+    if (context.isDisposed) return false;
+    if (texts() === savedTexts) return true;
+    context.model.dirty = true;
+    return false;
+  };
+}
+
 /** @param {CellJson} cell */
 const isLocked = ({ metadata }) => metadata.editable === false && metadata.deletable === false;
 
@@ -88,12 +105,18 @@ export class Reference {
   /**
    * Put the course's cells back, without outputs, around the trainee's work (labhelpers/course/authoring/updates.py).
    * @param {(method: string, claim: Record<string, string>, cells: object) => Promise<any>} request
+   * @param {() => Promise<() => boolean>} keepCopy Its result says whether the copy still has all that was typed.
    */
-  async restore(request) {
+  async restore(request, keepCopy) {
     const { sharedModel } = this.#model;
-    const present = sharedModel.cells.map(cell => cell.toJSON());
     const version = this.isOutdated ? "" : this.chapter.version;
-    const { notebook, cells } = await request("POST", { ...this.chapter, version }, present);
+    let answer, isCopyCurrent;
+    do {
+      isCopyCurrent = await keepCopy();
+      const present = sharedModel.cells.map(cell => cell.toJSON());
+      answer = await request("POST", { ...this.chapter, version }, present);
+    } while (!isCopyCurrent() && !this.#model.isDisposed);
+    const { notebook, cells } = answer;
     this.#load(notebook);
     sharedModel.transact(() => {
       sharedModel.deleteCellRange(0, sharedModel.cells.length);

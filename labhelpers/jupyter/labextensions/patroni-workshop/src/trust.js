@@ -2,6 +2,8 @@
 //
 // JupyterLab's command only marks the cells and saves them, which the server cannot tell from any other save.
 
+import { save } from "./reference.js";
+
 /**
  * @param {ImportShared} importShared
  * @returns {Promise<AppPlugin>}
@@ -17,14 +19,14 @@ export async function createPlugin(importShared) {
    * @param {NotebookPanel} panel
    */
   async function trustFile({ contents, serverSettings }, { context }) {
-    await context.save();
+    const isSaved = await save(context);
     /** @type {CellJson[]} */
     const cells = (await contents.get(context.path)).content.cells;
     if (cells.some(cell => cell.metadata.trusted)) return; // nothing was withheld
     const url = URLExt.join(serverSettings.baseUrl, "api/contents", URLExt.encodeParts(context.path), "trust");
     const response = await ServerConnection.makeRequest(url, { method: "POST" }, serverSettings);
     if (!response.ok) throw await ServerConnection.ResponseError.create(response);
-    await context.revert();
+    if (isSaved()) await context.revert();
   }
 
   /** @param {App} app */
