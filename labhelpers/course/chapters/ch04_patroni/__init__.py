@@ -120,7 +120,8 @@ def replication(lab: Lab) -> Findings:
     primary = _primary({node: fact["roles"] for node, fact in facts.items()})
     if primary is None:
         _require_roles(facts)
-        yield _no_primary(lab, facts)
+        if len(facts) == len(lab.topology.postgres):  # otherwise the primary may be a node that did not answer
+            yield _no_primary(lab, facts)
         return
     roles = dict(line.split("|", 1) for line in facts[primary]["roles"].splitlines()[1:] if "|" in line)
     login, password = replication_login(read_yaml(facts[primary]["config"])[0])

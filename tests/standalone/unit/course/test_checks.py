@@ -95,11 +95,11 @@ def test_frozen_node_is_a_finding_with_a_remedy() -> None:
 def test_stopped_nodes_are_reported_once_with_the_command_that_starts_them(capsys: pytest.CaptureFixture[str]) -> None:
     stopped = ScriptedContainers(dict.fromkeys(topology().names, "stopped"))
     stopped_lab = lab(lambda *_: (None, "", ""), containers=stopped)
-    results = [run_check(stopped_lab, name) for name in ("04.packages", "03.packages", "04.profile")]
+    results = [run_check(stopped_lab, name) for name in ("04.packages", "03.packages", "04.replication")]
     _print("04", results, 1, only_failed=False, lab=stopped_lab.name)
     output = capsys.readouterr().out
     assert output.count("✗") == 3 and "pg-1 pg-2 pg-3 e1 e2 e3" in output
-    assert output.count("the node is stopped") == output.count("workshop up") == 1
+    assert output.count("the node is stopped") == output.count("workshop up") == output.count("expected:") == 1
 
 
 @pytest.mark.parametrize(
