@@ -240,9 +240,9 @@ class _Run:
         return tuple(node.name for node in replicas if not node.server.streams and not node.api.patroni.nostream)
 
     def _is_taken_over(self) -> bool:
-        """Return whether another member holds the leader key and has served all clients for a while."""
+        """Return whether another member holds the leader key and has served all clients for a while, and can go on."""
         world = self._world
-        if world.leader == world.initial_state.leader or world.writers != [world.leader]:
+        if world.leader == world.initial_state.leader or world.writers != [world.leader] or not world.dcs.majority:
             return False
         outcome = self._outcome()
         since = outcome.seconds if outcome.kind == "another" else None
@@ -278,8 +278,7 @@ class _Run:
         holders = [change.holder for change in self._keys() if change.holder]
         if lost_machines.isdisjoint(holders):
             return False
-        # In strict mode, a promoted standby has every commit although it cannot acknowledge another.
-        successor = holders[-1]
+        successor = holders[-1]  # in strict mode, it can be a primary that has every commit and acknowledges none
         return successor in lost_machines or world.servers[successor].standby or world.lost(successor) > 0
 
     def _replay_past_faults(self) -> None:

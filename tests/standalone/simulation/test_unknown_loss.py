@@ -28,3 +28,9 @@ def test_loss_when_nobody_writes(settings: dict[str, Any], fault: Fault, lost: i
     cluster = SimulatedCluster({"a": {}, "b": {}}, settings=settings)
     outcome = simulate(cluster, [fault], InitialState("a")).outcome
     assert (outcome.writers, outcome.lost) == ((), lost)
+
+
+def test_leader_that_takes_over_without_a_dcs_majority_does_not_count_as_a_writer() -> None:
+    cluster = SimulatedCluster({"a": {}, "b": {}}, etcd=("a", "b"))
+    trace = simulate(cluster, [Fault("shutdown", ("a",))], InitialState("a"))
+    assert trace.acknowledged["b"] and (trace.outcome.writers, trace.outcome.lost) == ((), None)
