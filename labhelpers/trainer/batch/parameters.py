@@ -116,12 +116,13 @@ def parse_parameters(pairs: Iterable[tuple[str, str]]) -> tuple[dict[str, Any], 
 
 
 def _parse_value(text: str) -> Any:
-    """Return a number, boolean, list or mapping as such, if JSON can store it for ``--resume``; otherwise the text."""
-    import yaml
-
+    """Return a JSON number, boolean, list or object as such, and anything else as text."""
+    if text in ("True", "False"):  # papermill's spelling
+        return text == "True"
     try:
-        value = json.loads(json.dumps(yaml.safe_load(text), allow_nan=False))
-    except (yaml.YAMLError, TypeError, ValueError):
+        value = json.loads(text)
+        json.dumps(value, allow_nan=False)  # --resume stores the value
+    except ValueError:
         return text
     return value if isinstance(value, bool | int | float | list | dict) else text
 

@@ -51,9 +51,10 @@ def unnamed_lines(directory: Path) -> list[list[float | None]]:
     ("texts", "values"),
     [
         (["60", "20", "60", "20.0"], [60, 20]),
-        (["true", "1", "false", "0", "yes"], [True, 1, False, 0]),
-        (["e1", "", "[1, 2]", "{1: a}"], ["e1", "", [1, 2], {"1": "a"}]),
-        ([".nan", "2026-01-01", "[2026-01-01]", "["], [".nan", "2026-01-01", "[2026-01-01]", "["]),
+        (["true", "1", "false", "0", "True"], [True, 1, False, 0]),
+        (["e1", "", "[1, 2]", '{"1": "a"}'], ["e1", "", [1, 2], {"1": "a"}]),
+        (["off", "yes", "10:30", "09:30", "0600"], ["off", "yes", "10:30", "09:30", "0600"]),
+        (["NaN", "1e999", "2026-01-01", "null", "["], ["NaN", "1e999", "2026-01-01", "null", "["]),
     ],
 )
 def test_values_are_distinct_and_the_same_after_a_resume(tmp_path: Path, texts: list[str], values: list[Any]) -> None:
