@@ -79,6 +79,7 @@ nav:
       - Add a chapter: contributing/chapter.md
       - Add an incident: contributing/incident.md
       - Add a challenge: contributing/challenge.md
+      - Add a diagnosis: contributing/diagnosis.md
       - Add a message: contributing/message.md
       - The JupyterLab extension: contributing/extension.md
       - Slides, book and documentation: contributing/publishing.md

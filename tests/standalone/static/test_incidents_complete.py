@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import symtable
+import textwrap
 from pathlib import Path
 from typing import get_args
 
 from labhelpers.course.authoring.catalogue import clone_root
-from labhelpers.incidents import actions
+from labhelpers.incidents import actions, catalogue
 from labhelpers.incidents.catalogue import CATALOGUE
 from tests.lab.api import test_incidents
 from tests.support.scripted_driver import ScriptedDriver
@@ -26,10 +28,27 @@ def test_every_action_is_known_to_the_journal_and_to_healing() -> None:
     assert len(set(kinds)) == len(kinds) and all(kind.split() == [kind] for kind in kinds)
 
 
-def test_action_in_the_contributors_recipe_runs(tmp_path: Path) -> None:
+def recipe_blocks() -> list[str]:
+    """The action, the entry of the catalogue and the test of the recipe "Add an incident"."""
     recipe = (clone_root() / "docs" / "contributing" / "incident.md").read_text(encoding="utf-8")
+    return [textwrap.dedent(block.partition("```")[0]) for block in recipe.split("```python\n")[1:]]
+
+
+def test_entry_and_test_in_the_contributors_recipe_use_names_that_exist() -> None:
+    action, entry, test = recipe_blocks()
+    action_names = dict(vars(actions))
+    exec(action, action_names)
+    [spec] = eval(entry, {**vars(catalogue), "LosePackets": action_names["LosePackets"]})
+    assert isinstance(spec, catalogue.IncidentSpec)
+    [function] = symtable.symtable(test, "incident.md", "exec").get_children()[-1:]
+    used_names = {symbol.get_name() for symbol in function.get_symbols() if symbol.is_global()}
+    assert used_names
+    assert used_names <= vars(test_incidents).keys()
+
+
+def test_action_in_the_contributors_recipe_runs(tmp_path: Path) -> None:
     names, driver = dict(vars(actions)), ScriptedDriver(tmp_path)
-    exec(recipe.split("```python\n")[1].partition("```")[0], names)
+    exec(recipe_blocks()[0], names)
     action = names["LosePackets"]("pg-3")
     action.inject(driver, "")
     action.undo(driver, "")
