@@ -44,7 +44,7 @@ def test_row_agrees_with_the_real_cluster(real: Measurement, tmp_path: Path, cap
     path = tmp_path / "now.yml"
     path.write_text(yaml.safe_dump(settings_of(real)), encoding="utf-8")
     options = f"{LAB} --scenario {real['scenario']} --clients {real['client']} {real['options']}"
-    with pytest.raises(SystemExit, match="0"):
+    with pytest.raises(SystemExit, match=r"^0$"):
         main(["simulate", str(path), *options.split()])
     row = re.search(rf"(?m)^. {real['scenario']} +(.*)", capfd.readouterr().out)
     assert row, "the table has no such row"

@@ -81,7 +81,7 @@ def test_comparison_reports_that_no_scenario_differs_and_names_a_misspelled_sett
     old, new = tmp_path / "old.yml", tmp_path / "new.yml"
     old.write_text("ttl: 30", encoding="utf-8")
     new.write_text("{max_timelines_history: 5, failsave_mode: true}", encoding="utf-8")
-    with pytest.raises(SystemExit, match="0"):
+    with pytest.raises(SystemExit, match=r"^0$"):
         main(["simulate", str(old), "--against", str(new), "--runs", "1"])
     output = capfd.readouterr().out
     assert "No scenario ends differently" in output and "failsave_mode" in output

@@ -43,7 +43,7 @@ def test_passing_a_chapters_checks_does_not_clear_the_list_of_configuration_chan
     edited.close = lambda: None
     monkeypatch.setattr("labhelpers.lab.lab.open_lab", lambda _: edited)
     monkeypatch.setattr(check, "_run_checks", lambda *_: [])
-    with pytest.raises(SystemExit, match="0"):
+    with pytest.raises(SystemExit, match=r"^0$"):
         main(["check", "03", "--json", "--lab", lab.name])
     assert describe_changes(edited)[1:] == ["  pg-1, pg-2 /postgresql.conf: a 1 → 2"]
 

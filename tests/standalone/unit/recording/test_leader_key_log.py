@@ -14,7 +14,7 @@ pytestmark = pytest.mark.usefixtures("english")
 
 
 def told(directory: Path) -> list[str]:
-    return [line.partition(" ")[2] for line in tail(directory, 20)]
+    return [line.partition(" UTC ")[2] for line in tail(directory, 20)]
 
 
 def test_leader_key_expiry_and_acquisition_are_logged(tmp_path: Path) -> None:
