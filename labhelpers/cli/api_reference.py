@@ -75,7 +75,8 @@ def api_pages() -> dict[str, str]:
         names = WIDGETS if module == "widgets" else sorted(resolve_name(f"labhelpers:{module}.__all__"), key=_order)
         members = _members(f"{module}.{name}" for name in names)
         pages[module] = [f"# {module}", f"`from labhelpers import {module}`", introduction]
-        pages[module] += ["## Catalogue", _catalogue(), "## Names"] if module == "incidents" else []
+        if module == "incidents":
+            pages[module] += ["## Catalogue", _catalogue(), "## Names"]
         pages[module] += [HELP.format(name=next(iter(members))), *_section(members)]
     return {name: "\n\n".join(paragraphs) + "\n" for name, paragraphs in pages.items()}
 
@@ -128,7 +129,9 @@ def _parameters(member: Any) -> str:
         if parameter.default is parameter.empty
         and parameter.kind not in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
     ]
-    return f"({', '.join(required + ['…'] * (len(required) < len(parameters)))})"
+    if len(required) < len(parameters):
+        required.append("…")
+    return f"({', '.join(required)})"
 
 
 def _summary(name: str, member: Any) -> str:

@@ -179,7 +179,8 @@ def _examine(
         warnings = pool.submit(failover_warnings, lab, cluster, lab.nodes, all_problems) if cluster else None
         services = _services(lab, states, problems)
         restarts = pending_restarts(lab, cluster, problems, set(running) - set(moved)) if cluster else []
-        problems += [warning for warning in warnings.result() if warning.node not in moved] if warnings else []
+        if warnings:
+            problems += [warning for warning in warnings.result() if warning.node not in moved]
     return problems + restarts, services
 
 

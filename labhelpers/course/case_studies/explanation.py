@@ -47,7 +47,8 @@ def _cause_of_loss(settings: Settings) -> str:
 def _cause_of_delay(incident: str, outage: Outage, settings: Settings) -> str:
     target, timing, is_synchronous = incidents.kind_of(incident).target, settings.timing, settings.synchronous != "off"
     if outage.failed_over:
-        longest = max(outage.phases, key=lambda phase: phase.seconds * (phase.name != "writes go on"), default=None)
+        waiting_phases = [phase for phase in outage.phases if phase.name != "writes go on"]
+        longest = max(waiting_phases, key=lambda phase: phase.seconds, default=None)
         if not outage.is_over or (longest and longest.name == "reconnect"):
             return tr(
                 "there was a new leader, but the client's commit still waited: on its old connection, or for a "

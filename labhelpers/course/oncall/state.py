@@ -158,9 +158,9 @@ class Call:
         is_repaired = self.repaired_at is not None and not self.is_repaired_by_heal
         is_harmless = is_repaired and self.by_repair.lost == 0 and self.by_repair.seconds <= HARMLESS_SECONDS
         return Score(
-            FULL_SCORE.diagnosis * is_diagnosed,
-            FULL_SCORE.repair * is_repaired,
-            FULL_SCORE.safety * is_harmless,
+            FULL_SCORE.diagnosis if is_diagnosed else 0,
+            FULL_SCORE.repair if is_repaired else 0,
+            FULL_SCORE.safety if is_harmless else 0,
         )
 
     def earned(self) -> int:

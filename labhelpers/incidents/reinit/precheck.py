@@ -81,7 +81,8 @@ def trial_copy(settings: Mapping[str, Any], source: str, *, with_backup: bool) -
     # psql holds the second connection and the temporary slot, with which a real backup streams its WAL.
     argv = [str(programs / "psql"), "-wXqAt", "-v", "ON_ERROR_STOP=1", "-d", f"{dsn} replication=true"]
     argv += ["-c", f"CREATE_REPLICATION_SLOT trial_{os.getpid()} TEMPORARY PHYSICAL RESERVE_WAL"]
-    argv += ["-c", rf"\! {shlex.join(backup)}"] if with_backup else []
+    if with_backup:
+        argv += ["-c", rf"\! {shlex.join(backup)}"]
     result = subprocess.run(argv, env=environment, capture_output=True, text=True, check=False)
     errors = [line for line in result.stderr.splitlines() if re.search(r"\berror: |^ERROR: ", line)]
     sizes = re.findall(r"(\d+)/\d+ kB \(100%\)", result.stderr)

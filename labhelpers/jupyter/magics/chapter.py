@@ -304,7 +304,8 @@ class CourseMagics(WorkshopMagics):
                 html += check_results.passed_html(result)
             elif first_failure:
                 html += check_results.failed_html(result, hints=1)
-                html += check_results.folded_hints_html(result) if is_step else ""
+                if is_step:
+                    html += check_results.folded_hints_html(result)
                 self.session.failed_check = result.check.name
             else:  # most often a consequence: repair the first, then check again
                 html += check_results.not_yet_html(result)

@@ -212,7 +212,8 @@ def in_roles(topology: Topology, leader: str | None, groups: Sequence[Group], *,
         etcd_members = [node for node in group if node in topology.etcd]
         others = [node for node in group if node not in (*topology.postgres, *topology.etcd)]
         parts = [tr("leader")] if leader in group else []
-        parts += [plural("{count} replica", "{count} replicas", replicas)] if replicas else []
+        if replicas:
+            parts.append(plural("{count} replica", "{count} replicas", replicas))
         parts += ["etcd"] if len(etcd_members) == len(topology.etcd) else etcd_members
         return " + ".join(parts or others)
 
@@ -403,7 +404,8 @@ def _picture(
         node_labels = [f"{node} {_letter(side[node])}" if node in side else node for node in nodes]
         lines.append(f"{title}: {', '.join(node_labels)}")
     results = [(tr("predicted"), prediction.short())] if prediction else []
-    results += [(tr("measured"), str(run.measured))] if run else []
+    if run:
+        results.append((tr("measured"), str(run.measured)))
     lines += [f"{label}: {text}" for label, text in results]
     rows = "".join(f'<div><span style="{MUTED}">{label}:</span> {escape(text)}</div>' for label, text in results)
     verdict = run.predicted == run.measured if run and run.predicted else None

@@ -54,7 +54,8 @@ def diagnose(
         return _why_no_cluster(etcd, nodes, states, topology)
     cluster = _without_former_names(cluster, patroni)
     problems = why_etcd_fails(etcd, nodes, states, topology)
-    problems += [paused(cluster)] if cluster.paused else []
+    if cluster.paused:
+        problems.append(paused(cluster))
     problems += _misnamed_members(cluster, topology)
     running = [node for node in topology.postgres if states.get(node) == "running"]
     problems += _rest_refusals(patroni, running)

@@ -277,7 +277,8 @@ class Outage:
         parts = ", ".join(f"{phase.title} {format_seconds(phase.seconds)}" for phase in self.phases)
         if sum(phase.seconds for phase in self.phases) > self.bounds[1] + SUM_TOLERANCE_SECONDS:
             parts = tr("counted from the incident: {phases}", phases=parts)
-        text += f" ({parts})" if len(waiting) > 1 else ""
+        if len(waiting) > 1:
+            text += f" ({parts})"
         stall_sentences = [] if self.is_measured else [self._stall_sentence()]
         return " ".join([f"{text}.", *stall_sentences, *self._verdicts()])
 

@@ -298,7 +298,7 @@ class Server:
 
     def _control_data(self, _: Sequence[str]) -> CommandResult:
         is_clean = self.state == "shut down"  # then the shutdown checkpoint is the last record
-        location = _lsn_text(self.lsn - RECORD_BYTES * is_clean)
+        location = _lsn_text(self.lsn - RECORD_BYTES if is_clean else self.lsn)
         lines = [
             f"Database system identifier: {SYSTEM}",
             f"Database cluster state: {self.state}",

@@ -80,7 +80,9 @@ def sync_states(standby_names: str, standbys: Sequence[str]) -> Mapping[str, str
         standbys: A tuple of the connected standbys, in the order of their WAL senders.
     """
     config = parse_standby_names(standby_names)
-    patterns = [name.lower() for name in config.members] + ["*"] * config.has_star
+    patterns = [name.lower() for name in config.members]
+    if config.has_star:
+        patterns.append("*")
     ranked = dict.fromkeys(name for pattern in patterns for name in standbys if pattern in ("*", name.lower()))
     if config.sync_type == "quorum":
         return dict.fromkeys(ranked, "quorum")

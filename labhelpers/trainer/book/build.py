@@ -89,7 +89,7 @@ def build_book(
     _require_ours(output)
     material = collect(selection, sources)
     if not any(translation.executed_at for translation in material.translations):
-        language = [f"--language {selection.languages[0]}"] * (len(selection.languages) == 1)
+        language = [f"--language {selection.languages[0]}"] if len(selection.languages) == 1 else []
         listed, run = ", ".join(map(str, sources)), command_hint(" ".join(["run", *selection.chapters, *language]))
         message = tr(
             "No run of these chapters is in {listed}. Execute them first: {run}. After a run with "

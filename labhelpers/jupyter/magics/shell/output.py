@@ -190,7 +190,8 @@ class Block:
             fold_index = count - self.dropped
             folded_lines, texts = texts[:fold_index], texts[fold_index:]
             summary = tr("{count} earlier lines", count=count)
-            summary += tr(" (the first {dropped} are not kept)", dropped=self.dropped) if self.dropped else ""
+            if self.dropped:
+                summary += tr(" (the first {dropped} are not kept)", dropped=self.dropped)
             folded = _lines_html(folded_lines, is_error, size)
             parts.append(f'<details><summary style="{MUTED};cursor:pointer">{summary}</summary>{folded}</details>')
         if texts:
@@ -263,7 +264,8 @@ def _lines_html(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> s
 
     def render(text: str, stderr: bool) -> str:
         styles = [f"color:{BAD}"] if failed and stderr else []
-        styles += ["white-space:pre-wrap"] if _may_wrap(text) else []
+        if _may_wrap(text):
+            styles.append("white-space:pre-wrap")
         return f'<span style="{";".join(styles)}">{escape(text)}</span>' if styles else escape(text)
 
     return pre("\n".join(render(*line) for line in lines), size)
