@@ -9,4 +9,6 @@ from labhelpers.recording import charts as _charts
 if TYPE_CHECKING:
     from labhelpers.recording.charts import *  # noqa: F403
 else:
-    __getattr__, __dir__, __all__ = _charts.__getattr__, _charts.__dir__, _charts.__all__
+    __getattr__ = _charts.__getattr__
+    __dir__ = _charts.__dir__
+    __all__ = _charts.__all__

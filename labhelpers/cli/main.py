@@ -137,7 +137,9 @@ click.Context.formatter_class = Formatter
 
 def _introduction() -> str:
     subject = tr("A course on PostgreSQL high availability, on a real cluster.")
-    start, own_help, completion = tr("Start here"), tr("Each command has its own help"), tr("Completion in bash")
+    start = tr("Start here")
+    own_help = tr("Each command has its own help")
+    completion = tr("Completion in bash")
     short_path = tr("Only two hours? {program} goto 05, then chapters 05, 07 and 11", program=program())
     colon = tr(":")
     return (

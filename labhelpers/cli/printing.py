@@ -31,7 +31,9 @@ class Steps:
     """
 
     def __init__(self) -> None:
-        self._step, self._nodes, self._started_at = "", "", 0.0
+        self._step = ""
+        self._nodes = ""
+        self._started_at = 0.0
         self._created_at = time.monotonic()
         self._live = None
         if sys.stderr.isatty():

@@ -106,7 +106,9 @@ def calibration_text(calibration: Calibration) -> str:
     Returns:
         Translated sentences with the share of right predictions and, if there were any about durations, their accuracy.
     """
-    right, answers, share = calibration.right, calibration.answers, round(100 * calibration.right / calibration.answers)
+    right = calibration.right
+    answers = calibration.answers
+    share = round(100 * calibration.right / calibration.answers)
     text = tr("Right predictions: {right} of {answers} ({share} %).", right=right, answers=answers, share=share)
     if durations := calibration.durations:
         right = calibration.durations_right

@@ -190,7 +190,9 @@ class WaitTimeoutError(LabError):
     """
 
     def __init__(self, goal: str, timeout: float, last_seen: str | None) -> None:
-        self.goal, self.timeout, self.last_seen = goal, timeout, last_seen
+        self.goal = goal
+        self.timeout = timeout
+        self.last_seen = last_seen
         message = tr("Timed out after {within:g} s waiting for {what}.", within=timeout, what=goal)
         if last_seen:
             message += " " + tr("Last seen: {state}.", state=last_seen.removesuffix("."))

@@ -137,7 +137,9 @@ class OutputStream:
 
     def _emit_line(self) -> None:
         line = "".join(self._line)
-        self._line, self._line_length, self._line_is_full = [], 0, False
+        self._line = []
+        self._line_length = 0
+        self._line_is_full = False
         if self._on_line is not None:
             self._on_line(line)
 

@@ -53,7 +53,10 @@ class StateFileDamagedError(LabError):
     def __init__(
         self, path: Path, why: str, file_stat: os.stat_result | None = None, aside: Path | None = None
     ) -> None:
-        self.path, self.why, self.file_stat, self.aside = path, why, file_stat, aside
+        self.path = path
+        self.why = why
+        self.file_stat = file_stat
+        self.aside = aside
         super().__init__(
             tr("{path} was damaged ({why}) and has been renamed to {aside}.", path=path, why=why, aside=aside.name)
             if aside

@@ -41,7 +41,9 @@ class ClientNetwork:
         Raises:
             RootCommandFailedError: An ``ip`` command failed. The incomplete namespace is removed.
         """
-        name, link, topology = self.namespace, self._link, self._topology
+        name = self.namespace
+        link = self._link
+        topology = self._topology
         if self.exists and (NETWORK_DEVICES / link).exists():
             return name
         self.remove()

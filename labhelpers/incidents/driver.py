@@ -63,7 +63,9 @@ def driver_of(lab: Lab) -> LabDriver:
         A driver with its own connections, so that healing never waits for a long command of a cell.
     """
     nodes, topology = Nodes(lab.topology, lab.containers), lab.topology
-    network, client_network, cluster = HostNetwork(topology), ClientNetwork(topology), LiveCluster(lab, nodes)
+    network = HostNetwork(topology)
+    client_network = ClientNetwork(topology)
+    cluster = LiveCluster(lab, nodes)
     return LabDriver(
         topology, lab.containers, nodes, network, client_network, cluster, lab.paths.journal, lab.paths.log
     )

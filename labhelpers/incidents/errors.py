@@ -17,7 +17,9 @@ class IncidentNotPossibleError(LabError):
     """
 
     def __init__(self, kind: str, why: str, remedy: str) -> None:
-        self.kind, self.why, self.reason = kind, why, f"{why}. {remedy}"
+        self.kind = kind
+        self.why = why
+        self.reason = f"{why}. {remedy}"
         super().__init__(tr("Can't inject {kind} now: {reason}", kind=kind, reason=self.reason))
 
 

@@ -75,7 +75,9 @@ class Bookmark:
             parts.append(tr("Done: {chapters}", chapters=", ".join(self.done)))
         place = self.next_place()
         if place and place.tasks_done < place.tasks:
-            chapter, task, total = place.chapter, place.tasks_done + 1, place.tasks
+            chapter = place.chapter
+            task = place.tasks_done + 1
+            total = place.tasks
             parts.append(tr("Chapter {chapter}, task {task} of {total}", chapter=chapter, task=task, total=total))
         elif place:
             parts.append(tr("Chapter {number}", number=place.chapter))

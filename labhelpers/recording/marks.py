@@ -38,7 +38,9 @@ class Marks:
         write: Callable[[Mark], None],
         query_for: Callable[[Mark, str | None], SimQuery | None],
     ) -> None:
-        self._read, self._write, self._query_for = read, write, query_for
+        self._read = read
+        self._write = write
+        self._query_for = query_for
         self._lock = threading.RLock()
         self._marks: dict[str, Mark] = {}
         self._prediction_threads: list[threading.Thread] = []

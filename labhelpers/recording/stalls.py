@@ -64,7 +64,10 @@ class Heartbeat:
         clock: Callable[[], float] = time.monotonic,
         slept: Callable[[], float] = slept_seconds,
     ) -> None:
-        self._process, self._on_record, self._clock, self._slept = process, on_record, clock, slept
+        self._process = process
+        self._on_record = on_record
+        self._clock = clock
+        self._slept = slept
         self._since = self._last = clock()
         self._recorded_at = float("-inf")
         self._slept_before = slept()

@@ -66,6 +66,8 @@ def survival_limit(
     worst_setup, worst_seed = setups[0], seeds[0]
     for setup, seed in spread(setups, sorted(seeds, key=lambda seed: -cycle_position(seed, timing.loop_wait_seconds))):
         if (survived := longest_survived(setup, seed, seconds)) < seconds:
-            seconds, worst_setup, worst_seed = survived, setup, seed
+            seconds = survived
+            worst_setup = setup
+            worst_seed = seed
     trace = lasting(worst_setup, min(seconds + 1, longest)).simulate(worst_seed, worlds)
     return SurvivalLimit(seconds, is_lower_bound=seconds == longest), trace

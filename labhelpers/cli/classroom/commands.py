@@ -153,7 +153,9 @@ def _print_status(statuses: list[HostStatus]) -> int:
     trainees = [progress_of(host_status) for host_status in statuses]
     rows = []
     for progress in trainees:
-        host, chapter, stuck = progress.host, progress.present, progress.stuck(now)
+        host = progress.host
+        chapter = progress.present
+        stuck = progress.stuck(now)
         position = (progress.lab or "?", chapter.chapter if chapter else "", str(progress.passed))
         last_seen = f"{chapter.last.astimezone():%H:%M %Z}" if chapter and chapter.last else ""
         stuck_at = f"{stuck.check} ({duration((now - stuck.since).total_seconds())})" if stuck else ""

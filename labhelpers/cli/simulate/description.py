@@ -114,7 +114,9 @@ def warnings(spec: ClusterSpec, effective: EffectiveSettings) -> Iterator[str]:
     """Yield the caveats, the values that Patroni changes, the keys that it ignores, and those not simulated."""
     yield from (caveat.text for caveat in spec.caveats)
     for correction in effective.corrections:
-        name, given, used = correction.name, correction.given, correction.used
+        name = correction.name
+        given = correction.given
+        used = correction.used
         yield tr("{name} is configured as {given}, but Patroni uses {used}.", name=name, given=given, used=used)
     paths_by_reason: defaultdict[str, dict[str, None]] = defaultdict(dict)
     for report in spec.keys:

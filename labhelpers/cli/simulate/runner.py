@@ -44,7 +44,10 @@ class Report:
             from labhelpers.cli.simulate.html_output import require_place
 
             require_place(page)
-        self._simulator, self._spec, self._page, self._verbose = simulator, spec, page, verbose
+        self._simulator = simulator
+        self._spec = spec
+        self._page = page
+        self._verbose = verbose
         self._sources = [_without_password(source) for source in sources]
         self._settings = effective_settings(spec)
         self._sheet = None if as_json else text_output.Sheet()
@@ -59,7 +62,9 @@ class Report:
         Args:
             scenarios: The scenarios to simulate.
         """
-        spec, settings, sheet = self._spec, self._settings, self._sheet
+        spec = self._spec
+        settings = self._settings
+        sheet = self._sheet
         stream = self._simulator.results(spec, scenarios)
         if sheet:
             sheet.paragraph(description.headline(spec, settings), mark="")

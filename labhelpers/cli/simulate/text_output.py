@@ -66,7 +66,9 @@ class Sheet:
         Args:
             prefix: The indentation that aligns the headings with the rows.
         """
-        scenario, writers, outage = tr("Scenario"), tr("Accepts writes"), tr("Outage")
+        scenario = tr("Scenario")
+        writers = tr("Accepts writes")
+        outage = tr("Outage")
         writers_width, outage_width = self._column_widths(len(prefix))
         columns = f"{scenario:{NAME_WIDTH}}  {writers:{writers_width}}  {outage:{outage_width}}"
         self.line((f"{prefix}{columns}  {tr('Lost commits')}", "bold"))

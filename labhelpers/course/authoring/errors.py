@@ -20,7 +20,9 @@ class SourceError(LabError):
     """
 
     def __init__(self, path: Path, line: int, why: str) -> None:
-        self.path, self.line, self.why = path, line, why
+        self.path = path
+        self.line = line
+        self.why = why
         super().__init__(f"{path}:{line}: {why}")
 
 

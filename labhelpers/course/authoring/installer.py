@@ -88,7 +88,9 @@ def deliver(notebooks: Path, own: Path) -> list[str]:
     outdated_names = []
     names = _deliverable_names(notebooks)
     for name in sorted(names):
-        source, user_copy, delivered_copy = notebooks / name, own / name, own / DELIVERED / name
+        source = notebooks / name
+        user_copy = own / name
+        delivered_copy = own / DELIVERED / name
         content, is_script = source.read_bytes(), _is_executable(source)
         if name.suffix == ".md":
             content = without_documentation_links(content.decode()).encode()

@@ -45,7 +45,9 @@ def _cause_of_loss(settings: Settings) -> str:
 
 
 def _cause_of_delay(incident: str, outage: Outage, settings: Settings) -> str:
-    target, timing, is_synchronous = incidents.kind_of(incident).target, settings.timing, settings.synchronous != "off"
+    target = incidents.kind_of(incident).target
+    timing = settings.timing
+    is_synchronous = settings.synchronous != "off"
     if outage.failed_over:
         waiting_phases = [phase for phase in outage.phases if phase.name != "writes go on"]
         longest = max(waiting_phases, key=lambda phase: phase.seconds, default=None)

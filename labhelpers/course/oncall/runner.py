@@ -181,7 +181,9 @@ class ShiftRunner:
     def _update_call(self, scenario: OnCallScenario, values: dict[str, str], feedback: Feedback) -> bool:
         """Bring the open call up to date, and return whether it is now closed."""
         earlier_shift = self._shift  # a request to go on counts only for a poll that began after it
-        findings, config, records = self._findings(scenario), self._config(scenario), self._session.recording
+        findings = self._findings(scenario)
+        config = self._config(scenario)
+        records = self._session.recording
         commands = shell_history.so_far(self._lab, earlier_shift.began)
         inferred = host_commands.infer(records.node_changes, records.begin, earlier_shift.calls[-1].paged_at)
         heals = exam.heals(self._lab.paths, since=earlier_shift.began + earlier_shift.calls[-1].fault_at)
@@ -199,7 +201,9 @@ class ShiftRunner:
                 or shift.now > call.due_at
                 or (earlier_shift.calls[-1].answer and not findings)
             ):
-                call.closed_at, call.case, call.causes = shift.now, scenario.name, scenario.causes
+                call.closed_at = shift.now
+                call.case = scenario.name
+                call.causes = scenario.causes
                 _, call.found, call.good_repair = scenario.guidance.texts(values, self._lab.topology)
                 call.missing = describe(findings[0]) if findings else ""
         return call.closed_at is not None
@@ -230,7 +234,10 @@ class ShiftRunner:
         return None
 
     def _attribute_harm(self, at_page: Count) -> None:
-        session, count, now, lost = self._session, self._count_losses(), time.monotonic(), None
+        session = self._session
+        count = self._count_losses()
+        now = time.monotonic()
+        lost = None
         if count:
             new_losses, self._attributed_losses = count.lost - self._attributed_losses, count.lost
             commits = (attempt for attempt in session.recording.attempts if attempt.outcome == "acknowledged")

@@ -75,7 +75,9 @@ class Rebuilder:
         self.rebuilt: dict[str, Problem] = {}
         self.old_data: dict[str, str] = {}
         self.removed: dict[str, list[str]] = {}
-        self._driver, self._expected, self._progress = driver, expected, progress
+        self._driver = driver
+        self._expected = expected
+        self._progress = progress
         self._diverged_before: set[str] = set()
         self._clocks: dict[str, _Clock] = {}
         self._obstacles: dict[str, tuple[float, CopyImpossibleError]] = {}

@@ -118,12 +118,10 @@ class _Wait:
         self, driver: LabDriver, expected: Sequence[str], is_interrupted: Callable[[], bool], rebuilder: Rebuilder
     ) -> None:
         self.outcome = Recovery(rebuilt=rebuilder.rebuilt, old_data=rebuilder.old_data, removed=rebuilder.removed)
-        self._driver, self._expected, self._is_interrupted, self._rebuilder = (
-            driver,
-            expected,
-            is_interrupted,
-            rebuilder,
-        )
+        self._driver = driver
+        self._expected = expected
+        self._is_interrupted = is_interrupted
+        self._rebuilder = rebuilder
         self._behind_since: float | None = None
         self._lasting_since: float | None = None
         self._lasting_at = 0.0

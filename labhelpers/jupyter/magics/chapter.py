@@ -98,7 +98,9 @@ def wrong_state(
     first = next((finding for result in results for finding in result.findings), None)
     if first is None:
         return None
-    node, problem, goto = first.node, first.observed, command_hint(f"goto {chapter}")
+    node = first.node
+    problem = first.observed
+    goto = command_hint(f"goto {chapter}")
     if first.key == ALREADY_DONE:
         message = tr(
             "The lab has changes that chapter {chapter} does not start with: {found}. If you have begun this chapter, "

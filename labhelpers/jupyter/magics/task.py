@@ -66,7 +66,9 @@ class ExerciseMagics(WorkshopMagics):
     def task(self, line: str) -> None:
         """Show a card that notices by itself when the task is done, and offers hints and the solution."""
         check, task = self._find(parse(self.task, without_comment(line)).task)
-        self.session.task, self.session.failed_check, self._current = check.name, None, task
+        self.session.task = check.name
+        self.session.failed_check = None
+        self._current = task
         step, previous = current_step(self.shell), self._cards.get(_key(check, task))
         self.session.answers.pop(check.name, None)
         self.session.skipped_tasks.discard(check.name)

@@ -141,8 +141,12 @@ class TaskCard:
         earlier_checks: Sequence[Check] = (),
     ) -> None:
         self._earlier_checks, self._was_done = earlier_checks, view.result.passed
-        self.view, self._open_lab, self._log_progress = view, open_lab, log_progress
-        self._name, self._hints_shown, self._answers = view.result.check.name, 0, answers
+        self.view = view
+        self._open_lab = open_lab
+        self._log_progress = log_progress
+        self._name = view.result.check.name
+        self._hints_shown = 0
+        self._answers = answers
         self._is_question = isinstance(view.result.check, QuestionCheck)
         self.solution_requested = self.is_finished = False
         self._step, self._canvas = step, NotebookCanvas()

@@ -21,7 +21,9 @@ from labhelpers.recording.charts.palette import member_colour
 
 ETCD_COLOUR = "#8a939b"
 BACKUP_COLOUR = "#b58900"
-GOOD, BAD, WARN = "#009e73", "#d1350f", "#c98500"
+GOOD = "#009e73"
+BAD = "#d1350f"
+WARN = "#c98500"
 
 LINE = "rgba(128,128,128,0.35)"
 FAINT = "rgba(128,128,128,0.10)"

@@ -99,7 +99,9 @@ def map_html(status: LabStatus, topology: Topology) -> str:
             f'{escape(purpose)}</span></div><div style="display:flex;flex-wrap:wrap">{cards}</div></div>'
         )
     running = sum(node.state == "running" for node in status.nodes)
-    lab, subnet, total = status.lab, status.subnet, len(status.nodes)
+    lab = status.lab
+    subnet = status.subnet
+    total = len(status.nodes)
     foot = tr(
         "lab {lab} · {subnet} · {running} of {total} nodes running",
         lab=lab,

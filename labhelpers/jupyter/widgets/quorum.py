@@ -61,7 +61,9 @@ class Quorum:
 
     def sentence(self) -> str:
         """Return a sentence that says whether the cluster has a quorum, and how many more members may fail."""
-        alive, members, needed = self.alive, self.members, self.needed
+        alive = self.alive
+        members = self.members
+        needed = self.needed
         counts = tr("{alive} of {members} answer, {needed} must agree", alive=alive, members=members, needed=needed)
         if not self.decides:
             return counts + tr(": there is no quorum. The PostgreSQL nodes become read-only.")

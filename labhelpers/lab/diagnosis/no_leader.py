@@ -138,7 +138,9 @@ def _problem_for(
     none_is_eligible: bool,
     topology: Topology,
 ) -> Problem:
-    node_list, candidate_list, limit = joined(nodes), " / ".join(candidates), bytes_text(settings.maximum_lag_bytes)
+    node_list = joined(nodes)
+    candidate_list = " / ".join(candidates)
+    limit = bytes_text(settings.maximum_lag_bytes)
     text = {
         "node": tr("the node does not run: {who}", who=node_list),
         "patroni": tr("Patroni does not run: {who}", who=node_list),

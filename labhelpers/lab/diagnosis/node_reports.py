@@ -254,7 +254,9 @@ def read(node: str, output: str, topology: Topology) -> NodeReport:
     """
     clock = _NOW.search(output)
     now, local_offset = (float(clock[1]), clock[2]) if clock else (math.inf, "")  # without it, every line is old
-    active, enabled, started_seconds = "", "", math.inf
+    active = ""
+    enabled = ""
+    started_seconds = math.inf
     control: dict[str, str] = {}
     settings: dict[str, str] = {}
     zones = {"UTC": "+00", "GMT": "+00"}

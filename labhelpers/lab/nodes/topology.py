@@ -449,7 +449,9 @@ class LabConfigDamagedError(LabError):
     """
 
     def __init__(self, damaged: StateFileDamagedError, lab: str) -> None:
-        self.damaged, self.path, self.why = damaged, damaged.path, damaged.why
+        self.damaged = damaged
+        self.path = damaged.path
+        self.why = damaged.why
         super().__init__(_CONFIG_DAMAGED.translate(path=self.path, why=self.why, up=command_hint("up", lab)))
 
 

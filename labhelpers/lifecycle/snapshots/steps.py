@@ -91,7 +91,10 @@ class Transition:
         free: FreeBytes = free_bytes,
         longest_chain: int = LONGEST_CHAIN,
     ) -> None:
-        self._lab, self._report, self._free, self._longest_chain = lab, report, free, longest_chain
+        self._lab = lab
+        self._report = report
+        self._free = free
+        self._longest_chain = longest_chain
         self._started_at = self._ready_at = time.monotonic()
         self._parts: dict[str, float] = {}
 
@@ -205,7 +208,9 @@ class Transition:
 
     def _build(self, command: str, target: Snapshot, new: Snapshot | None) -> str:
         """Make the next generation and return its id. The snapshot ``new`` counts from the switch on."""
-        lab, paths, generation = self._lab, self._lab.paths, records.new_id()
+        lab = self._lab
+        paths = self._lab.paths
+        generation = records.new_id()
         image = compatibility.image_for(lab, target)
         assert image is not None
         with self._timed("build"):

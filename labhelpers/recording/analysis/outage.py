@@ -247,7 +247,9 @@ class Outage:
             return tr("No client had written before the fault, so the outage was not measured.")
         if self.undisturbed:
             return tr("Clients noticed nothing: writes continued.")
-        waited, new, old = self._bounds_text(), self.new_leader, self.old_leader
+        waited = self._bounds_text()
+        new = self.new_leader
+        old = self.old_leader
         if not self.is_over and self.is_measured:
             return " ".join([tr("Writes had not resumed after {since}.", since=waited), *self._caveats()])
         if not self.is_over:

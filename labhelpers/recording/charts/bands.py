@@ -34,7 +34,9 @@ class Height:
 
 
 ROW, HEADING = Height(16, 30), Height(21, 27)
-LEASE_CURVE, LAG_CURVE, FLAT_CURVE = Height(30, 76), Height(26, 60), Height(14, 16)
+LEASE_CURVE = Height(30, 76)
+LAG_CURVE = Height(26, 60)
+FLAT_CURVE = Height(14, 16)
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,9 @@ from labhelpers.recording.charts.text_layout import FONT, FONT_PIXELS, LINE_HEIG
 
 NARROWEST_PIXELS = 440
 """A static figure stretches to its pane. Its texts are wrapped for a notebook beside the panel, at 1024 px."""
-PADDING, RIGHT_MARGIN, TIME_AXIS_PIXELS = 6, 18, 44
+PADDING = 6
+RIGHT_MARGIN = 18
+TIME_AXIS_PIXELS = 44
 HEADLINE_PIXELS = 16
 
 

@@ -48,7 +48,9 @@ class LeaseCurve:
 
     def add(self, sample: LeaseSample) -> None:
         """Record the next sample. An empty one interrupts the curve."""
-        at, holder, remaining = sample.at, sample.holder, sample.remaining_seconds
+        at = sample.at
+        holder = sample.holder
+        remaining = sample.remaining_seconds
         previous, self._latest = self.remaining_seconds(holder, at), sample
         if holder is None or remaining is None:
             return

@@ -69,8 +69,12 @@ class LiveFigure:
 
         self.chart_data = ChartData()
         self._follower = Follower(path) if path is not None else None
-        self._fills, self._every, self._draw_timeout = fills, every, draw_timeout
-        self._suspend_after, self._drawn_at, self.is_suspended = suspend_after, time.monotonic(), False
+        self._fills = fills
+        self._every = every
+        self._draw_timeout = draw_timeout
+        self._suspend_after = suspend_after
+        self._drawn_at = time.monotonic()
+        self.is_suspended = False
         self._stopping = threading.Event()
         self._thread: threading.Thread | None = None
         self._lock = threading.Lock()

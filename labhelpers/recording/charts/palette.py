@@ -9,8 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-BLUE, VERMILION, GREEN = "#0072B2", "#D55E00", "#009E73"
-ORANGE, SKY, PURPLE = "#E69F00", "#56B4E9", "#CC79A7"
+BLUE = "#0072B2"
+VERMILION = "#D55E00"
+GREEN = "#009E73"
+ORANGE = "#E69F00"
+SKY = "#56B4E9"
+PURPLE = "#CC79A7"
 MEMBER_COLOURS = (BLUE, PURPLE, GREEN, ORANGE, SKY, VERMILION)
 """By the member's place in the inventory: pg-1, pg-2, pg-3, … Vermilion is the last, because it resembles ``RED``."""
 
@@ -67,9 +71,17 @@ def behind_white(colour: str) -> str:
     return behind_white("#" + "".join(f"{int(channel * 0.96):02X}" for channel in channels))
 
 
-CLEAR, ON_SOLID, MARKER, MARKER_LINE = "rgba(0,0,0,0)", "#FFFFFF", "#59616B", "rgba(128,134,142,0.7)"
-PAPER, TEXT, FAINT, SAND_LINE = "rgb(255,255,255)", "#1F2328", "#57606A", "#9A6A00"
-GRID, SHADE, HATCH = "rgba(128,134,142,0.25)", "rgba(128,134,142,0.14)", "rgba(128,134,142,0.4)"
+CLEAR = "rgba(0,0,0,0)"
+ON_SOLID = "#FFFFFF"
+MARKER = "#59616B"
+MARKER_LINE = "rgba(128,134,142,0.7)"
+PAPER = "rgb(255,255,255)"
+TEXT = "#1F2328"
+FAINT = "#57606A"
+SAND_LINE = "#9A6A00"
+GRID = "rgba(128,134,142,0.25)"
+SHADE = "rgba(128,134,142,0.14)"
+HATCH = "rgba(128,134,142,0.4)"
 PALE_SAND, PALE_GREEN = rgba(SAND, 0.3), "rgba(70,175,70,0.32)"
 
 ON_BACKGROUND = {

@@ -30,7 +30,10 @@ class IncidentFollower:
         began: Callable[[Any], None],
         ended: Callable[[str], None],
     ) -> None:
-        self._directory, self._read, self._began, self._ended = directory, read, began, ended
+        self._directory = directory
+        self._read = read
+        self._began = began
+        self._ended = ended
         self._changed_at: int | None = None
         self._change_noticed_at = 0.0
         self._running: dict[str, float | None] = {}

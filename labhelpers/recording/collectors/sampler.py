@@ -100,8 +100,12 @@ class Sampler:
         address_probe: AddressProbe | None = None,
     ) -> None:
         self._scope, self._address_probe = scope, address_probe
-        self._topology, self._read_states, self._may_send = topology, states, may_send
-        self._on_record, self._on_poll, self._every = on_record, on_poll, every
+        self._topology = topology
+        self._read_states = states
+        self._may_send = may_send
+        self._on_record = on_record
+        self._on_poll = on_poll
+        self._every = every
         self._states: dict[str, NodeState] = {}
         self._leader_position: tuple[float, int | None, int] | None = None  # at, timeline, location
         self._promoting: dict[str, float] = {}

@@ -351,7 +351,9 @@ class Reader:
     """
 
     def __init__(self, settings: ClientSettings, emit: Callable[[Reading], None], stopping: threading.Event) -> None:
-        self._settings, self._emit, self._stopping = settings, emit, stopping
+        self._settings = settings
+        self._emit = emit
+        self._stopping = stopping
         self._query = (
             f"select sequence, host(inet_server_addr()) from {TABLE} where client = %s order by sequence desc limit 1"
         )

@@ -112,7 +112,9 @@ class _Settings(_Quiet):
         return member.name if member else ""
 
     def write_recovery_conf(self, name: str) -> None:
-        self._server.standby, self._server.follows, self._written_upstream = True, name, name
+        self._server.standby = True
+        self._server.follows = name
+        self._written_upstream = name
 
     def check_recovery_conf(self, member: Any) -> tuple[bool, bool]:
         """Return whether the recovery configuration must change, and whether that needs a restart.

@@ -92,7 +92,10 @@ class Server:
     """
 
     def __init__(self, scheduler: Scheduler, network: Network, name: str, process: Process) -> None:
-        self.scheduler, self.network, self.name, self.process = scheduler, network, name, process
+        self.scheduler = scheduler
+        self.network = network
+        self.name = name
+        self.process = process
         self.servers: Mapping[str, Server] = {}
         """All servers of the cluster, by member name."""
         self.runs = self.accepts = self.stops = self.empty = False
@@ -178,7 +181,10 @@ class Server:
         seconds = self.scheduler.random.uniform(*START_SECONDS)
         if self.state in ("in production", "in archive recovery"):
             seconds += self.scheduler.random.uniform(*self.durations.crash_recovery)
-        self.runs, self.accepts, self.stops, self.starts = True, False, False, self.starts + 1
+        self.runs = True
+        self.accepts = False
+        self.stops = False
+        self.starts = self.starts + 1
         self._later(*((seconds, self._accept) if self.can_start else (START_SECONDS[0], self.crash)))
 
     def _accept(self) -> None:
@@ -240,7 +246,9 @@ class Server:
             self.history = (*self.history, (self.timeline, self.lsn, "no recovery target specified"))
             self.timeline += 1
             self.branches = (*self.branches, (self.timeline, self.name, self.scheduler.now))
-            self.standby, self.state, self.follows = False, "in production", ""
+            self.standby = False
+            self.state = "in production"
+            self.follows = ""
             self.senders.clear()
         return None
 
@@ -351,9 +359,13 @@ class Server:
         finish_at = self.scheduler.now + seconds
         while self._reaches(source):
             if self.scheduler.now >= finish_at:
-                self.timeline, self.lsn, self.history = source.timeline, source.lsn, source.history
+                self.timeline = source.timeline
+                self.lsn = source.lsn
+                self.history = source.history
                 self.branches = source.branches
-                self.state, self.empty, self.replay_backlog = "shut down in recovery", False, 0
+                self.state = "shut down in recovery"
+                self.empty = False
+                self.replay_backlog = 0
                 return 0, "", ""
             self.scheduler.sleep(min(1.0, finish_at - self.scheduler.now))
         return 1, "", f"lost the connection to {source.name}"
@@ -377,7 +389,9 @@ class Server:
         self.lsn += missing_bytes
         self.replay_backlog += missing_bytes
         self._replay()
-        self.timeline, self.history, self._upstream = source.timeline, source.history, source.name
+        self.timeline = source.timeline
+        self.history = source.history
+        self._upstream = source.name
         self.branches = source.branches
         source._confirm(self)
 

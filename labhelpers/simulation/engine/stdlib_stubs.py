@@ -276,7 +276,9 @@ def _is_directory(path: str) -> bool:
 class _Os(_NoFiles):
     """A stub for ``os``: a node has only the few files of its simulated PostgreSQL, and writes are discarded."""
 
-    name, sep, devnull = "posix", "/", "/dev/null"
+    name = "posix"
+    sep = "/"
+    devnull = "/dev/null"
     chmod = close = makedirs = register_at_fork = remove = rename = unlink = staticmethod(nothing)
     fdopen = staticmethod(lambda *_: io.StringIO())
     path = patched_module(

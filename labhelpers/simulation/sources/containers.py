@@ -41,12 +41,16 @@ def refuse_container_file(text: str, source: str) -> None:
         keys = {key for document in parse_yaml(text, source) for key in section(document)}
     commands = _SPILO if re.search(r"image\W.*spilo|SPILO_|acid\.zalan\.do", text) else _OTHER
     if {"apiVersion", "kind"} <= keys:
-        kind, member, run = tr("a Kubernetes manifest"), "POD", "kubectl exec POD --"
+        kind = tr("a Kubernetes manifest")
+        member = "POD"
+        run = "kubectl exec POD --"
         if re.search(r"postgres-operator\.crunchydata\.com|pgv2\.percona\.com", text):
             commands, run = _CRUNCHY, "kubectl exec POD -c database --"
     elif keys & {"services", "include"} and not keys & {"scope", "restapi", "ttl"}:
         user = "-u postgres " if commands == _OTHER else ""  # in a container, root may not read another user's /proc
-        kind, member, run = tr("a Compose file"), "SERVICE", f"docker compose exec -T {user}SERVICE"
+        kind = tr("a Compose file")
+        member = "SERVICE"
+        run = f"docker compose exec -T {user}SERVICE"
     else:
         return
     reason = tr(

@@ -113,7 +113,9 @@ def _health_problems(entries: Sequence[Mapping[str, Any]], leader: str | None, m
     if leader is None:
         yield tr("The cluster has no leader, but a healthy cluster is simulated. Repair it first.")
     for entry in entries:
-        name, state, lag = str(entry["name"]), str(entry.get("state")), entry.get("lag")
+        name = str(entry["name"])
+        state = str(entry.get("state"))
+        lag = entry.get("lag")
         replica_state = "streaming" if streams(section(entry, "tags")) else "in archive recovery"
         expected = "running" if name == leader else replica_state
         if state != expected:

@@ -55,7 +55,9 @@ class LabCheckpoints:
     def __init__(
         self, name: str, *, opened: Callable[[str], Lab] = open_lab, prepare: Prepare = start_states.prepare
     ) -> None:
-        self._name, self._opened, self._prepare = name, opened, prepare
+        self._name = name
+        self._opened = opened
+        self._prepare = prepare
         self._is_ours = False
 
     def prepare(self, chapter: Chapter, say: Say) -> str | None:

@@ -27,7 +27,9 @@ T = TypeVar("T")
 
 REQUEST = "order.json"
 REPORT = "report.json"
-SUMMARY_PAGE, SUMMARY_JSON, SUMMARY_CSV = "summary.html", "summary.json", "summary.csv"
+SUMMARY_PAGE = "summary.html"
+SUMMARY_JSON = "summary.json"
+SUMMARY_CSV = "summary.csv"
 LOCK = ".lock"
 
 

@@ -190,13 +190,18 @@ def _rewrite_links(soup: BeautifulSoup) -> None:
 
 def _sections(soup: BeautifulSoup) -> Iterator[Section]:
     """Divide the page into sections, at cells that begin with a heading of the first three levels."""
-    anchor, title, level = "", "", 1
+    anchor = ""
+    title = ""
+    level = 1
     texts: list[str] = []
     for cell in soup.select("section.cell"):
         if heading := _heading(cell):
             if anchor:
                 yield Section(anchor, title, level, " ".join(texts))
-            anchor, title, level, texts = str(cell["id"]), heading.get_text(), int(heading.name[1]), []
+            anchor = str(cell["id"])
+            title = heading.get_text()
+            level = int(heading.name[1])
+            texts = []
         for part in [cell] if "prose" in cell["class"] else cell.select(":scope > .listing > *, legend"):
             texts.append(_flat(part.get_text()).removeprefix(_flat(title)).strip())
     if anchor:

@@ -67,7 +67,9 @@ def slides_of(translation: Translation) -> list[Slide]:
 
 
 def _slide(translation: Translation, lesson: Sequence[Entry], index: int, notes_by_line: Mapping[int, str]) -> Slide:
-    entry, chapter, language = lesson[index], translation.chapter, translation.language
+    entry = lesson[index]
+    chapter = translation.chapter
+    language = translation.language
     end = min((other.line for other in lesson if other.line > entry.line), default=math.inf)
     prose = [text for line, text in notes_by_line.items() if entry.line <= line < end]
     notes = _html(REFERENCE.sub("", "\n\n".join([entry.trainer_notes, *prose])), language)
@@ -103,7 +105,9 @@ def _with_output(slide: Slide, translation: Translation, source: Cell, code: Cel
 
 def _turn(translation: Translation, lesson: Sequence[Entry], index: int) -> str:
     """Return the HTML that tells the trainees where to start, what to do and where to stop."""
-    entry, chapter, language = lesson[index], translation.chapter, translation.language
+    entry = lesson[index]
+    chapter = translation.chapter
+    language = translation.language
     section = section_at(chapter, language, entry.line) or translation.title
     place = tr("**Chapter {number}**, “{section}”", number=chapter.number, section=section)
     if entry.tasks:

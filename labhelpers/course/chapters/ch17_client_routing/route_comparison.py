@@ -106,7 +106,9 @@ class RoutingExperiment:
     """
 
     def __init__(self, lab: Lab, session: Session, idle: Mapping[str, Writer]) -> None:
-        self.lab, self.session, self._idle = lab, session, idle
+        self.lab = lab
+        self.session = session
+        self._idle = idle
         self.answers: dict[str, Attempt] = {}
 
     def client_of(self, route: Route) -> str:

@@ -114,7 +114,9 @@ class Block:
             took_seconds: The command's duration.
         """
         self.state = "done"
-        self.exited, self.error, self.took_seconds = exited, error, took_seconds
+        self.exited = exited
+        self.error = error
+        self.took_seconds = took_seconds
         while self.lines and not self.lines[-1][0].strip():
             self.lines.pop()
 

@@ -80,7 +80,9 @@ class PanelChart(LiveFigure):
         if session is not None and not session.stopped:
             self._stop_monitor()
             if session is not self._session:
-                self._session, self._follower, self.chart_data = session, Follower(session.path), ChartData()
+                self._session = session
+                self._follower = Follower(session.path)
+                self.chart_data = ChartData()
             return super()._read()
         if self._monitor is not None and self._monitor.is_outdated:
             self._stop_monitor()
@@ -90,7 +92,10 @@ class PanelChart(LiveFigure):
         self._monitor_data.feed(self._monitor.records())
         if self._session is not None and not _has_new_event(self._monitor_data):
             return self._read_finished(self._session)
-        self._session, self._follower, self._final, self.chart_data = None, None, None, self._monitor_data
+        self._session = None
+        self._follower = None
+        self._final = None
+        self.chart_data = self._monitor_data
         return super()._read()
 
     def _read_finished(self, session: Session) -> tuple[TimeAxis, Headline]:

@@ -37,7 +37,9 @@ class PanelView:
     def __init__(
         self, topology: Topology, kinds: Sequence[str], *, on_incident: Callable[[str], Any], on_heal: Callable[[], Any]
     ) -> None:
-        self._topology, self.kinds, self._on_incident = topology, kinds, on_incident
+        self._topology = topology
+        self.kinds = kinds
+        self._on_incident = on_incident
         self._pressed: w.Button | None = None
         self._lock = threading.Lock()
         self.buttons: dict[str, w.Button] = {}
@@ -58,7 +60,9 @@ class PanelView:
         last_row = w.HBox([self._menu_toggle, self._menu, self._heal]).add_class("workshop-last-row")
         foot = w.VBox([self._heading, self._row, self._message, last_row]).add_class("workshop-foot")
         style = w.HTML(STYLE, layout=w.Layout(display="none"))
-        self._scope, self._requests, self._is_open = topology.scope, 0, False
+        self._scope = topology.scope
+        self._requests = 0
+        self._is_open = False
         self._stale_note = w.HTML().add_class("workshop-stale-note")
         self._write_note()
         self.widget = w.VBox([style, self._stale_note, self._chips, self._chart, foot]).add_class("workshop-panel")

@@ -40,7 +40,10 @@ class Dcs(ABC):
     """The parts of Patroni's client that are replaced, as in ``patroni_stubs.REPLACED``."""
 
     def __init__(self, scheduler: Scheduler, network: Network, nodes: Sequence[str], leader: str) -> None:
-        self.scheduler, self.network, self.nodes, self.leader = scheduler, network, tuple(nodes), leader
+        self.scheduler = scheduler
+        self.network = network
+        self.nodes = tuple(nodes)
+        self.leader = leader
         self.processes = {node: Process(scheduler, node) for node in nodes}
         self.majority = frozenset(nodes)
         self.is_leaderless = False

@@ -103,7 +103,9 @@ class SimulatedEtcd(Dcs):
             stream.shutdown()
         for key in list(self._state.keys):
             self._delete(key)
-        self._state, self._term, self._forgotten = _State(), FIRST_TERM, len(self.events)
+        self._state = _State()
+        self._term = FIRST_TERM
+        self._forgotten = len(self.events)
         self._elect()
 
     def changed(self) -> None:
@@ -347,7 +349,9 @@ class WatchStream(urllib3.response.HTTPResponse):
 
     def __init__(self, etcd: SimulatedEtcd, client: str, node: str) -> None:
         self.wait: Callable[..., bool] = Event.wait
-        self._etcd, self._client, self._node = etcd, client, node
+        self._etcd = etcd
+        self._client = client
+        self._node = node
         self._sent: list[bytes] = []
         self._chunks: deque[bytes] = deque()
         self._new_chunks = Event(etcd.scheduler)

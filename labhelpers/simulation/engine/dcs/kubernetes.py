@@ -190,7 +190,10 @@ class _Watch(urllib3.response.HTTPResponse):
 
     def __init__(self, kubernetes: SimulatedKubernetes, member: str, node: str, resource: str, version: int) -> None:
         self.status, self.resource = 200, resource
-        self._kubernetes, self._member, self._node, self._version = kubernetes, member, node, version
+        self._kubernetes = kubernetes
+        self._member = member
+        self._node = node
+        self._version = version
         self._server = kubernetes.processes[node]
         self._wakeup = Event(kubernetes.scheduler)
         self._is_closed = False
@@ -274,7 +277,9 @@ class _Http:
     def _send(
         self, method: str, url: str, timeout: Any, fields: Any = None, body: str | None = None, **_: Any
     ) -> Reply | _Watch:
-        kubernetes, network, address = self._kubernetes, self._kubernetes.network, urlparse(url)
+        kubernetes = self._kubernetes
+        network = self._kubernetes.network
+        address = urlparse(url)
         host_name, path = address.hostname or "", address.path.removeprefix("/api/v1/namespaces/default/")
         pool = self._idle_connections.setdefault(host_name, [])
         if is_connected := bool(pool):
