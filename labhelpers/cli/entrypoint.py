@@ -50,9 +50,6 @@ def main(options: Sequence[str]) -> int:
     Args:
         options: Options to pass to ``workshop start``.
 
-    Returns:
-        The container's exit status.
-
     Raises:
         HostError: The container can't run a lab, or another container uses the same volume.
     """
@@ -151,7 +148,6 @@ def run_course(owner: pwd.struct_passwd, options: Sequence[str]) -> int:
     """Run ``workshop start`` until it ends, then stop the lab.
 
     Args:
-        owner: The user who runs JupyterLab.
         options: Options to pass to ``workshop start``.
 
     Returns:
@@ -181,12 +177,7 @@ def workshop(owner: pwd.struct_passwd, *arguments: str, stdout: int | None = Non
     """Start a ``workshop`` command as another user.
 
     Args:
-        owner: The user who runs the command.
-        *arguments: The subcommand and its arguments.
         stdout: The destination of its standard output, as for ``subprocess.Popen``.
-
-    Returns:
-        The running process.
     """
     environment = {**os.environ, "HOME": str(HOME), "USER": owner.pw_name, "LOGNAME": owner.pw_name}
     identity: dict[str, Any] = {"user": owner.pw_uid, "group": owner.pw_gid, "extra_groups": []}

@@ -296,7 +296,6 @@ def incident_text(incident: Incident, lab: str) -> str:
     """Describe an active incident for ``workshop status``.
 
     Args:
-        incident: The incident's entry in the journal.
         lab: The lab's name, for the suggested ``heal`` command.
 
     Returns:

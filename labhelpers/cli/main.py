@@ -77,9 +77,6 @@ def load_command(name: str) -> click.Command:
 
     Args:
         name: A key of ``COMMANDS``.
-
-    Returns:
-        The click command.
     """
     module, function = COMMANDS[name].split(":")
     return getattr(importlib.import_module(f"labhelpers.cli.{module}"), function)
@@ -243,7 +240,6 @@ def run_guarded(call: Callable[[], Any], *, as_json: bool = False) -> int:
     """Call a function, and turn the errors that a user can cause into a message and an exit status.
 
     Args:
-        call: The function that runs the command.
         as_json: Print an error as a JSON document on stdout, instead of a sentence on stderr.
 
     Returns:

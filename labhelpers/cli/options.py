@@ -71,9 +71,6 @@ def any_lab_option(command: Callable[..., Any]) -> Any:
 
     Args:
         command: The command's function, which receives the validated name as ``lab``.
-
-    Returns:
-        The decorated function.
     """
 
     @wraps(command)

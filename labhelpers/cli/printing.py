@@ -99,7 +99,6 @@ def print_table(headings: Sequence[str], rows: Iterable[Sequence[str]], *, right
     Each column is as wide as its contents, so that names that the user must type again are never truncated.
 
     Args:
-        headings: The columns' titles.
         rows: The cells of each row. Control characters are escaped, because some cells come from other machines.
         right: The indexes of the columns that are aligned to the right.
     """

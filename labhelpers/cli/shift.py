@@ -26,9 +26,6 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
     Args:
         command: The command's function, which receives ``minutes``, ``seed``, ``chapters``, ``exam`` and
             ``real_time``.
-
-    Returns:
-        The decorated function.
     """
     for option in (
         click.option("--real-time", is_flag=True, help=tr("Keep quiet periods of several minutes between the alerts.")),

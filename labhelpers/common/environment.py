@@ -111,13 +111,6 @@ def python_argv(module: str, *arguments: str) -> list[str]:
     """Return the command line that runs a module of this package.
 
     Nothing is imported from the current directory (``-P``) or from the user's own packages (``-s``).
-
-    Args:
-        module: The module's dotted name.
-        *arguments: The module's command-line arguments.
-
-    Returns:
-        The argument vector, starting with this Python interpreter.
     """
     return [sys.executable, "-P", "-s", "-m", module, *arguments]
 
@@ -155,9 +148,6 @@ def fabric_config(**runners: Any) -> Config:
 
     Args:
         **runners: Runner classes that replace Fabric's own, by their key in ``Config.runners``.
-
-    Returns:
-        Fabric's built-in settings with those runners.
     """
     from fabric import Config
     from paramiko import SSHConfig

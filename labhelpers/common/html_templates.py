@@ -16,7 +16,6 @@ def environment(language: Language, package: str, **names: object) -> Environmen
     """Create a Jinja environment that escapes all values and formats them in a page's language.
 
     Args:
-        language: The page's language.
         package: The dotted name of the package with the templates, which may extend ``page.html.j2``.
         **names: Further globals for these templates.
 
@@ -50,7 +49,6 @@ def moment(text: str, language: Language) -> str:
 
     Args:
         text: The time in ISO 8601.
-        language: The page's language.
 
     Returns:
         For example ``2026-11-24 03:04 CET``; in French ``24/11/2026 03:04 CET``. The zone is this machine's.

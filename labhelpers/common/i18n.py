@@ -64,10 +64,6 @@ def tr(message: str, /, **fields: object) -> str:
 
     Args:
         message: The English text, as a ``str.format`` template. Without fields it is taken literally.
-        **fields: The values of the placeholders.
-
-    Returns:
-        The translated message.
     """
     return _format(_catalogue(language()).gettext(message), fields)
 
@@ -83,9 +79,6 @@ def plural(singular_form: str, plural_form: str, count: int, /, **fields: object
         plural_form: The English template for any other number.
         count: The number of items, which fills the placeholder ``{count}``.
         **fields: The values of the other placeholders.
-
-    Returns:
-        The translated message.
     """
     template = _catalogue(language()).ngettext(singular_form, plural_form, count)
     return _format(template, {"count": number(count), **fields})
@@ -109,10 +102,6 @@ class LazyText:
 
         Args:
             of: The target language; None for the current one.
-            **fields: The values of the placeholders.
-
-        Returns:
-            The translated message.
         """
         return _format(_catalogue(of or language()).gettext(self.english), fields)
 
@@ -142,9 +131,6 @@ def _catalogue(of: Language) -> gettext.NullTranslations:
 def number(value: int) -> str:
     """Format an integer with the current language's thousands separator.
 
-    Args:
-        value: The integer to format.
-
     Returns:
         For example ``4,812``; in French ``4 812``.
     """
@@ -155,7 +141,6 @@ def decimal(value: float, digits: int = 1, of: Language | None = None) -> str:
     """Format a number with a language's decimal separator.
 
     Args:
-        value: The number to format.
         digits: The number of decimal places.
         of: The language; None for the current one.
 

@@ -118,9 +118,6 @@ def held(path: Path, doing: str = "", *, timeout: float = 0.0) -> Iterator[None]
 def is_closed(directory: Path) -> bool:
     """Return whether a directory is protected from other users.
 
-    Args:
-        directory: The directory for lock files.
-
     Returns:
         True if it exists, and only root and this user can create files in it.
     """
@@ -135,9 +132,6 @@ def is_locked(path: Path) -> bool:
     """Return whether any process holds a lock.
 
     The lock is taken for a moment, which is the only reliable test.
-
-    Args:
-        path: The lock file.
 
     Returns:
         True if the lock is held; False if it is free or the file does not exist.
@@ -163,9 +157,6 @@ def await_release(path: Path, waiting: Callable[[], None]) -> None:
 
 def holder_of(path: Path) -> Holder | None:
     """Return the process that holds a lock.
-
-    Args:
-        path: The lock file.
 
     Returns:
         The holder, or None if the lock is free or the file does not name its holder.

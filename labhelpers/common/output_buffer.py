@@ -44,7 +44,6 @@ def shortened(text: str, longest: int) -> str:
     """Truncate a long text, and say how much was left out.
 
     Args:
-        text: The text to quote.
         longest: The maximum number of characters to keep.
 
     Returns:

@@ -41,9 +41,6 @@ def is_lab_name(name: str) -> bool:
 def validate_lab_name(name: str) -> str:
     """Check that a string is a valid name for a lab.
 
-    Args:
-        name: The name, as the user typed it.
-
     Returns:
         The name, unchanged.
 

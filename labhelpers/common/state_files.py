@@ -65,13 +65,7 @@ class StateFileDamagedError(LabError):
 
 
 class StateFileTooNewError(LabError):
-    """A state file was written by a later version of the workshop, and this version can't read it.
-
-    Args:
-        path: The file, which stays where it is.
-        file_format: The format number in the file.
-        supported_format: The format number that this version writes.
-    """
+    """A state file was written by a later version of the workshop, and this version can't read it."""
 
     def __init__(self, path: Path, file_format: int, supported_format: int) -> None:
         self.path, self.format = path, file_format
@@ -89,13 +83,9 @@ def read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T:
     """Read and validate a state file, without ever moving it.
 
     Args:
-        path: The JSON file.
         kind: The type of its value. ``dict`` accepts any JSON object and needs no msgspec, so Debian's own Python is
             enough.
         largest: The maximum file size in bytes.
-
-    Returns:
-        The decoded value.
 
     Raises:
         StateFileDamagedError: The file is damaged.
@@ -119,8 +109,6 @@ def try_read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T | 
     A damaged file is renamed if this user may do so.
 
     Args:
-        path: The JSON file.
-        kind: The type of its value.
         largest: The maximum file size in bytes.
 
     Returns:
@@ -145,9 +133,6 @@ def decode(content: bytes | str, kind: type[T]) -> T:
     Args:
         content: The JSON text; bytes must be UTF-8.
         kind: The type of the value; ``dict`` accepts any JSON object.
-
-    Returns:
-        The decoded value.
 
     Raises:
         ValueError: The text is not JSON of that type; the message says why in a few words.
@@ -181,9 +166,6 @@ def set_aside(problem: StateFileDamagedError) -> StateFileDamagedError:
     """Rename a damaged file to ``NAME.damaged-TIMESTAMP``, without replacing another one.
 
     Nothing is changed if this user may not rename it, or if another file has taken its place meanwhile.
-
-    Args:
-        problem: The error that reading the file raised.
 
     Returns:
         An error that includes the new name, or ``problem`` itself if the file was not renamed.
@@ -244,7 +226,6 @@ def write(
     """Write a value as JSON, atomically as ``write_text`` does.
 
     Args:
-        path: The file to create or replace.
         value: Anything that msgspec can encode, such as a dataclass.
         mode: The file's permission bits.
         owner: The status of a file whose user and group the new file gets; None for this process's.
@@ -294,12 +275,7 @@ def write_text(path: Path, text: str | bytes, *, mode: int = 0o644, owner: os.st
 
 
 def ensure_text(path: Path, text: str) -> None:
-    """Write a file as ``write_text`` does, unless it already has that content.
-
-    Args:
-        path: The file to create or replace.
-        text: The content that the file must have.
-    """
+    """Write a file as ``write_text`` does, unless it already has that content."""
     if not path.exists() or path.read_text(encoding="utf-8") != text:
         write_text(path, text)
 

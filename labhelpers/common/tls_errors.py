@@ -65,9 +65,6 @@ TLS_ERROR = re.compile("|".join(_REMEDIES), re.IGNORECASE)
 def tls_remedy(message: str) -> str:
     """Return the cause of a TLS error and its remedy, in the user's language.
 
-    Args:
-        message: An error message or a log line.
-
     Returns:
         A sentence without a final period; empty if the message names no known TLS error.
     """

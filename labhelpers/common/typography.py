@@ -37,9 +37,6 @@ def french(text: str) -> str:
 
     Applying it twice changes nothing more.
 
-    Args:
-        text: French Markdown.
-
     Returns:
         The text with a narrow no-break space before ``;``, ``?`` and ``!``, and a no-break space before ``:`` and
         inside ``« »``, wherever it had an ordinary space there.

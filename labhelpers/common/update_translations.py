@@ -31,8 +31,6 @@ def messages_in(
     Babel's own extractor misses a message inside another message's arguments.
 
     Args:
-        file: The module's source.
-        keywords: The names of the functions whose arguments are messages.
         comment_tags: Unused; part of Babel's interface.
         options: Unused; part of Babel's interface.
 

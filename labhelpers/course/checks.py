@@ -79,9 +79,6 @@ def _declared_checks(prefix: str) -> Iterable[Check]:
 def leaves_no_trace(chapter: str) -> bool:
     """Return whether a chapter leaves the lab unchanged.
 
-    Args:
-        chapter: The chapter's number.
-
     Returns:
         True if the chapter's checks also pass before it.
     """
@@ -89,14 +86,7 @@ def leaves_no_trace(chapter: str) -> bool:
 
 
 def cannot_tell(chapter: str) -> str:
-    """Return the message for a chapter that leaves no trace and whose checks all pass.
-
-    Args:
-        chapter: The chapter's number.
-
-    Returns:
-        The message, in the current language.
-    """
+    """Return the message for a chapter that leaves no trace and whose checks all pass."""
     return tr(
         "The lab is healthy. Chapter {chapter} changes nothing permanently, so no check can tell whether it was done.",
         chapter=chapter,
@@ -104,14 +94,7 @@ def cannot_tell(chapter: str) -> str:
 
 
 def nothing_to_check(chapter: str) -> str:
-    """Return the message for a chapter without checks.
-
-    Args:
-        chapter: The chapter's number.
-
-    Returns:
-        The message, in the current language.
-    """
+    """Return the message for a chapter without checks."""
     return tr("There is nothing to check in chapter {chapter}.", chapter=chapter)
 
 
@@ -120,9 +103,6 @@ def find_check(name: str) -> Check:
 
     Args:
         name: The check's name, such as ``03.packages``.
-
-    Returns:
-        The check, as its chapter declares it.
 
     Raises:
         UsageError: There is no such check.
@@ -141,7 +121,6 @@ def run_check(lab: Lab, name: str, *, timeout: float = 0.0, answers: Mapping[str
     """Run a check. An unreachable node or service is a finding, never an exception.
 
     Args:
-        name: The check's name.
         timeout: Seconds for which a failing check is repeated. It is not repeated if a node does not run.
         answers: The trainee's answers to questions, by the name of the check.
 
@@ -169,7 +148,6 @@ def check_patiently(lab: Lab, name: str, answers: Mapping[str, str] | None = Non
     """Run a check, allowing time for a change that the trainee has just made to reach the nodes.
 
     Args:
-        name: The check's name.
         answers: The trainee's answers to questions, by the name of the check.
 
     Returns:
@@ -185,11 +163,7 @@ def check_in_order(lab: Lab, names: Iterable[str], answers: Mapping[str, str] | 
     """Run several checks. After the first failure none is repeated, since most fail for the same reason.
 
     Args:
-        names: The checks' names.
         answers: The trainee's answers to questions, by the name of the check.
-
-    Yields:
-        The result of each check.
     """
     failed = False
     for name in names:
@@ -200,9 +174,6 @@ def check_in_order(lab: Lab, names: Iterable[str], answers: Mapping[str, str] | 
 
 def start_results(lab: Lab, chapter: str) -> list[CheckResult]:
     """Run the preconditions of a chapter.
-
-    Args:
-        chapter: The chapter's number.
 
     Returns:
         The results, up to and including the first failure.

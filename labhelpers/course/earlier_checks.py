@@ -24,8 +24,6 @@ def earlier_checks(chapter: ChapterSpec, cells: Sequence[Cell], skipped: Collect
     task declares that it still holds.
 
     Args:
-        chapter: The chapter's declaration.
-        cells: The cells above the step that has failed.
         skipped: The names of the checks of tasks that the trainee left undone.
     """
     names: list[str] = []

@@ -46,7 +46,6 @@ def run_on(driver: LabDriver, node: str, script: str) -> None:
     """Run a short script on a node.
 
     Args:
-        node: The name of the node.
         script: Shell code that needs less than ``SCRIPT_SECONDS``.
 
     Raises:
@@ -89,9 +88,6 @@ def start_or_thaw(driver: LabDriver, nodes: Sequence[str]) -> None:
 
 def wait_until_reachable(nodes: Nodes, *names: str) -> None:
     """Wait until the nodes accept commands, all in parallel and with one timeout.
-
-    Args:
-        *names: The nodes to wait for.
 
     Raises:
         WaitTimeoutError: A node does not answer after ``REACH_SECONDS``.

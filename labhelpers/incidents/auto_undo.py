@@ -176,12 +176,7 @@ def ensure_running(lab: Lab, timeout: float = START_SECONDS) -> None:
 
 
 def start(lab: str, log: Path) -> None:
-    """Start an automatic undo in its own session. A second one exits by itself.
-
-    Args:
-        lab: The name of the lab to watch.
-        log: The directory for the process's log file.
-    """
+    """Start an automatic undo in its own session. A second one exits by itself."""
     background_process.start(log / LOG, "auto_undo", "--lab", lab)
 
 
@@ -271,11 +266,7 @@ def _import_all() -> None:
 
 
 def run(name: str) -> None:
-    """Run a lab's automatic undo in this process, until there is nothing left to watch.
-
-    Args:
-        name: The name of the lab.
-    """
+    """Run a lab's automatic undo in this process, until there is nothing left to watch."""
     _import_all()
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.signal(signal.SIGHUP, signal.SIG_IGN)

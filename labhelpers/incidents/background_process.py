@@ -24,7 +24,6 @@ def start(log: Path, *arguments: str) -> None:
 
     Args:
         log: The file to which its output is appended.
-        *arguments: Its command line.
     """
     log.parent.mkdir(parents=True, exist_ok=True)
     with log.open("ab") as output:
@@ -42,9 +41,6 @@ def start(log: Path, *arguments: str) -> None:
 def pid(lock: Path) -> int | None:
     """Return the id of the process that holds a lock.
 
-    Args:
-        lock: The lock file.
-
     Returns:
         The id; None if there is no such process, or it can't be identified for certain.
     """
@@ -56,7 +52,6 @@ def stop(lock: Path, goal: str, timeout: float = 10) -> bool:
     """Terminate the process that holds a lock, and wait until the lock is free.
 
     Args:
-        lock: The lock file.
         goal: The end of the process in words, for the error message.
         timeout: Seconds to wait.
 

@@ -312,20 +312,10 @@ def title_of(kind: str) -> str:
 
     Args:
         kind: An id of the catalogue, or ``BY_HAND``.
-
-    Returns:
-        The title.
     """
     return str(CATALOGUE[kind].title) if kind in CATALOGUE else tr("frozen by hand")
 
 
 def label_of(incident: Incident) -> str:
-    """Return the label of a running incident for messages.
-
-    Args:
-        incident: An entry of the journal.
-
-    Returns:
-        Its title, and its nodes in brackets.
-    """
+    """Return the label of a running incident for messages."""
     return f"{title_of(incident.kind)} ({incident.where})"

@@ -31,11 +31,7 @@ WAL_SWITCH_TIMEOUT_SECONDS = 10.0
 
 
 class LiveCluster:
-    """The running cluster of one lab.
-
-    Args:
-        nodes: The connections for running commands on the nodes themselves.
-    """
+    """The running cluster of one lab."""
 
     def __init__(self, lab: Lab, nodes: Nodes) -> None:
         self._lab, self._nodes = lab, nodes
@@ -69,9 +65,6 @@ class LiveCluster:
 
     def is_healthy(self, expected: Sequence[str]) -> bool:
         """Return whether the cluster is healthy according to the DCS and to its members.
-
-        Args:
-            expected: The nodes that should be members.
 
         Returns:
             False also if the cluster's state can't be read.
@@ -123,7 +116,6 @@ class LiveCluster:
         """Read what a prediction needs and the REST API does not report, such as Patroni's configuration file.
 
         Args:
-            nodes: The PostgreSQL nodes to ask.
             max_age_seconds: The age up to which the last reading of the same nodes is returned instead.
 
         Returns:
@@ -154,9 +146,6 @@ class LiveCluster:
         """Make a node's etcd a member of the others' cluster again.
 
         This is done only if that cluster has Patroni's keys: otherwise this node may have the last copy.
-
-        Args:
-            node: The etcd node that is outside the cluster.
 
         Raises:
             EtcdUnreachableError: No other member has Patroni's keys.
@@ -208,7 +197,6 @@ class LiveCluster:
         """Check that a member could be copied from the leader now.
 
         Args:
-            node: The replica to rebuild.
             with_backup: True to take a trial backup; False to check the room for keeping the old data instead.
 
         Raises:
@@ -219,9 +207,6 @@ class LiveCluster:
 
     def keep_old_data(self, node: str) -> str:
         """Stop a member's Patroni and PostgreSQL, and copy its data aside.
-
-        Args:
-            node: The replica to rebuild.
 
         Returns:
             The path of the copy on the node.

@@ -54,9 +54,6 @@ class Engine:
 
         Args:
             details_age_seconds: The age that the members' details may have, for a caller that polls.
-
-        Returns:
-            The state, with the running incidents.
         """
         return LabState.of(self.driver, self.active(), details_age_seconds)
 
@@ -64,7 +61,6 @@ class Engine:
         """Return the reason why an incident can't be injected now.
 
         Args:
-            kind: The incident's id in the catalogue.
             nodes: The requested targets; empty for suitable ones.
             lab_state: The lab's state, if the caller has it; otherwise the lab is queried.
 
@@ -84,9 +80,7 @@ class Engine:
         """Return the nodes that an incident would affect now.
 
         Args:
-            kind: The catalogue's entry.
             nodes: The requested targets or groups; empty for suitable ones.
-            lab_state: The lab's present state.
 
         Returns:
             One group, or the sides of a partition.
@@ -110,14 +104,10 @@ class Engine:
         After a failure or an interrupt, the part that took effect is undone.
 
         Args:
-            name: The incident's id in the catalogue.
             nodes: The requested targets or groups; empty for suitable ones.
             minutes: The time after which the incident is undone automatically. By default there is no limit if the
                 incident has an owner, and ``DEFAULT_MINUTES`` otherwise.
             owner: The process whose end also undoes the incident, if any.
-
-        Returns:
-            The running incident.
 
         Raises:
             UsageError: The incident is unknown, or never applies to these nodes.
@@ -176,7 +166,6 @@ class Engine:
         """Record a node that a cell froze by hand as an incident, so that it is thawed when the notebook is gone.
 
         Args:
-            node: The frozen node.
             owner: The kernel whose end undoes the incident.
 
         Returns:
@@ -201,7 +190,6 @@ class Engine:
         The incident belongs to the notebook that was opened last. Without one, it lasts ``DEFAULT_MINUTES``.
 
         Args:
-            node: The node whose watchdog has expired.
             why: The reason to add to the log line.
 
         Raises:
@@ -223,7 +211,6 @@ class Engine:
         """Undo one incident.
 
         Args:
-            incident_id: The id of the journal's entry.
             why: The reason to add to the log line.
 
         Returns:
@@ -242,7 +229,6 @@ class Engine:
         """Undo one incident, for a caller that holds the journal's lock.
 
         Args:
-            entry: The journal's entry.
             why: The reason to add to the log line.
 
         Raises:
@@ -271,9 +257,6 @@ class Engine:
 
     def close_if_gone(self, entry: Incident) -> bool:
         """Close an incident that was repaired by hand (a plain ``lxc-unfreeze``) or has ended by itself (a crash).
-
-        Args:
-            entry: The journal's entry to check.
 
         Returns:
             Whether the entry was removed from the journal.

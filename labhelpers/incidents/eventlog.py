@@ -33,7 +33,6 @@ def tail(log_directory: Path, lines: int = 6) -> list[str]:
     """Return the end of the incident log.
 
     Args:
-        log_directory: The lab's log directory.
         lines: The largest number of lines to return.
 
     Returns:

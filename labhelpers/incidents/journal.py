@@ -141,14 +141,9 @@ def new_incident(
     """Return an incident that begins now. Nothing is written or injected yet.
 
     Args:
-        kind: The incident's id in the catalogue.
         groups: The target nodes as one group, or the sides of a partition.
-        action: The action that injects and undoes it.
         minutes: The time after which it is undone automatically; None for no time limit.
         owner: The process whose end also undoes it, if any.
-
-    Returns:
-        The entry for the journal, with a new id.
     """
     now = time.monotonic()
     return Incident(
@@ -181,11 +176,7 @@ class Journal:
         return self.directory / "auto_undo.lock"
 
     def watchdog_lock(self, node: str) -> Path:
-        """Return the lock file that the process of a node's watchdog device holds while it runs.
-
-        Args:
-            node: The name of the node.
-        """
+        """Return the lock file that the process of a node's watchdog device holds while it runs."""
         return self.directory / f"watchdog-{node}.lock"
 
     def entries(self) -> list[Incident]:
@@ -195,9 +186,6 @@ class Journal:
 
     def find(self, incident_id: str) -> Incident | None:
         """Look a running incident up.
-
-        Args:
-            incident_id: The id of the entry.
 
         Returns:
             The entry, or None if the incident is over.
@@ -216,11 +204,7 @@ class Journal:
         self._write(self._path(entry.id), entry)
 
     def remove(self, incident_id: str) -> None:
-        """Remove an entry from the disk, if it exists. This undoes nothing.
-
-        Args:
-            incident_id: The id of the entry.
-        """
+        """Remove an entry from the disk, if it exists. This undoes nothing."""
         self._path(incident_id).unlink(missing_ok=True)
         sync(self.directory)
 
@@ -273,11 +257,7 @@ class Journal:
     # Notebooks that have the lab open. While there is one, the automatic undo stays and adopts nodes frozen by hand.
 
     def open_notebook(self, kernel: Owner) -> None:
-        """Record that a notebook has the lab open.
-
-        Args:
-            kernel: The notebook's kernel process.
-        """
+        """Record that a notebook has the lab open."""
         self._write(self.directory / f"{kernel.pid}.notebook", kernel)
 
     def notebooks(self) -> list[Owner]:

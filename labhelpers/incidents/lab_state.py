@@ -50,9 +50,6 @@ class LabState:
         Args:
             active: The running incidents, oldest first.
             details_age_seconds: The age that ``details`` may have. Reading them runs a command on each node.
-
-        Returns:
-            The state.
         """
         states = dict(driver.containers.states())
         running = {name for name, state in states.items() if state == "running"}
@@ -79,9 +76,6 @@ class LabState:
     def entry_on(self, node: str) -> Incident | None:
         """Return the running incident that affects a node.
 
-        Args:
-            node: The name of the node.
-
         Returns:
             The oldest such incident, or None.
         """
@@ -90,9 +84,6 @@ class LabState:
     def running(self, nodes: Sequence[str]) -> list[str]:
         """Return the nodes that are running.
 
-        Args:
-            nodes: The names of the candidates.
-
         Returns:
             The running ones, in the same order.
         """
@@ -100,9 +91,6 @@ class LabState:
 
     def free(self, nodes: Sequence[str]) -> list[str]:
         """Return the nodes that are running and have no incident.
-
-        Args:
-            nodes: The names of the candidates.
 
         Returns:
             The free ones, in the same order.

@@ -37,11 +37,7 @@ SHOW_BRIDGED_TO_IP = (
 
 
 def client_link(topology: Topology) -> str:
-    """Return the name of this machine's end of the client's veth pair.
-
-    Returns:
-        The interface name.
-    """
+    """Return the name of this machine's end of the client's veth pair."""
     return f"{topology.prefix}-{CLIENT}"
 
 
@@ -165,9 +161,6 @@ class HostNetwork:
     def is_up(self, node: str) -> bool | None:
         """Return whether a node's link is up.
 
-        Args:
-            node: The name of the node.
-
         Returns:
             None if the link does not exist, as for a stopped node.
         """
@@ -186,7 +179,6 @@ class HostNetwork:
         """Bring a node's link up or down, if the link exists.
 
         Args:
-            node: The name of the node.
             up: True for up, False for down.
         """
         if self.is_up(node) == (not up):

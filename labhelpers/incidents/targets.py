@@ -44,9 +44,6 @@ def choose(
     """Choose the target nodes of an incident in the lab's present state.
 
     Args:
-        kind: The incident's id in the catalogue.
-        target_kind: The kind of target that the incident needs.
-        lab_state: The lab's present state.
         requested: The nodes that the user named; empty to choose suitable ones.
 
     Returns:

@@ -83,9 +83,6 @@ def unconfigure(driver: LabDriver) -> None:
 def remove_from(driver: LabDriver, node: str) -> None:
     """Remove the device from a running node and from its Patroni. This may be repeated.
 
-    Args:
-        node: The name of the node.
-
     Raises:
         CommandFailedError: The script failed or timed out.
     """

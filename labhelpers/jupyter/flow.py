@@ -116,11 +116,7 @@ class Step:
 
 
 def current_step(ipython: Any) -> Step | None:
-    """Return the running cell as a step; None in a batch, in a plain Jupyter, and in a trainee's own cell.
-
-    Args:
-        ipython: The kernel's interactive shell.
-    """
+    """Return the running cell as a step; None in a batch, in a plain Jupyter, and in a trainee's own cell."""
     metadata = _request_metadata(ipython)
     if (step := metadata.get("workshop")) is None:
         return None
@@ -128,20 +124,12 @@ def current_step(ipython: Any) -> Step | None:
 
 
 def current_cell_id(ipython: Any) -> str | None:
-    """Return the running cell's ID in the notebook; None in a batch.
-
-    Args:
-        ipython: The kernel's interactive shell.
-    """
+    """Return the running cell's ID in the notebook; None in a batch."""
     return _request_metadata(ipython).get("cellId")
 
 
 def remember_steps(ipython: Any) -> None:
-    """Keep the finished steps in the kernel, where a reloaded page finds those that it had not saved or seen end.
-
-    Args:
-        ipython: The kernel's interactive shell.
-    """
+    """Keep the finished steps in the kernel, where a reloaded page finds those that it had not saved or seen end."""
     from IPython.display import JSON
 
     def remember(result: Any) -> None:

@@ -91,9 +91,6 @@ def chapter_to_prepare(path: str) -> str:
 
     >>> chapter_to_prepare("tutorial")
     '05'
-
-    Args:
-        path: The name of a learning path.
     """
     return next(number for number in PATHS[path] if number >= FIRST_THAT_CHANGES)
 

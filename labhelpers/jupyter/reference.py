@@ -40,9 +40,6 @@ def reference_notebook(
     """Return the text of a chapter's ``.ipynb`` file, as ``workshop notebooks`` generates it.
 
     Args:
-        number: The chapter's number.
-        language: The language of the notebook.
-        edition: The versions to fill in.
         directory: A ``notebooks/`` directory to use instead of the clone's.
 
     Raises:

@@ -19,11 +19,7 @@ CHAPTER_NOTEBOOK = re.compile(r"(^|/)(en|fr)/\d\d_[^/]+\.ipynb$")
 
 
 def load_ipython_extension(ipython: Any) -> None:
-    """Handle unknown names and magics, if JupyterLab started this kernel for a chapter.
-
-    Args:
-        ipython: The kernel's interactive shell.
-    """
+    """Handle unknown names and magics, if JupyterLab started this kernel for a chapter."""
     if CHAPTER_NOTEBOOK.search(os.environ.get("JPY_SESSION_NAME", "")):
         ipython.set_custom_exc((NameError, UsageError), _remind)
 

@@ -18,11 +18,7 @@ MISPLACED_CELL_MAGIC = re.compile(r"\s*get_ipython\(\)\.run_line_magic\('%(\w+)'
 
 
 def load_ipython_extension(ipython: Any) -> None:
-    """Turn off IPython's shell aliases and its magics without ``%``, and refuse a misplaced cell magic.
-
-    Args:
-        ipython: The kernel's interactive shell.
-    """
+    """Turn off IPython's shell aliases and its magics without ``%``, and refuse a misplaced cell magic."""
     ipython.automagic = ipython.magics_manager.auto_magic = False
     ipython.alias_manager.clear_aliases()
     if _refuse_misplaced_magic not in ipython.input_transformers_post:

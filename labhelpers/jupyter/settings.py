@@ -83,7 +83,6 @@ def course_arguments(notebooks: Path, workspaces: Path) -> list[str]:
 
     Args:
         notebooks: The folder with the subfolders ``en`` and ``fr``.
-        workspaces: JupyterLab's directory of workspaces.
     """
     options = {
         "ServerApp.root_dir": notebooks,
@@ -105,9 +104,6 @@ def course_arguments(notebooks: Path, workspaces: Path) -> list[str]:
 def workspace_name(language: Language) -> str:
     """Return the name of the course's JupyterLab workspace.
 
-    Args:
-        language: The workspace's language.
-
     Returns:
         A name such as ``workshop-en``.
     """
@@ -117,10 +113,6 @@ def workspace_name(language: Language) -> str:
 def first_page(language: Language, first: ChapterFile) -> str:
     """Return the address that opens the first chapter in the course's workspace.
 
-    Args:
-        language: The language of the workspace and the chapter.
-        first: The first chapter.
-
     Returns:
         A URL path, relative to the server's base URL.
     """
@@ -128,12 +120,7 @@ def first_page(language: Language, first: ChapterFile) -> str:
 
 
 def ensure_workspaces(directory: Path, first: ChapterFile) -> None:
-    """Create the workspace of each language; an existing one belongs to the trainee and is not changed.
-
-    Args:
-        directory: JupyterLab's directory of workspaces.
-        first: The chapter that is open in a new workspace.
-    """
+    """Create the workspace of each language; an existing one belongs to the trainee and is not changed."""
     from jupyterlab_server.workspaces_handler import WorkspacesManager
 
     manager = WorkspacesManager(str(directory))
@@ -146,10 +133,6 @@ def ensure_workspaces(directory: Path, first: ChapterFile) -> None:
 
 def layout(language: Language, first: ChapterFile) -> dict[str, Any]:
     """Return a workspace's layout: the notebook at full height, and the chapters at the left.
-
-    Args:
-        language: The language whose chapters are listed.
-        first: The chapter that is open.
 
     Returns:
         The ``data`` of a JupyterLab workspace.

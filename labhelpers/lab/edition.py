@@ -101,7 +101,6 @@ def lab_edition(lab: str, choice: Edition | None = None) -> Edition:
     """Return the edition that a lab has or, if it does not exist, that it would get.
 
     Args:
-        lab: The lab's name.
         choice: The edition that the user asks for, if any.
 
     Raises:

@@ -31,9 +31,6 @@ def locked(lab: str, waiting: Callable[[], None] = lambda: None) -> Iterator[Non
 
     Args:
         waiting: Called once, before the wait, if another command holds the lock.
-
-    Yields:
-        Nothing, once the lock is held.
     """
     lock = _take(lab)
     if lock is None:

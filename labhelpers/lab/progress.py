@@ -181,11 +181,7 @@ _chapter: str | None = None
 
 
 def begin(chapter: str | None = None) -> None:
-    """Start recording, because a person uses this process.
-
-    Args:
-        chapter: The number of the open chapter, for entries that name none.
-    """
+    """Start recording, because a person uses this process."""
     global _person_is_here, _chapter
     _person_is_here, _chapter = True, chapter
 

@@ -120,9 +120,6 @@ def kernel_facts(output: str) -> Iterator[MachineFact]:
 
     Args:
         output: The output of ``try-kernel.sh``.
-
-    Yields:
-        One result for each missing feature.
     """
     for feature, reason in kernel_features.missing(output):
         feature_text, incidents = f"{feature.title} ({reason})", ", ".join(feature.incidents)
@@ -138,9 +135,6 @@ def trial_node(image: Path) -> MachineFact:
 
     A kernel may have each feature and still start no node, for example with cgroups that systemd refuses.
 
-    Args:
-        image: The directory of the nodes' image.
-
     Returns:
         The result. If the node does not start, it has the node's first error.
     """
@@ -155,11 +149,7 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     """Run all checks of this machine.
 
     Args:
-        lab: The name of the lab that should run here.
         lab_is_up: Whether that lab runs.
-
-    Yields:
-        The result of each check.
     """
     yield MachineFact(tr("system"), f"{platform.system()} {platform.release()}, Python {platform.python_version()}")
     yield MachineFact(tr("log file"), str(log_file() or tr("none; use --debug")))
@@ -194,8 +184,6 @@ def print_facts(lab: str, facts: list[MachineFact], *, as_json: bool) -> int:
     """Print the results of the checks, with commands that can be copied.
 
     Args:
-        lab: The lab's name, for the JSON document.
-        facts: The results.
         as_json: Whether to print JSON instead of a table.
 
     Returns:

@@ -30,7 +30,6 @@ def destroy(
     """Remove a lab, except for its named snapshots.
 
     Args:
-        report: Receives the progress.
         waiting: Called once if another command holds the lab's lock.
         purge: Also remove the snapshots, and the image if no other lab is left.
 

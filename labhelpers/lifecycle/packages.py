@@ -85,7 +85,6 @@ def provide(lab: Lab, name: str) -> int:
     """Copy a set of packages and their dependencies into ``/srv/packages/<name>`` on the nodes that install them.
 
     Args:
-        lab: The running lab, in whose directory the download is cached.
         name: A key of ``PACKAGE_SETS``.
 
     Returns:

@@ -93,9 +93,6 @@ def ensure_network(topology: Topology, report: ProgressCallback = no_progress) -
 
     The nodes are not started, because a node with a broken disk must not prevent a ``goto``.
 
-    Args:
-        report: Receives the progress.
-
     Raises:
         HostError: The playbook failed, or this machine routes the lab's addresses elsewhere.
     """
@@ -125,9 +122,6 @@ def is_up(topology: Topology) -> bool:
 def ssh_answers(address: str) -> bool:
     """Check whether an SSH server answers.
 
-    Args:
-        address: The IP address whose port 22 is tried.
-
     Returns:
         True if an SSH banner arrives in time.
     """
@@ -140,10 +134,6 @@ def ssh_answers(address: str) -> bool:
 
 def warm_up(report: ProgressCallback = no_progress, edition: Edition = DEFAULT_EDITION) -> Path:
     """Build the nodes' image if it does not exist.
-
-    Args:
-        report: Receives the progress.
-        edition: The versions in the image.
 
     Returns:
         The image's directory.
@@ -209,7 +199,6 @@ def play(playbook: str, topology: Topology, report: ProgressCallback, *, only: s
 
     Args:
         playbook: The playbook's file name, such as ``setup.yml``.
-        report: Receives the progress.
         only: The tags of the tasks to run, separated by commas.
         without: The tags of the tasks to skip, separated by commas.
 

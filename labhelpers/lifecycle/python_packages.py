@@ -87,9 +87,6 @@ def settings_for_uv(settings: Mapping[str, str]) -> dict[str, str]:
     >>> settings_for_uv({"PIP_FIND_LINKS": "/srv/wheels /srv/more"})["UV_FIND_LINKS"]
     '/srv/wheels,/srv/more'
 
-    Args:
-        settings: Environment variables for pip.
-
     Returns:
         The corresponding variables for uv, with ``UV_OVERRIDES``.
     """
@@ -137,7 +134,6 @@ def uv_installs(arguments: Sequence[str], settings: Mapping[str, str]) -> bool:
 
     Args:
         arguments: The arguments of ``pip install``.
-        settings: The user's settings, as environment variables for pip.
 
     Returns:
         True if uv succeeded.

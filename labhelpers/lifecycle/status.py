@@ -92,9 +92,6 @@ class LabStatus:
 
         Args:
             unfinished: The interrupted operation to report, if there is one.
-
-        Returns:
-            A mapping that can be serialized as JSON.
         """
         return {
             "lab": self.lab,
@@ -115,11 +112,7 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
     Nothing is sent to the lab's addresses unless a node runs.
 
     Args:
-        topology: The topology of the lab, which need not exist.
         find_problems: Also run the diagnosis, which queries the nodes and makes a test commit.
-
-    Returns:
-        The status at this moment.
     """
     lab = Lab(topology)
     states, patroni = lab.containers.states(), lab.patroni

@@ -24,10 +24,6 @@ def stop(lab: Lab, progress: ProgressCallback = no_progress) -> bool:
 
     This ends its incidents and its recording. An interrupted ``goto`` is finished first.
 
-    Args:
-        lab: The lab whose nodes are stopped.
-        progress: Receives the current step and the nodes' states.
-
     Returns:
         False if no node was running or frozen.
     """

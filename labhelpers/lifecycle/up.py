@@ -35,7 +35,6 @@ def ensure_up(
     This returns once systemd runs and SSH answers on every node.
 
     Args:
-        report: Receives the progress.
         waiting: Called once if another command holds the lab's lock.
         edition: The versions for a new lab. An existing lab must have them.
 
@@ -87,11 +86,7 @@ def restart_auto_undo(lab: str) -> None:
 
 
 def ensure_up_after_reboot(lab: Lab, progress: Callable[[str], None]) -> None:
-    """Bring a lab up if this machine was rebooted: without the lab's network, no node can be repaired.
-
-    Args:
-        progress: Called with a message before the lab is started.
-    """
+    """Bring a lab up if this machine was rebooted: without the lab's network, no node can be repaired."""
     if not network_is_up(lab.topology):
         progress(tr("this machine was rebooted: starting the lab"))
         ensure_up(lab.name)

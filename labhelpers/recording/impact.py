@@ -66,7 +66,6 @@ def pauses(attempts: Sequence[Attempt], until: float, stalls: Sequence[Stall] = 
     """Find the pauses between a client's acknowledged commits, from its first attempt on.
 
     Args:
-        attempts: The attempts of one client.
         until: The end of the period examined, in monotonic seconds.
         stalls: The client's own stalls, which are subtracted.
 

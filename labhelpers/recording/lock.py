@@ -50,8 +50,6 @@ def take_lock(directory: Path, lab: str, name: str = "recording") -> IO[bytes]:
     """Take the lock for recording a lab.
 
     Args:
-        directory: The directory of the lab's recordings.
-        lab: The lab's name, for the error message.
         name: The recording's name, which ``other_recording`` gives to other processes.
 
     Returns:
@@ -73,11 +71,7 @@ def take_lock(directory: Path, lab: str, name: str = "recording") -> IO[bytes]:
 
 
 def other_recording(directory: Path) -> str | None:
-    """Return the name of the recording that another process is making of a lab, or None if there is none.
-
-    Args:
-        directory: The directory of the lab's recordings.
-    """
+    """Return the name of the recording that another process is making of a lab, or None if there is none."""
     holder = holder_of(directory / LOCK)
     return holder.doing if holder is not None and holder.process.pid != os.getpid() else None
 
@@ -88,7 +82,6 @@ def end_recording(directory: Path, command: Command) -> None:
     A recording that does not end in time is ignored.
 
     Args:
-        directory: The directory of the lab's recordings.
         command: The command that is about to change the lab.
     """
     if not directory.is_dir():
@@ -104,11 +97,7 @@ def end_recording(directory: Path, command: Command) -> None:
 
 
 class LabChangeWatch:
-    """A detector of commands that change the lab after a recording has begun.
-
-    Args:
-        directory: The directory of the lab's recordings.
-    """
+    """A detector of commands that change the lab after a recording has begun."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory

@@ -52,7 +52,6 @@ class Marks:
 
         Args:
             kind: The operation, such as ``switchover``.
-            nodes: The names of the affected nodes.
 
         Returns:
             The new mark, still without its prediction.
@@ -61,11 +60,7 @@ class Marks:
         return self._put_own(Mark(time.monotonic(), identity, kind, nodes, *labels_of(kind, " ".join(nodes))))
 
     def began(self, entry: Incident) -> None:
-        """Mark an incident. The mark moves to the time of the fault once the action has completed.
-
-        Args:
-            entry: A new or updated entry of the incident journal.
-        """
+        """Mark an incident. The mark moves to the time of the fault once the action has completed."""
         with self._lock:
             if entry.kind == BY_HAND:  # LXC gives the exact time, and the nodes together are one incident
                 self.by_hand()
@@ -108,7 +103,6 @@ class Marks:
         """Write a mark again with changed fields.
 
         Args:
-            identity: The mark's id.
             **values: The new values, by field of ``Mark``.
         """
         with self._lock:
@@ -156,7 +150,6 @@ def question_by_hand(before: LabState, mark: Mark, leader: str | None) -> SimQue
 
     Args:
         before: The lab's state when the recording began.
-        mark: The incident's mark.
         leader: The holder of the leader key just before the incident, if known.
 
     Returns:
@@ -173,10 +166,6 @@ def question_by_hand(before: LabState, mark: Mark, leader: str | None) -> SimQue
 
 def labels_of(kind: str, where: str) -> tuple[str, str]:
     """Build the label of a mark from its nodes and its title in the catalogue.
-
-    Args:
-        kind: The incident's id in the catalogue.
-        where: The affected nodes, as text.
 
     Returns:
         The English and the French label. Both are empty for an unknown kind, and for a freeze, for which the figure has

@@ -452,9 +452,6 @@ _encode = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
 def to_dict(record: Record) -> dict[str, Any]:
     """Convert a record to a flat dictionary.
 
-    Args:
-        record: A record of any kind.
-
     Returns:
         The kind under the key ``record``, and the fields that are not None, with floats rounded to four decimals.
     """
@@ -469,9 +466,6 @@ def to_dict(record: Record) -> dict[str, Any]:
 def to_json(record: Record) -> str:
     """Serialize a record.
 
-    Args:
-        record: A record of any kind.
-
     Returns:
         One line of JSON, without a newline.
     """
@@ -480,9 +474,6 @@ def to_json(record: Record) -> str:
 
 def from_json(line: str) -> Record | None:
     """Parse a record, ignoring unknown fields.
-
-    Args:
-        line: One line of a recording.
 
     Returns:
         The record; None if the line is incomplete (after a crash), damaged, or of an unknown kind.

@@ -115,12 +115,8 @@ def stalls_between(stalls: Iterable[Stall], begin: float, end: float) -> tuple[S
     """Clip stalls to an interval.
 
     Args:
-        stalls: The stalls of one process.
         begin: The start of the interval, in monotonic seconds.
         end: The end of the interval, in monotonic seconds.
-
-    Returns:
-        The parts of the stalls that lie in the interval.
     """
     return tuple(
         replace(stall, begin=max(stall.begin, begin), end=min(stall.end, end))
@@ -133,7 +129,6 @@ def running_seconds(stalls: Iterable[Stall], begin: float, end: float) -> float:
     """Return the time for which a process ran during an interval.
 
     Args:
-        stalls: The stalls of the process.
         begin: The start of the interval, in monotonic seconds.
         end: The end of the interval, in monotonic seconds.
 
@@ -147,7 +142,6 @@ def notable(stalls: Iterable[Stall], least: float = NOTABLE_SECONDS) -> list[Sta
     """Filter out short stalls.
 
     Args:
-        stalls: The stalls to filter.
         least: The threshold, in seconds.
 
     Returns:

@@ -49,7 +49,6 @@ def latest_file(directory: Path, name: str) -> Path | None:
 
     Args:
         directory: The directory of a lab's recordings, whose files are named ``NAME-YYYYMMDD-HHMMSS.jsonl``.
-        name: The recording's name.
 
     Returns:
         The recording's file; None if there is none.
@@ -70,11 +69,7 @@ class RecordingWriter:
         self.descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o644)
 
     def write(self, record: Record) -> None:
-        """Append a record; do nothing if the writer is closed.
-
-        Args:
-            record: The record, which becomes one line of JSON.
-        """
+        """Append a record; do nothing if the writer is closed."""
         if self.descriptor >= 0:
             os.write(self.descriptor, (to_json(record) + "\n").encode())
 
@@ -86,11 +81,7 @@ class RecordingWriter:
 
 
 class Follower:
-    """An incremental reader of a recording that is still being written.
-
-    Args:
-        path: The recording's file.
-    """
+    """An incremental reader of a recording that is still being written."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -117,11 +108,7 @@ class Follower:
 
 
 class Recording:
-    """The records of one recording, grouped by kind. Lists are in order of writing.
-
-    Args:
-        records: The initial records.
-    """
+    """The records of one recording, grouped by kind. Lists are in order of writing."""
 
     def __init__(self, records: Iterable[Record] = ()) -> None:
         self.header: Header | None = None
@@ -193,9 +180,6 @@ class Recording:
     def attempts_of(self, client: str) -> list[Attempt]:
         """Return the attempts of one client.
 
-        Args:
-            client: The client's name.
-
         Returns:
             The attempts, sorted by the time at which they finished.
         """
@@ -207,9 +191,6 @@ class Recording:
 
         Args:
             path: The recording's ``.jsonl`` file.
-
-        Returns:
-            All records written so far.
 
         Raises:
             LabError: The file cannot be read, or has no header.

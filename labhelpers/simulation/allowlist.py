@@ -42,7 +42,6 @@ def section(document: object, *path: str) -> Mapping[Any, Any]:
     """Return a nested mapping of a document, or an empty one if there is none.
 
     Args:
-        document: A parsed YAML or JSON document of any shape.
         *path: The keys that lead to the mapping, outermost first.
     """
     for name in path:
@@ -59,21 +58,12 @@ def flattened(config: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
 
 
 def chosen(document: Mapping[Any, Any], names: tuple[str, ...]) -> dict[str, Any]:
-    """Return the named entries whose values are None, booleans, numbers or short strings.
-
-    Args:
-        document: One section of a configuration.
-        names: The allowed keys.
-    """
+    """Return the named entries whose values are None, booleans, numbers or short strings."""
     return {name: document[name] for name in names if name in document and is_plain(document[name])}
 
 
 def is_plain(value: object) -> bool:
-    """Return whether a value is None, a boolean, a number or a short string.
-
-    Args:
-        value: A setting's value.
-    """
+    """Return whether a value is None, a boolean, a number or a short string."""
     return value is None or isinstance(value, int | float) or (isinstance(value, str) and len(value) <= LONGEST_VALUE)
 
 
@@ -85,11 +75,7 @@ def _postgresql_of(document: Mapping[Any, Any], parameter_names: tuple[str, ...]
 
 
 def settings_of(document: Mapping[Any, Any]) -> dict[str, Any]:
-    """Return the allowed part of a dynamic configuration.
-
-    Args:
-        document: The whole dynamic configuration.
-    """
+    """Return the allowed part of a dynamic configuration."""
     settings = chosen(document, SETTINGS)
     if postgresql := _postgresql_of(document, PARAMETERS):
         settings["postgresql"] = postgresql
@@ -99,11 +85,7 @@ def settings_of(document: Mapping[Any, Any]) -> dict[str, Any]:
 
 
 def own_settings_of(document: Mapping[Any, Any]) -> dict[str, Any]:
-    """Return the allowed part of a member's local configuration.
-
-    Args:
-        document: The contents of the member's configuration file.
-    """
+    """Return the allowed part of a member's local configuration."""
     sections = {
         "tags": chosen(section(document, "tags"), TAGS),
         "watchdog": chosen(section(document, "watchdog"), WATCHDOG),

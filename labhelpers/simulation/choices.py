@@ -20,8 +20,6 @@ def setups_for(cluster: SimulatedCluster, leader: str, variants: Iterable[Sequen
     """Return one setup for each combination of choices, in an order that does not depend on any name.
 
     Args:
-        cluster: The nodes and the settings.
-        leader: The leader before the faults.
         variants: The scenario's faults, once for each set of servers that they may affect.
     """
     healthy = Setup(cluster, (), InitialState(leader))

@@ -42,8 +42,6 @@ class NamedIncident:
         """Return the incident's fault in a given cluster.
 
         Args:
-            members: The names of the PostgreSQL nodes.
-            etcd: The names of the etcd members.
             *groups: The target nodes as one group, or the sides of a partition if the target is ``groups``.
         """
         if self.kind != "partition":

@@ -220,20 +220,13 @@ def is_on(value: Any) -> bool:
 
 
 def unreadable_times(config: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the settings in ``TIMES`` that Patroni cannot parse, which make it reject the whole configuration.
-
-    Args:
-        config: The dynamic configuration.
-    """
+    """Return the settings in ``TIMES`` that Patroni cannot parse, which make it reject the whole configuration."""
     non_integers = {name: config[name] for name in TIMES if not isinstance(config.get(name, 0), int)}
     return {name: value for name, value in non_integers.items() if dynamic_configuration({name: value}) is None}
 
 
 def dynamic_configuration(config: Mapping[str, Any]) -> Config | None:
     """Load a dynamic configuration as a Patroni without local configuration would.
-
-    Args:
-        config: The dynamic configuration as stored in the DCS.
 
     Returns:
         Patroni's ``Config``, or None if Patroni rejects the whole configuration, for example because ``ttl`` is not a
@@ -247,9 +240,6 @@ def dynamic_configuration(config: Mapping[str, Any]) -> Config | None:
 
 def local_configuration(config: Mapping[Any, Any]) -> dict[str, Any] | None:
     """Load a member's local configuration as a Patroni without dynamic configuration would.
-
-    Args:
-        config: The contents of the member's file.
 
     Returns:
         The effective configuration without ``restapi`` and ``ctl``, whose passwords may come from elsewhere; or None

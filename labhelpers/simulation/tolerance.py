@@ -42,8 +42,6 @@ def survival_limit(
 
     Args:
         setups: The choices to cover. The faults of each all begin now, and are healed together.
-        seeds: The seeds of the runs.
-        timing: The times that Patroni uses with the cluster's settings.
         worlds: See ``simulate``.
 
     Returns:

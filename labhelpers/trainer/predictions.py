@@ -30,11 +30,7 @@ def has_failed(cell: Mapping[str, Any]) -> bool:
 
 
 class Predictions:
-    """The questions and outcomes of one notebook.
-
-    Args:
-        cells: The notebook's cells, in nbformat's structure.
-    """
+    """The questions and outcomes of one notebook."""
 
     def __init__(self, cells: Iterable[Mapping[str, Any]]) -> None:
         self._questions: dict[str, Question] = {}
@@ -47,20 +43,11 @@ class Predictions:
                     self._outcomes.setdefault(outcome.question.key, outcome)
 
     def question_in(self, cell: Mapping[str, Any]) -> Question | None:
-        """Return the question of a ``%%predict`` cell; None for any other cell, and for one that failed.
-
-        Args:
-            cell: One of the notebook's cells.
-        """
+        """Return the question of a ``%%predict`` cell; None for any other cell, and for one that failed."""
         return read_question(cell["source"]) if cell["cell_type"] == "code" and not has_failed(cell) else None
 
     def outcome_in(self, cell: Mapping[str, Any], output: Mapping[str, Any]) -> Outcome | None:
-        """Return the outcome that an output reports, if any. A run that did not go as planned has none.
-
-        Args:
-            cell: One of the notebook's cells.
-            output: One of that cell's outputs.
-        """
+        """Return the outcome that an output reports, if any. A run that did not go as planned has none."""
         report = output.get("metadata", {}).get("workshop")
         if not isinstance(report, Mapping) or report.get("kind") != "outcome" or has_failed(cell):
             return None

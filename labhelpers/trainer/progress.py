@@ -108,9 +108,6 @@ def tally(lines: Sequence[Line]) -> Tally:
 
     Args:
         lines: The log's entries, the oldest first.
-
-    Returns:
-        The totals by chapter, and the results of all chapters.
     """
     answers = first_answers(lines)
     worked_on = {line.chapter for line in lines if line.chapter}
@@ -142,14 +139,7 @@ def first_answers(lines: Iterable[Line]) -> list[AnswerEntry]:
 
 
 def calibration(answers: Sequence[AnswerEntry]) -> Calibration:
-    """Compute the accuracy of predictions.
-
-    Args:
-        answers: The predictions, each with its outcome.
-
-    Returns:
-        The counts of all and of right answers, and the median error.
-    """
+    """Compute the accuracy of predictions."""
     durations = [answer for answer in answers if answer.unit == SECONDS and answer.off is not None]
     errors = [answer.off for answer in durations if answer.off is not None and not answer.right]
     return Calibration(
@@ -166,9 +156,6 @@ def stuck(lines: Iterable[Line]) -> Stuck | None:
 
     A step forward is a check that passes and did not before, an experiment that has its outcome, a solved challenge,
     or work on another chapter: a trainer may have taken the whole class there.
-
-    Args:
-        lines: The log's entries, the oldest first.
 
     Returns:
         The first such check, or None if there is none.

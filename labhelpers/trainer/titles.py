@@ -33,11 +33,7 @@ class Question:
 
 
 def read_question(source: str) -> Question | None:
-    """Return the question in a ``%%predict`` cell; None if the cell is of another kind.
-
-    Args:
-        source: The source of a code cell.
-    """
+    """Return the question in a ``%%predict`` cell; None if the cell is of another kind."""
     head, _, body = source.partition("\n")
     if not head.startswith(PREDICT):
         return None
@@ -62,12 +58,6 @@ class Titles:
 @cache
 def titles(language: Language) -> Titles:
     """Read all titles and questions, once for each language.
-
-    Args:
-        language: The language of the notebooks to read.
-
-    Returns:
-        The texts of all chapters.
 
     Raises:
         NotebooksMissingError: The package is not in a clone with notebooks.

@@ -165,7 +165,6 @@ def log_line(started_at: float, text: str) -> None:
 
     Args:
         started_at: The start of the work, in seconds of ``time.monotonic()``.
-        text: The rest of the line.
     """
     click.echo(f"{duration(time.monotonic() - started_at):>10}  {text}", err=True)
 

@@ -23,12 +23,7 @@ _FAILSAFE_KEYS = ("restapi.allowlist", *API_PASSWORDS)
 
 
 def headline(spec: ClusterSpec, effective: EffectiveSettings) -> str:
-    """Return the cluster's name, size, modes and times in one line.
-
-    Args:
-        spec: The cluster.
-        effective: The settings that Patroni uses.
-    """
+    """Return the cluster's name, size, modes and times in one line."""
     cluster, settings = spec.cluster, effective.settings
     modes = {"off": tr("asynchronous"), "on": tr("synchronous mode"), "quorum": tr("quorum mode")}
     has_own_names = not effective.synchronous and parameters_of(cluster, spec.leader).get("synchronous_standby_names")
@@ -61,12 +56,7 @@ def limits_sentence() -> str:
 
 
 def settings_lines(spec: ClusterSpec, effective: EffectiveSettings) -> Iterator[str]:
-    """Yield the main settings and any other that is configured, then each member's tags and own parameters.
-
-    Args:
-        spec: The cluster.
-        effective: The settings that Patroni uses.
-    """
+    """Yield the main settings and any other that is configured, then each member's tags and own parameters."""
     configured = spec.cluster.settings
     names = [*_ALWAYS_SHOWN, *(name for name in effective.settings if name in configured)]
     yield _listed({name: effective.settings[name] for name in names} | _parameters(configured))
@@ -95,11 +85,7 @@ def _listed(values: Mapping[str, Any]) -> str:
 
 
 def assumptions_by_origin(spec: ClusterSpec) -> Iterator[tuple[str, list[Assumption]]]:
-    """Yield a heading for each origin that occurs, with its assumptions.
-
-    Args:
-        spec: The cluster.
-    """
+    """Yield a heading for each origin that occurs, with its assumptions."""
     headings = {
         "configuration": tr("From the configuration"),
         "option": tr("From the options"),
@@ -139,11 +125,7 @@ def _unsimulated_keys(spec: ClusterSpec) -> dict[str, list[str]]:
 
 
 def key_counts(spec: ClusterSpec) -> str:
-    """Return how many different keys of the configuration have each status.
-
-    Args:
-        spec: The cluster.
-    """
+    """Return how many different keys of the configuration have each status."""
     counts = Counter(status for _, status in {(report.path, report.status) for report in spec.keys})
     return tr(
         "Keys: {simulated} simulated, {irrelevant} without effect on a failover if valid, {missing} not simulated, "

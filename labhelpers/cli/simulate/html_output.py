@@ -27,9 +27,6 @@ BEGIN = "<!doctype html>"
 def require_place(path: Path) -> None:
     """Verify that the page can be written without overwriting another kind of file. Call it before simulating.
 
-    Args:
-        path: The page's file.
-
     Raises:
         UsageError: The directory does not exist, or the file exists and is not an HTML page.
     """
@@ -60,12 +57,7 @@ def write_page(
 
     Args:
         path: The page's file, which is overwritten.
-        spec: The simulated cluster.
-        settings: The settings that Patroni effectively applies.
-        results: The result of each scenario.
-        findings: The results that few users expect.
         sources: The names of the input, without passwords.
-        seeds: The seeds of each scenario's runs.
     """
     pictures = {
         result.scenario.name: _picture(spec, result.scenario, result.typical) for result in results if result.typical

@@ -19,14 +19,7 @@ UNBOUNDED_SECONDS = 1e9
 def document(
     spec: ClusterSpec, settings: EffectiveSettings, seeds: range, results: Sequence[ScenarioResult]
 ) -> schemas.SimulateJson:
-    """Return the fields that every document has.
-
-    Args:
-        spec: The simulated cluster.
-        settings: Its settings as Patroni uses them.
-        seeds: The seeds of each scenario's runs.
-        results: The result of each scenario.
-    """
+    """Return the fields that every document has."""
     return {
         "schema_version": SCHEMA_VERSION,
         "patroni": version("patroni"),
@@ -53,11 +46,7 @@ def _typed(name: str, text: str) -> int | bool | str:
 
 
 def results_document(results: Sequence[ScenarioResult]) -> schemas.SimulatedResultsJson:
-    """Return the outcomes of the scenarios, and apart from them the limits that were searched.
-
-    Args:
-        results: The result of each scenario.
-    """
+    """Return the outcomes of the scenarios, and apart from them the limits that were searched."""
     return {
         "scenarios": [_scenario_document(result) for result in results if not result.limit],
         "limits": {result.scenario.name: result.limit for result in results if result.limit},
@@ -93,11 +82,7 @@ def _seconds(seconds: float | None) -> float:
 
 
 def finding_document(finding: Surprise) -> schemas.SurpriseJson:
-    """Return a finding with the settings that affect it.
-
-    Args:
-        finding: The finding.
-    """
+    """Return a finding with the settings that affect it."""
     return {
         "kind": finding.kind,
         "text": finding.text,

@@ -23,9 +23,6 @@ class Report:
     """One call of the command. Call ``table``, ``compare`` or ``tell``, and then ``finish``.
 
     Args:
-        simulator: The pool that runs the simulations.
-        spec: The cluster to simulate.
-        sources: The paths or the address from which it was read.
         as_json: Print one JSON document at the end, instead of text as the results arrive.
         page: The HTML file to write as well, if any.
         verbose: Also print the settings, every assumption and the legend.
@@ -57,11 +54,7 @@ class Report:
         self._document = json_output.document(spec, self._settings, simulator.seeds, [])
 
     def table(self, scenarios: Sequence[Scenario]) -> None:
-        """Report each scenario, then the warnings, the findings and the main assumptions.
-
-        Args:
-            scenarios: The scenarios to simulate.
-        """
+        """Report each scenario, then the warnings, the findings and the main assumptions."""
         spec = self._spec
         settings = self._settings
         sheet = self._sheet
@@ -94,13 +87,7 @@ class Report:
             sheet.paragraph(text, mark="")
 
     def compare(self, other: ClusterSpec, source: str, scenarios: Sequence[Scenario]) -> None:
-        """Report the scenarios that end differently with another configuration.
-
-        Args:
-            other: The cluster with the second configuration.
-            source: The path or the address of that configuration.
-            scenarios: The scenarios to simulate.
-        """
+        """Report the scenarios that end differently with another configuration."""
         specs, settings = (self._spec, other), (self._settings, effective_settings(other))
         pairs = list(differences(self._simulator, specs, scenarios))
         self._results, self._compared = [before for before, _ in pairs], [after for _, after in pairs]
@@ -111,11 +98,7 @@ class Report:
                 text_output.print_assumptions(self._sheet, self._spec, self._settings)
 
     def tell(self, scenario: Scenario) -> None:
-        """Report the log of a typical run.
-
-        Args:
-            scenario: The scenario to simulate.
-        """
+        """Report the log of a typical run."""
         self._results = [result] = list(self._simulator.results(self._spec, [scenario]))
         self._document["trace"] = [
             {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}

@@ -50,10 +50,7 @@ class Sheet:
         """Print a wrapped paragraph with a hanging indent.
 
         Args:
-            text: The paragraph.
             mark: The text before the first line, by whose width the other lines are indented.
-            style: The Rich style of the text.
-            mark_style: The Rich style of the mark.
         """
         width = max(min(self.width, 100) - len(mark), 20)
         lines = textwrap.wrap(printable(text), width, break_long_words=False, break_on_hyphens=False)
@@ -61,11 +58,7 @@ class Sheet:
             self.line((" " * len(mark) if number else mark, mark_style), (line, style))
 
     def heading(self, prefix: str = "  ") -> None:
-        """Print the table's column headings.
-
-        Args:
-            prefix: The indentation that aligns the headings with the rows.
-        """
+        """Print the table's column headings."""
         scenario = tr("Scenario")
         writers = tr("Accepts writes")
         outage = tr("Outage")
@@ -85,10 +78,8 @@ class Sheet:
         """Print a scenario's result, with one line for each kind of outcome.
 
         Args:
-            result: The scenario and its outcomes.
             synchronous: True if replication is synchronous, which affects the outcomes that are marked as bad.
             prefix: The text that begins each line, such as the ``-`` or ``+`` of a comparison.
-            show_name: Print the scenario's name on the first line.
         """
         name = result.scenario.name if show_name else ""
         if result.limit:
@@ -123,13 +114,7 @@ class Sheet:
 
 
 def print_assumptions(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings) -> None:
-    """Print what the results depend on: the settings, and every assumption with its option.
-
-    Args:
-        sheet: The printer.
-        spec: The simulated cluster.
-        settings: The cluster's settings as Patroni uses them.
-    """
+    """Print what the results depend on: the settings, and every assumption with its option."""
     sheet.line()
     for line in description.settings_lines(spec, settings):
         sheet.paragraph(line, mark="")

@@ -62,7 +62,6 @@ def all_chapter_code(directory: Path | None = None, edition: Edition = DEFAULT_E
 
     Args:
         directory: A ``notebooks/`` directory to use instead of the clone's.
-        edition: The versions to fill in.
     """
     course = []
     for file in chapter_files(directory):
@@ -72,12 +71,7 @@ def all_chapter_code(directory: Path | None = None, edition: Edition = DEFAULT_E
 
 
 def read_chapter_code(file: ChapterFile, edition: Edition = DEFAULT_EDITION) -> ChapterCode:
-    """Return a chapter's prerequisites and building cells, cached until its source changes.
-
-    Args:
-        file: The chapter's source file.
-        edition: The versions to fill in.
-    """
+    """Return a chapter's prerequisites and building cells, cached until its source changes."""
     stat = file.source.stat()
     return _read(file, edition, stat.st_mtime_ns, stat.st_size)
 
@@ -96,7 +90,6 @@ def required_chapters(number: str, course: Sequence[ChapterCode]) -> tuple[Chapt
     """Return the chapters that build a chapter's start state, in order; empty if it starts from fresh nodes.
 
     Args:
-        number: The chapter's two-digit number.
         course: All chapters, in order.
     """
     prerequisites = foundations(course).get(number, frozenset())
@@ -107,7 +100,6 @@ def left_out(number: str, course: Sequence[ChapterCode]) -> tuple[ChapterCode, .
     """Return the earlier chapters that change the lab but that a chapter does not build on.
 
     Args:
-        number: The chapter's two-digit number.
         course: All chapters, in order.
     """
     prerequisites = foundations(course).get(number, frozenset())

@@ -89,11 +89,7 @@ class ChapterFile:
     source: Path
 
     def notebook(self, language: Language) -> Path:
-        """Return the path of the chapter's generated notebook.
-
-        Args:
-            language: The language of the notebook.
-        """
+        """Return the path of the chapter's generated notebook."""
         return self.source.parent.parent / language / f"{self.name}.ipynb"
 
 
@@ -151,7 +147,6 @@ def read_course(directory: Path | None = None, edition: Edition = DEFAULT_EDITIO
 
     Args:
         directory: A ``notebooks/`` directory to use instead of the clone's.
-        edition: The versions to fill in.
 
     Returns:
         The chapters, in order.
@@ -202,7 +197,6 @@ def select_chapters(
     Args:
         names: As for ``choose``. If it is empty, all valid chapters are returned.
         directory: A ``notebooks/`` directory to use instead of the clone's.
-        edition: The versions to fill in.
 
     Raises:
         UnknownChapterError: A name matches no chapter.

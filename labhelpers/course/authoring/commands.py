@@ -67,7 +67,6 @@ def split_off_blocks(path: Path, cell: SourceCell, topology: Topology) -> Iterat
     """Yield a cell without the ``{terminal}`` blocks at its end, unless nothing is left of it, and then those blocks.
 
     Args:
-        path: The source file, which appears in errors.
         cell: A cell as jupytext reads it, for which a ``{terminal}`` block is part of the prose above.
 
     Raises:
@@ -107,7 +106,6 @@ def with_commands(path: Path, parts: Sequence[SourceCell | Written], topology: T
     """Return a chapter's cells, with the terminal blocks in the prose of both languages.
 
     Args:
-        path: The source file, which appears in errors.
         parts: The cells and the written blocks, in order, without the slides.
 
     Raises:
@@ -211,7 +209,6 @@ def with_same_blocks(path: Path, cells: Sequence[SourceCell]) -> Iterator[Source
     """Yield the cells, with the English text's fenced block in place of each ``${{ same_block }}`` of a French text.
 
     Args:
-        path: The source file, which appears in errors.
         cells: The cells or the slides of a chapter, in order.
 
     Raises:

@@ -42,7 +42,6 @@ class UnknownChapterError(UsageError):
     """There is no chapter with the requested number or name.
 
     Args:
-        name: The number or name that was requested.
         known: The numbers of the existing chapters, which the message lists.
         names: The chapters' full names, of which the message suggests the most similar.
     """
@@ -60,7 +59,6 @@ class NothingToResumeError(UsageError):
     """There is no interrupted run to resume.
 
     Args:
-        directory: The directory in which the run was expected.
         why: The reason, as a translated clause.
     """
 

@@ -83,8 +83,6 @@ def with_figures(text: str, cell: Cell, chapter: Chapter) -> str:
 
     Args:
         text: The cell's Markdown, after typesetting.
-        cell: The cell or slide, which supplies the language.
-        chapter: Its chapter, which supplies the directory and the versions.
 
     Raises:
         SourceError: There is no such figure or picture, or its file has an error.

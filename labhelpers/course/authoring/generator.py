@@ -55,8 +55,6 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
     """Return the text of a chapter's ``.ipynb`` file.
 
     Args:
-        chapter: The chapter to convert.
-        language: The language of the notebook.
         course: All chapters in order, for the links to the previous and the next one.
         for_batch: Keep the prose of the solutions, because an executed notebook has no interactive cards to show it.
             Add no caption to checks and outcomes, because a batch's report names each cell by its first line.
@@ -250,7 +248,6 @@ def outdated_paths(texts: dict[Path, str], directory: Path) -> list[Path]:
     """Return the generated files that are missing or differ, and the notebooks whose source is gone.
 
     Args:
-        texts: What each generated file should hold.
         directory: The ``notebooks/`` directory.
     """
     notebooks = {path for language in LANGUAGES for path in (directory / language).glob("*.ipynb")}

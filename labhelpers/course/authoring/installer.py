@@ -77,7 +77,6 @@ def deliver(notebooks: Path, own: Path) -> list[str]:
 
     Args:
         notebooks: The course's ``notebooks/`` directory.
-        own: The user's folder.
 
     Returns:
         The edited notebooks that were kept although there is a newer version, such as ``en/05_switchover.ipynb``.

@@ -13,7 +13,6 @@ def with_prompt(first_line: str, language: Language) -> str:
 
     Args:
         first_line: The cell's magic, such as ``%%on pg-1 --user postgres``.
-        language: The language of the notebook.
     """
     prompt = FILE_PROMPT if first_line.startswith("%%file") else PROMPT
     return f"{first_line}\n{'--' if first_line.startswith('%%sql') else '#'} {prompt.translate(language)}\n"

@@ -143,11 +143,7 @@ class Chapter:
         return f"{self.number}_{self.slug}"
 
     def cells_in(self, language: Language) -> Iterator[Cell]:
-        """Return the cells of one notebook: the shared code and the text in its language.
-
-        Args:
-            language: The language of the notebook.
-        """
+        """Return the cells of one notebook: the shared code and the text in its language."""
         return (cell for cell in self.cells if cell.lang in (None, language))
 
 
@@ -156,10 +152,6 @@ def read_chapter(path: Path, edition: Edition = DEFAULT_EDITION) -> Chapter:
 
     Args:
         path: The source file, named ``NN_slug.md``.
-        edition: The versions to fill in.
-
-    Returns:
-        The chapter.
 
     Raises:
         InvalidSourcesError: The source has errors; it lists each with its file and line.
@@ -198,11 +190,6 @@ def parse_chapter(path: Path, text: str, edition: Edition = DEFAULT_EDITION) -> 
 
     Args:
         path: The file's path, which supplies the chapter's number and slug and appears in errors. It is not read.
-        text: The file's contents.
-        edition: The versions to fill in.
-
-    Returns:
-        The chapter.
 
     Raises:
         InvalidSourcesError: The source has errors; it lists each with its file and line.

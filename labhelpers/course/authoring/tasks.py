@@ -50,12 +50,7 @@ class ChapterTask:
 
 
 def tasks_of(chapter: Chapter, language: Language) -> list[ChapterTask]:
-    """Return a chapter's tasks, in order.
-
-    Args:
-        chapter: The parsed source.
-        language: The language of the solutions' prose.
-    """
+    """Return a chapter's tasks, in order."""
     cells = list(chapter.cells_in(language))
     starts = [index for index, cell in enumerate(cells) if cell.is_task]
     tasks = []
@@ -74,8 +69,6 @@ def notebook_cells(chapter: Chapter, language: Language, *, has_cards: bool) -> 
     JupyterLab shows only the first line of a folded cell, so that line says what to do with the cell.
 
     Args:
-        chapter: The parsed source.
-        language: The language of the notebook.
         has_cards: Leave out the prose of the solutions, because the cards will show it.
     """
     texts: dict[str, str] = {}

@@ -53,20 +53,12 @@ class Rendered:
 
 @cache
 def topology_of(edition: Edition) -> Topology:
-    """Return the nodes and the instance that the chapters of an edition describe.
-
-    Args:
-        edition: The versions.
-    """
+    """Return the nodes and the instance that the chapters of an edition describe."""
     return load_topology(MAIN, edition=edition)
 
 
 def variables(edition: Edition) -> dict[str, str | int]:
-    """Return the variables that a source may use, by name.
-
-    Args:
-        edition: The versions.
-    """
+    """Return the variables that a source may use, by name."""
     return {
         **topology_of(edition).variables,
         "edition": edition.name,
@@ -109,8 +101,6 @@ def render(path: Path, text: str, edition: Edition) -> Rendered:
 
     Args:
         path: The source file, which appears in errors. It is not read, but included files are relative to it.
-        text: The file's contents.
-        edition: The versions.
 
     Returns:
         The Markdown. A line that holds only a tag, such as ``{% endif %}``, is removed.

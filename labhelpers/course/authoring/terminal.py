@@ -63,11 +63,7 @@ class Block:
     lexer: str = "bash"
 
     def markdown(self, language: Language) -> str:
-        """Return the caption and the commands, after the blocks that fetch their passwords.
-
-        Args:
-            language: The language of the captions and the comments.
-        """
+        """Return the caption and the commands, after the blocks that fetch their passwords."""
         return "\n\n".join(block._captioned(language) for block in (*self._password_blocks(language), self))
 
     def _password_blocks(self, language: Language) -> list[Block]:
@@ -102,7 +98,6 @@ def written_block(arguments: str, script: str, topology: Topology) -> Block:
         arguments: The shell's place, then ``--user USER``, ``--secret ROLE`` and ``--second`` if needed.
             With ``--guarded``, the places are a runbook's variables, such as ``$leader``. The commands then get a
             subshell that checks the host name, and ends at the first failure.
-        script: The commands.
 
     Raises:
         ValueError: The arguments name no shell, or have an unknown option.

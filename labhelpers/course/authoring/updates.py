@@ -74,8 +74,6 @@ def restarted_cells(cells: Sequence[Json], reference: Json, *, is_update: bool =
     """Return the reference's cells with the trainee's answers and own cells, to start a chapter again.
 
     Args:
-        cells: The trainee's notebook.
-        reference: The current chapter.
         is_update: Keep edited commands as the trainee's cells. Without an update, starting again undoes such edits.
     """
     course = {cell["id"]: cell for cell in reference["cells"]}
@@ -148,7 +146,6 @@ def _merge(cells: Sequence[Json], course: Mapping[str, Json], new_ids: Mapping[s
     it on only if the course has a new cell of the same type at that place, which is then taken for its replacement.
 
     Args:
-        cells: The trainee's notebook.
         course: The cells of the current chapter, by ID.
         new_ids: The ID in ``course`` of each of ``cells`` that is still part of the chapter.
         chapter: The reference's metadata ``workshop``.

@@ -46,8 +46,6 @@ def keep(path: Path, own: Path, name: Path) -> Path:
     """Copy a file into the user's folder, unless it is there already, and return the copy.
 
     Args:
-        path: The file to keep.
-        own: The user's folder.
         name: The copy's path in that folder. If other work has that name, a number is added.
     """
     names = itertools.chain([name], (name.with_stem(f"{name.stem}-{number}") for number in itertools.count(2)))

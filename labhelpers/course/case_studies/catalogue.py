@@ -13,12 +13,6 @@ CASE_STUDIES = {chapter.number: chapter.case_study for chapter in all_chapters()
 def find(chapter: str) -> CaseStudy:
     """Return the case study of a chapter.
 
-    Args:
-        chapter: The chapter's number, with or without a leading zero.
-
-    Returns:
-        The case study that the chapter declares.
-
     Raises:
         UsageError: The chapter has no case study.
     """

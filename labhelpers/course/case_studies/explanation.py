@@ -20,9 +20,7 @@ def explain(verdict: Verdict, outage: Outage | None, settings: Settings) -> str:
     """Explain a failed test by its measurements and the settings.
 
     Args:
-        verdict: The result of the test.
         outage: The phases of the outage, as measured before the incident was undone.
-        settings: Patroni's settings during the test.
 
     Returns:
         What was measured, and the likely cause if the measurements point to one.
@@ -76,17 +74,7 @@ def _cause_of_delay(incident: str, outage: Outage, settings: Settings) -> str:
 
 
 def html_page(verdict: Verdict, recording: Recording, outage: Outage | None, accounts: Sequence[Account]) -> str:
-    """Render a self-contained page with a test's verdict and chart.
-
-    Args:
-        verdict: The test's result.
-        recording: The test's recording.
-        outage: The measured outage, for the time of the promotion.
-        accounts: The commit audits, whose lost commits are highlighted.
-
-    Returns:
-        The HTML document.
-    """
+    """Render a self-contained page with a test's verdict and chart."""
     from labhelpers.recording.charts.incident import incident_figure
     from labhelpers.recording.charts.svg import picture
 

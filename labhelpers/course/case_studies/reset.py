@@ -97,7 +97,6 @@ def remember_settings(lab: Lab, chapter: str) -> None:
 
     Args:
         lab: A lab with a healthy cluster.
-        chapter: The number of the case study that begins.
 
     Raises:
         LabError: A node does not answer.
@@ -146,7 +145,6 @@ def config_changes(present: Mapping[str, Any], target: Mapping[str, Any]) -> dic
     """Compare the dynamic configuration with the one that a reset leads to.
 
     Args:
-        present: The dynamic configuration now.
         target: The configuration before the case study. The course's timeouts and ``UNSET_IN_THE_COURSE`` override it.
 
     Returns:

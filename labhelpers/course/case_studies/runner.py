@@ -56,7 +56,6 @@ def answer(
 
     Args:
         open_lab: Opens the lab; not called for the list.
-        say: Shows a message to the trainee.
         chapter: The number of the case study's chapter; None to list all case studies.
         test: Run the acceptance tests.
         reset: Only restore the settings from before the case study.
@@ -164,9 +163,7 @@ def accept(lab: Lab, case_study: CaseStudy, seed: int, say: Say, show_page: Show
     """Run the drawn acceptance tests, up to the first that fails.
 
     Args:
-        case_study: The customer's requirement.
         seed: The seed that selects the tests and their order.
-        say: Shows each test and its verdict.
         show_page: Displays the HTML page with the chart of a failed test; None to give only its path.
 
     Returns:
@@ -191,10 +188,6 @@ def accept(lab: Lab, case_study: CaseStudy, seed: int, say: Say, show_page: Show
 
 def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
     """Inject a test's incident while a client writes, heal the lab, and count the lost commits.
-
-    Args:
-        case_study: The customer's requirement.
-        trial: The test to run.
 
     Returns:
         The measured outage and loss; after a failure also its explanation and its page.

@@ -82,10 +82,7 @@ def is_trial_over(trial: AcceptanceTest, pauses: Mapping[float, float], fault_at
     """Return whether an acceptance test can be ended.
 
     Args:
-        trial: The running test.
         pauses: The seconds of each pause between a client's commits, by its start time.
-        fault_at: The time of the fault.
-        now: The current time.
 
     Returns:
         True if the outage has ended, has lasted too long, or has not begun in time.

@@ -80,9 +80,7 @@ def answer(
     Without a name or an option, continue the challenge that is in the lab, or list all challenges if there is none.
 
     Args:
-        lab_name: The name of the selected lab.
         open_lab: Opens that lab. It is not called for the list, which needs no lab.
-        say: Shows a message to the trainee.
         name: The challenge to begin or continue, or the number of a chapter whose challenges to describe.
         seed: The seed for the challenge's random values; None for a random seed.
         wait: If false, begin the challenge without waiting for its solution. Whoever continues it notices the

@@ -65,9 +65,6 @@ def find(name: str) -> Challenge:
     Args:
         name: A key of ``CHALLENGES``.
 
-    Returns:
-        The challenge, as its chapter declares it.
-
     Raises:
         UsageError: There is no such challenge.
     """
@@ -129,9 +126,7 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
 
     Args:
         lab: The lab. Unless all of the challenge's checks pass, it is prepared first, after an automatic snapshot.
-        name: The challenge's name.
         seed: The seed for the challenge's random values; None for a random seed.
-        progress: Receives each step.
 
     Returns:
         The record of the challenge, which is also written to the lab's directory.
@@ -324,7 +319,6 @@ def next_hint(finding: Finding, hint_count: int) -> str:
     """Return the next of a finding's three hints. The last one is repeated.
 
     Args:
-        finding: The problem to give a hint for.
         hint_count: The number of hints already given for it.
 
     Returns:
@@ -336,12 +330,6 @@ def next_hint(finding: Finding, hint_count: int) -> str:
 
 def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreResult:
     """Restore the lab's state from before the challenge.
-
-    Args:
-        progress: Receives each step.
-
-    Returns:
-        The result of restoring the snapshot.
 
     Raises:
         LabError: No challenge is in the lab, or the snapshot cannot be restored.
@@ -375,10 +363,6 @@ def _log_entry(record: ChallengeRecord, until: float, *, solved: bool) -> lab_pr
 
 def explanation(record: ChallengeRecord, lab: str) -> str:
     """Explain a challenge that has ended.
-
-    Args:
-        record: The record of the challenge.
-        lab: The lab's name.
 
     Returns:
         A heading, and an item for each fault with the problem and a good repair, in the order of the repairs.
@@ -437,10 +421,6 @@ def begin_or_continue(
     Args:
         name: The challenge's name; None to continue the one in the lab.
         seed: The seed for a new challenge's random values; None for a random seed.
-        progress: Receives each step.
-
-    Returns:
-        The record of the challenge.
 
     Raises:
         BusyError: Another challenge is in the lab.
@@ -478,10 +458,6 @@ def await_solution(lab: Lab, record: ChallengeRecord, say: Say) -> Solved | None
     """Watch the lab until it is repaired and has passed the test.
 
     The cost is recorded even after an interruption, so that it counts when the trainee continues.
-
-    Args:
-        record: The record of the challenge.
-        say: Shows a message to the trainee.
 
     Returns:
         The result, or None if the challenge is no longer in the lab.

@@ -98,11 +98,7 @@ def delete_challenge(paths: LabPaths) -> None:
 
 
 def mark(lab: Lab, record: ChallengeRecord) -> None:
-    """Write the challenge's id to the backup node, where a ``goto`` removes it together with the fault.
-
-    Args:
-        record: The record of the challenge.
-    """
+    """Write the challenge's id to the backup node, where a ``goto`` removes it together with the fault."""
     lab.nodes[lab.topology.backup[0]].run(f"echo {record.id} >{MARK}", timeout=COMMAND_TIMEOUT_SECONDS)
 
 
@@ -113,9 +109,6 @@ def unmark(lab: Lab) -> None:
 
 def is_in_lab(lab: Lab, record: ChallengeRecord) -> bool:
     """Return whether the challenge is still in the lab.
-
-    Args:
-        record: The record of the challenge.
 
     Returns:
         True if the mark has the challenge's id, or if the node does not answer, which does not prove the contrary.

@@ -64,18 +64,9 @@ def execute_notebook(
     is ``interrupted``.
 
     Args:
-        source: The notebook to execute.
-        output: The path for the executed notebook.
-        language: The language of the kernel's messages.
-        number: The chapter's number, for the record.
-        title: The chapter's title, for the record.
-        parameters: The parameters that papermill injects.
         on_cell: A function that is called when a code cell starts.
         log: The file that receives the full text of a failure, if any.
         cwd: The kernel's working directory; by default that of ``source``.
-
-    Returns:
-        The results of the notebook and of each code cell.
     """
     started_at = datetime.datetime.now().astimezone().isoformat(timespec="seconds")
     start_time = time.monotonic()
@@ -186,11 +177,7 @@ def _environment_of(lab: str, language: Language) -> Iterator[None]:
 
 
 def first_line(source: str) -> str:
-    """Return a cell's label for tables: its first line and, for a cell magic, the first line of its body.
-
-    Args:
-        source: The cell's code.
-    """
+    """Return a cell's label for tables: its first line and, for a cell magic, the first line of its body."""
     lines = [line.strip() for line in source.splitlines() if line.strip()]
     if len(lines) > 1 and lines[0].startswith("%%"):
         return f"{lines[0]} · {lines[1]}"
@@ -219,9 +206,6 @@ def findings(notebook: Mapping[str, Any]) -> tuple[dict[str, Any], ...]:
     ``report.json`` alone. The last value of a ``name`` in a cell counts, so that an output updated in place (or a check
     run twice) appears once. The kind ``status`` only marks an output for the book, and is not returned.
     An output has only one such mapping, so that of ``%outcome --outage`` holds a second one under ``outage``.
-
-    Args:
-        notebook: The executed notebook, as nbformat reads it.
     """
     result: dict[tuple[Any, ...], dict[str, Any]] = {}
     for cell in notebook["cells"]:
@@ -273,11 +257,7 @@ def _usage_error(outputs: list[Any]) -> str | None:
 
 
 def one_sentence(failure: BaseException) -> str:
-    """Return an exception's message as one line for a table.
-
-    Args:
-        failure: The exception that ended the execution.
-    """
+    """Return an exception's message as one line for a table."""
     if isinstance(failure, KeyboardInterrupt):
         return tr("interrupted")
     lines = [line for line in ANSI.sub("", str(failure)).splitlines() if line.strip(" -")]

@@ -62,11 +62,7 @@ def sweep_sockets() -> None:
 
 
 def with_private_sockets(manager_class: type[Any]) -> type[Any]:
-    """Return a kernel manager class that uses sockets in a private directory, and removes it when the kernel exits.
-
-    Args:
-        manager_class: The kernel manager class to derive from.
-    """
+    """Return a kernel manager class that uses sockets in a private directory, and removes it when the kernel exits."""
 
     class PrivateSockets(manager_class):
         def __init__(self, **options: Any) -> None:

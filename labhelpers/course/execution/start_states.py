@@ -55,11 +55,7 @@ def goto(lab: Lab, target: str, *, progress: ProgressCallback = no_progress, kee
 
     Args:
         target: A chapter's number or name, or else a snapshot's name.
-        progress: A function that receives progress messages.
         keep: Whether to keep the present state as an automatic snapshot.
-
-    Returns:
-        The result of the restore.
 
     Raises:
         UsageError: There is no such chapter or snapshot.
@@ -106,8 +102,6 @@ def prepare(
     On a new machine, the lab is built first.
 
     Args:
-        chapter: The chapter's number or name.
-        progress: A function that receives progress messages.
         keep: Whether to keep the present state as an automatic snapshot, which the result names.
 
     Returns:
@@ -123,9 +117,6 @@ def prepare(
 def starts_anywhere(chapter: str) -> bool:
     """Return whether a chapter can start from any state of the lab.
 
-    Args:
-        chapter: The chapter's number or name.
-
     Raises:
         UsageError: There is no such chapter.
     """
@@ -134,9 +125,6 @@ def starts_anywhere(chapter: str) -> bool:
 
 def is_at_start(lab: Lab, chapter: str) -> bool:
     """Return whether the lab is in a chapter's start state, unchanged.
-
-    Args:
-        chapter: The chapter's number or name.
 
     Raises:
         UsageError: There is no such chapter.
@@ -167,9 +155,6 @@ def _position_matches(position: Position, chain: Sequence[ChapterCode]) -> bool:
 def other_start(lab: Lab, chapter: str) -> str | None:
     """Return a warning if the lab is in a chapter's start state, and that state omits earlier chapters' changes.
 
-    Args:
-        chapter: The chapter's number or name.
-
     Returns:
         The sentence for the reader, or None if the chapter continues from where the previous one left the lab.
     """
@@ -196,10 +181,6 @@ def remember(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progress
     """Keep a chapter's final state as a snapshot, if the chapter began in its start state and a later one needs it.
 
     Call this after the chapter has passed. It stops and starts the nodes, unless the snapshot already exists.
-
-    Args:
-        chapter: The chapter's number or name.
-        progress: A function that receives progress messages.
 
     Returns:
         The snapshot, or None if there is nothing to keep or an incident is active.
@@ -243,8 +224,6 @@ def goto_start(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progre
     """Restore the lab to a chapter's start state, building it from the nearest existing state if necessary.
 
     Args:
-        chapter: The chapter's number or name.
-        progress: A function that receives progress messages.
         keep: Whether to keep the present state as an automatic snapshot.
 
     Returns:
@@ -284,9 +263,6 @@ def first_with_work_of(chapter: str) -> str:
 
     >>> first_with_work_of("07"), first_with_work_of("08")
     ('11', '08')
-
-    Args:
-        chapter: The chapter's number.
     """
     course = all_chapter_code()
     builder = _find_chapter(chapter, course)
@@ -295,10 +271,6 @@ def first_with_work_of(chapter: str) -> str:
 
 def execute_chapter(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progress) -> None:
     """Go to a chapter's start state and execute the whole chapter, for work that no start state has.
-
-    Args:
-        chapter: The chapter's number.
-        progress: A function that receives progress messages.
 
     Raises:
         LabError: The start state cannot be restored, or a cell fails.
@@ -333,12 +305,7 @@ def _can_build_here(lab: Lab, chain: Sequence[ChapterCode]) -> bool:
 
 
 def not_there_yet(chapter: str, missing: Sequence[str]) -> str:
-    """Return the message that tells the user that a start state is being built.
-
-    Args:
-        chapter: The number of the chapter whose start state is built.
-        missing: The numbers of the chapters whose cells are executed for it.
-    """
+    """Return the message that tells the user that a start state is being built."""
     return tr(
         "The state that chapter {chapter} starts from does not exist yet. It is being built now, with the commands of "
         "{listed}. This takes about a minute, only this once.",

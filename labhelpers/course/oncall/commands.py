@@ -59,7 +59,6 @@ def begin(
         chapters: The numbers of the chapters whose scenarios may occur; None for those that the trainee has done.
         exam: Refuse hints, heal and goto during the shift.
         real_time: Spread the pages over the whole duration, with quiet periods between them.
-        progress: Receives the progress of the snapshot.
 
     Raises:
         LabError: A shift, a challenge or a recording is under way, the chapters have too few faults, the cluster is
@@ -297,9 +296,6 @@ def skip(paths: LabPaths) -> None:
 def hint(paths: LabPaths) -> str:
     """Request the next hint for the open call from the shift's process, which alone knows the fault.
 
-    Returns:
-        The hint.
-
     Raises:
         LabError: The shift is an exam, or no call is open.
         WaitTimeoutError: The shift's process did not answer in time.
@@ -317,12 +313,6 @@ def hint(paths: LabPaths) -> str:
 
 def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreResult:
     """End the shift, and restore the snapshot from before it. If this is interrupted, it can be repeated.
-
-    Args:
-        progress: Receives the progress of the restore.
-
-    Returns:
-        The result of the restore.
 
     Raises:
         LabError: There is no shift, its process does not end, or the restore fails.

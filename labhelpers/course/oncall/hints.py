@@ -10,14 +10,7 @@ from labhelpers.course.toolkit.finding import Finding
 
 
 def describe(finding: Finding) -> str:
-    """Return a finding as a text that can be read without its check.
-
-    Args:
-        finding: The problem that a check has found.
-
-    Returns:
-        The node, its state and the expected state.
-    """
+    """Return a finding as a text that can be read without its check."""
     return tr(
         "{node}: {observed} (expected: {expected}).",
         node=finding.node,

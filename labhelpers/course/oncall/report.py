@@ -36,22 +36,12 @@ def heading(number: int, call: Call) -> str:
     Args:
         number: The call's number, from 1.
         call: A closed call.
-
-    Returns:
-        The number and the points.
     """
     return tr("Alert {number}: {points} of {most} points", number=number, points=call.points, most=POINTS)
 
 
 def verdict(shift: ShiftState) -> str:
-    """Return the overall result of a shift.
-
-    Args:
-        shift: The shift's state.
-
-    Returns:
-        The points, the total outage, and whether the outage budget was kept.
-    """
+    """Return the overall result of a shift."""
     points = tr("Points: {points} of {most}.", points=shift.points, most=POINTS * shift.planned)
     outage = duration(shift.outage_seconds)
     if shift.outage_seconds <= BUDGET_SECONDS:

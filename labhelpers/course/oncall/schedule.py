@@ -56,9 +56,6 @@ def chapters_done(log: Sequence[Line]) -> tuple[str, ...]:
     A chapter is done if each of its checks has passed, and half of its tasks. The checks alone prove little: they also
     pass after ``goto``.
 
-    Args:
-        log: The entries of the trainee's progress log.
-
     Returns:
         The chapters' numbers, in course order.
     """
@@ -91,7 +88,6 @@ def choose_minutes(chapters: Sequence[str], minutes: int | None) -> int:
     """Return the duration of a shift in which no fault occurs twice, and half of the pages stop the client's writes.
 
     Args:
-        chapters: The numbers of the chapters whose scenarios may occur.
         minutes: The duration that the trainee wants; None for ``MINUTES``, or less if the chapters have too few faults.
 
     Returns:
@@ -133,8 +129,6 @@ def draw(seed: int, count: int, chapters: Collection[str]) -> list[list[OnCallSc
 
     Args:
         seed: The same seed gives the same result.
-        count: The number of calls in the shift.
-        chapters: The numbers of the chapters whose scenarios may occur.
 
     Returns:
         For each call, the candidates in order of preference, because a lab may lack what the first needs, such as a

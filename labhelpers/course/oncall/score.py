@@ -54,14 +54,7 @@ def explain(call: Call) -> list[PointsLine]:
 
 
 def describe_harm(harm: Harm) -> str:
-    """Return the cost of a fault or of a repair as text.
-
-    Args:
-        harm: The measured cost.
-
-    Returns:
-        The outage and the number of lost commits.
-    """
+    """Return the cost of a fault or of a repair as text."""
     lost = tr("not counted") if harm.lost is None else harm.lost
     return tr("{outage} without writes in total, commits lost: {lost}", outage=duration(harm.seconds), lost=lost)
 

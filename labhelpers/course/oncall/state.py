@@ -252,9 +252,6 @@ def last(paths: LabPaths) -> ShiftState | None:
 def read(paths: LabPaths) -> ShiftState:
     """Read the state of the present or the last shift.
 
-    Returns:
-        The state.
-
     Raises:
         LabError: There is no shift.
     """

@@ -51,9 +51,6 @@ def normalise(answer: str) -> str:
 
     >>> normalise(' "Trixie". '), normalise("1,048,576 bytes")
     ('trixie', '1048576 bytes')
-
-    Args:
-        answer: The text as typed.
     """
     text = " ".join(answer.split()).strip(" \"'`.").casefold()
     grouped = re.fullmatch(r"(\d{1,3}(?:[ ,]\d{3})+)( ?[^\W\d]*)", text)
@@ -64,7 +61,6 @@ def match_answer(answer: str, right_answers: Sequence[str], addresses: Mapping[s
     """Compare an answer with the right ones.
 
     Args:
-        answer: The text that the trainee typed or pasted.
         right_answers: At least one value. The first determines the kind: a node, an address, a number, or other text.
         addresses: The address of each node, by its name.
 

@@ -66,7 +66,6 @@ def acceptance_tests(longest_seconds: float, *incidents: str, shows_within: floa
 
     Args:
         longest_seconds: The longest outage that the customer accepts.
-        *incidents: The names of the incidents.
         shows_within: Seconds after which a test ends if the client was not disturbed.
 
     Returns:

@@ -42,9 +42,6 @@ class Script:
         Args:
             values: The challenge's drawn values, by name.
             leader: The current leader, if there is one.
-
-        Returns:
-            The name of the node on which the script runs.
         """
         return leader or self.where if self.where == "leader" else values.get(self.where, self.where)
 
@@ -66,7 +63,6 @@ def change_file(where: str, path: str, script: str) -> Script:
 
     Args:
         where: The node, as for ``Script``.
-        path: The file's path.
         script: Shell commands that change the file ``$f``.
 
     Returns:
@@ -93,7 +89,6 @@ def run_sql(*statements: str, database: str = "postgres") -> Script:
 
     Args:
         *statements: SQL statements, in which the shell expands the drawn values.
-        database: The database to connect to.
 
     Returns:
         A script for the leader.
@@ -199,9 +194,6 @@ class Challenge:
 
         Args:
             values: The drawn values, by name.
-
-        Returns:
-            The description, in the current language.
         """
         return self.symptom_text.translate(**values)
 
@@ -214,7 +206,6 @@ class Challenge:
         """Draw the random values. A seed gives the same values in every lab with the same leader.
 
         Args:
-            seed: The seed of the random generator.
             leader: The current leader, which ``A_REPLICA`` excludes.
 
         Returns:
@@ -251,7 +242,6 @@ def run_scripts(lab: Lab, scripts: Iterable[Script], values: Mapping[str, str]) 
     """Run scripts one after the other.
 
     Args:
-        scripts: The scripts of faults or of repairs.
         values: The challenge's drawn values, passed as environment variables.
 
     Raises:

@@ -44,11 +44,7 @@ class ChapterSpec:
         self.challenges = tuple(replace(challenge, chapter=self.number) for challenge in self.challenges)
 
     def why_unavailable(self, edition: Edition) -> str | None:
-        """Return the sentence that says why the chapter cannot run on an edition, or None if it can.
-
-        Args:
-            edition: The lab's versions.
-        """
+        """Return the sentence that says why the chapter cannot run on an edition, or None if it can."""
         if edition.postgres_version >= self.min_postgres_version:
             return None
         return tr(

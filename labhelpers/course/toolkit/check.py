@@ -60,7 +60,6 @@ class Check:
         """Copy the check under another name, for a later chapter that repeats it.
 
         Args:
-            name: The name of the copy.
             title: The title of the copy; by default the same.
 
         Returns:
@@ -69,11 +68,7 @@ class Check:
         return replace(self, name=name, title=title or self.title)
 
     def run(self, lab: Lab) -> CheckResult:
-        """Run the check once. An unreachable node or service is a finding, never an exception.
-
-        Returns:
-            The check with its findings.
-        """
+        """Run the check once. An unreachable node or service is a finding, never an exception."""
         return CheckResult(self, tuple(_findings(lab, self)))
 
 

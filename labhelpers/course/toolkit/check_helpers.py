@@ -61,9 +61,6 @@ class Facts:
     def ok(self, name: str) -> bool:
         """Return whether a probe succeeded.
 
-        Args:
-            name: The probe's name.
-
         Returns:
             True if its command exited with status 0.
         """
@@ -73,7 +70,6 @@ class Facts:
         """Return the output of a probe whose failure must not be taken for an empty answer.
 
         Args:
-            name: The probe's name.
             unless: A part of the one error that is an answer, such as ``No such file``.
 
         Raises:
@@ -91,7 +87,6 @@ def run_probes(
     """Run several shell commands on each node, in one round trip per node.
 
     Args:
-        nodes: The names of the nodes.
         probes: The shell commands, by a name of the caller's choice.
         timeout: Seconds that each node has for all of them.
 
@@ -117,8 +112,6 @@ def probe(lab: Lab, nodes: Iterable[str], /, **commands: str) -> Generator[Findi
     """Run shell commands on several nodes. A check calls this with ``yield from``.
 
     Args:
-        lab: The lab to inspect.
-        nodes: The names of the nodes.
         **commands: The shell commands, by a name of the caller's choice.
 
     Yields:
@@ -155,8 +148,6 @@ def output_lines(lab: Lab, nodes: Iterable[str], script: str, user: str | None =
     """Run a script on several nodes, and iterate over the lines of its output.
 
     Args:
-        nodes: The names of the nodes.
-        script: The shell script.
         user: The user to run it as; None for the default user.
 
     Yields:
@@ -171,10 +162,6 @@ def output_lines(lab: Lab, nodes: Iterable[str], script: str, user: str | None =
 
 def query_rows(lab: Lab, nodes: Iterable[str], sql: str) -> Iterator[tuple[str, str]]:
     """Run a query as a superuser in the application's database, on several nodes.
-
-    Args:
-        nodes: The names of the PostgreSQL nodes.
-        sql: The query.
 
     Returns:
         An iterator over each row's node and text, as ``psql -At`` prints it.
@@ -191,9 +178,6 @@ NODE_AWAY = ("node-frozen", "node-stopped", "node-absent", "node-silent")
 
 def node_finding(lab: Lab, node: str) -> Finding | None:
     """Report a node that does not run.
-
-    Args:
-        node: The node's name.
 
     Returns:
         The finding with its remedy, or None if the node runs or is not in this lab.
@@ -226,9 +210,6 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
 def why_unreachable(lab: Lab, node: str) -> Finding | None:
     """Explain why a service on a node did not answer.
 
-    Args:
-        node: The node's name.
-
     Returns:
         The finding that the node does not run, or that its PostgreSQL answers no new connection; None if neither is
         the case.
@@ -240,14 +221,7 @@ def why_unreachable(lab: Lab, node: str) -> Finding | None:
 
 
 def hanging(problem: Problem) -> Finding:
-    """Build the finding that a node's PostgreSQL answers no new connection.
-
-    Args:
-        problem: The problem, as the diagnosis reports it.
-
-    Returns:
-        The finding, with the problem's remedy.
-    """
+    """Build the finding that a node's PostgreSQL answers no new connection."""
     node = problem.node or ""
     return Finding(
         problem.kind,
@@ -262,9 +236,6 @@ def hanging(problem: Problem) -> Finding:
 
 def no_answer(error: ServiceUnreachableError) -> Finding:
     """Build the finding that a service on a running node does not answer or refuses access.
-
-    Args:
-        error: The error of the service's client.
 
     Returns:
         A finding with the key ``service-silent`` or ``rest-protected``.
@@ -319,14 +290,7 @@ def _no_ssh_finding(lab: Lab, node: str, reason: str) -> Finding:
 
 
 def all_running(lab: Lab, nodes: Iterable[str]) -> Iterator[Finding]:
-    """Check that nodes are running.
-
-    Args:
-        nodes: The names of the nodes.
-
-    Yields:
-        A finding for each node that does not run.
-    """
+    """Check that nodes are running."""
     yield from filter(None, (node_finding(lab, node) for node in nodes))
 
 
@@ -342,9 +306,6 @@ def leader_or_first(lab: Lab) -> str:
 def accepts_writes(lab: Lab, node: str) -> bool:
     """Return whether a node's PostgreSQL accepts writes.
 
-    Args:
-        node: The name of a PostgreSQL node.
-
     Returns:
         False if PostgreSQL is in recovery or does not answer.
     """
@@ -357,9 +318,6 @@ def accepts_writes(lab: Lab, node: str) -> bool:
 def list_installed(packages: Iterable[str]) -> str:
     """Build a shell command that lists installed packages.
 
-    Args:
-        packages: The names of the Debian packages to look for.
-
     Returns:
         A command that prints each installed one on a line.
     """
@@ -371,11 +329,7 @@ def start_commands(unit: str, enabled: str) -> str:
     """Build the shell commands that enable and start a service.
 
     Args:
-        unit: The systemd unit.
         enabled: Its state according to ``systemctl is-enabled``. A masked unit is unmasked first.
-
-    Returns:
-        The commands, one on each line.
     """
     unmask = f"systemctl unmask {unit}\n" if enabled == "masked" else ""
     return f"{unmask}systemctl enable --now {unit}"
@@ -386,21 +340,12 @@ def on_cell(nodes: str, command: str, options: str = "") -> str:
 
     Args:
         nodes: The nodes or groups, as the magic takes them.
-        command: The cell's body.
-        options: The magic's options.
-
-    Returns:
-        The magic's line and the command below it.
     """
     return f"%%on {nodes}{' ' + options if options else ''}\n{command}"
 
 
 def host_cell(command: str) -> str:
-    """Build the text of a ``%%host`` cell, for steps that several nodes must take in order.
-
-    Args:
-        command: The cell's body.
-    """
+    """Build the text of a ``%%host`` cell, for steps that several nodes must take in order."""
     return f"%%host\n{command}"
 
 
@@ -409,11 +354,6 @@ def postgres_cell(nodes: str, command: str, options: str = "") -> str:
 
     Args:
         nodes: The nodes or groups, as the magic takes them.
-        command: The cell's body.
-        options: Further options of the magic.
-
-    Returns:
-        The magic's line and the command below it.
     """
     return on_cell(nodes, command, f"--user postgres {options}".rstrip())
 

@@ -28,9 +28,6 @@ etcdctl alarm disarm"""
 def rejoin_instructions(lab: Lab, node: str) -> tuple[str, str]:
     """Explain how to return an etcd member to the cluster of the other members.
 
-    Args:
-        node: The etcd node that is outside the cluster.
-
     Returns:
         The instructions, and the cell to type.
     """
@@ -96,9 +93,6 @@ def etcd_wide_findings(lab: Lab, problems: Iterable[Problem]) -> Iterator[Findin
 
     Args:
         problems: The problems that the diagnosis found. Those of other kinds are skipped.
-
-    Yields:
-        A finding for each problem of space quota, corruption or authentication.
     """
     for problem in problems:
         if problem.kind not in _HINTS:

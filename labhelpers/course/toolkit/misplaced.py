@@ -18,7 +18,6 @@ def misplacement(document: object, *paths: str, besides: str = "") -> str:
     """Return a clause on the first of these settings that is in another section, or whose section is no mapping.
 
     Args:
-        document: The dynamic configuration, or Patroni's file.
         *paths: Where the settings belong.
         besides: A section that has keys of the same names for another purpose.
 

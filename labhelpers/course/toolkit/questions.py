@@ -80,9 +80,6 @@ class QuestionCheck(Check):
     def with_answer(self, answer: str) -> QuestionCheck:
         """Bind the trainee's answer to the check.
 
-        Args:
-            answer: The text that the trainee typed.
-
         Returns:
             A copy of the check that judges this answer.
         """

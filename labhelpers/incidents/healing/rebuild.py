@@ -62,7 +62,6 @@ class Rebuilder:
     """Rebuilds each diverged member once, after Patroni has had time to rewind it.
 
     Args:
-        expected: The nodes that should be members.
         progress: Called with a line of text when a member is rebuilt.
 
     Attributes:
@@ -87,7 +86,6 @@ class Rebuilder:
 
         Args:
             cluster: The cluster's present state; None to forget all times.
-            problems: The problems of the latest diagnosis.
         """
         now, diverged = time.monotonic(), {problem.node for problem in problems if problem.diverged}
         self._clocks = {
@@ -135,9 +133,6 @@ class Rebuilder:
 
     def with_obstacles(self, problems: Sequence[Problem]) -> list[Problem]:
         """Add to each divergence the reason why its member was not rebuilt.
-
-        Args:
-            problems: The problems of a diagnosis.
 
         Returns:
             The same problems. A divergence with such a reason is permanent, and has that reason's remedy.

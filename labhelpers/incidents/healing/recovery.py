@@ -61,10 +61,8 @@ def wait_for_health(
     A diverged member is rebuilt from the leader, once.
 
     Args:
-        expected: The nodes that should be members.
         is_interrupted: Returns whether a new incident or another command has begun, which ends the wait.
         timeout: Seconds to wait.
-        progress: Called with a line of text when a member is rebuilt.
 
     Returns:
         The result, also after a timeout.

@@ -41,9 +41,6 @@ def read_member_details(nodes: Nodes, topology: Topology, names: Sequence[str]) 
 
     The configuration file is read as it is on the disk, which may differ from what Patroni has loaded.
 
-    Args:
-        names: The nodes to ask.
-
     Returns:
         The details by node. What a node does not tell within 4 seconds is empty.
     """

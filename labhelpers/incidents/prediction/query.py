@@ -37,11 +37,6 @@ class SimQuery:
     def of(cls, cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: InitialState) -> SimQuery:
         """Return the query for the effect of faults on a cluster.
 
-        Args:
-            cluster: The members and their settings.
-            faults: The faults to simulate.
-            initial_state: The roles, timelines and lags at the start.
-
         Returns:
             The query, whose text does not depend on the node names.
         """
@@ -94,9 +89,6 @@ class SimQuery:
 
         Args:
             text: A result of this query, such as a prediction as JSON.
-
-        Returns:
-            The text with real names.
         """
         names = {f"node{number}": name for number, name in enumerate(self.names)}
         return re.sub(r"\bnode\d+\b", lambda alias: names.get(alias[0], alias[0]), text)

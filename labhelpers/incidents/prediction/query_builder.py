@@ -62,9 +62,6 @@ class PredictionInput:
     def ask(self, fault: Fault) -> SimQuery | None:
         """Return the query that predicts the effect of a further fault.
 
-        Args:
-            fault: The fault that would begin now.
-
         Returns:
             The query. None if no leader was observed, for a standby cluster, or if ``ttl`` is too long to simulate.
         """
@@ -179,10 +176,6 @@ def healthy(members: Sequence[str], etcd_members: Sequence[str], settings: Setti
     Args:
         members: The PostgreSQL nodes. The first is the leader; in synchronous mode, commits wait for the next.
         etcd_members: The etcd nodes, their leader first.
-        settings: The dynamic configuration.
-
-    Returns:
-        The state, in which every replica streams.
     """
     leader, *replicas = members
     standbys = replicas[: settings.synchronous_nodes] if settings.synchronous == "on" else []

@@ -113,8 +113,6 @@ def find_unmodelled(
     """Yield all that the simulation leaves out of a cluster, whatever the incident.
 
     Args:
-        cluster: The members as the DCS lists them.
-        settings: The dynamic configuration.
         details: The details of the members that were asked, by node.
         is_repository_up: Whether the backup server runs and no fault affects it.
     """
@@ -159,10 +157,6 @@ def _parameters(node: str, own: MemberDetails, settings: Settings, *, is_reposit
 
 def describe(unmodelled: Iterable[Unmodelled], prediction: Prediction) -> tuple[str, ...]:
     """Describe what bears on a prediction.
-
-    Args:
-        unmodelled: All that the simulation left out.
-        prediction: The prediction, with the real names of the nodes.
 
     Returns:
         Translated phrases, such as ``pre_promote (pg-2, pg-3)``; none if the outcome can't be predicted at all.

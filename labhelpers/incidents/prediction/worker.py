@@ -19,10 +19,6 @@ from labhelpers.simulation.prediction import Prediction
 def answer(text: str, runs: int) -> Prediction:
     """Simulate a query.
 
-    Args:
-        text: The query's text.
-        runs: The number of runs.
-
     Returns:
         The prediction. Its mechanism is ``unknown`` if the query cannot be simulated.
 

@@ -130,7 +130,6 @@ def check_space(directory: Path, needed_bytes: int) -> None:
     """Check that a file system has room.
 
     Args:
-        directory: A directory of that file system.
         needed_bytes: The size of what will be added.
 
     Raises:

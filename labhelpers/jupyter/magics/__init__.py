@@ -25,11 +25,7 @@ from typing import Any
 
 
 def load(ipython: Any) -> None:
-    """Register the magics and their completion, once in each kernel.
-
-    Args:
-        ipython: The kernel's interactive shell.
-    """
+    """Register the magics and their completion, once in each kernel."""
     from labhelpers.common.batch import in_batch
     from labhelpers.common.logs import configure_logging
     from labhelpers.jupyter import safeguards

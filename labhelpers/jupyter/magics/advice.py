@@ -28,9 +28,6 @@ SQL = re.compile(r"(select|show|insert|update|delete|create|alter|drop|grant|che
 def first_line_advice(code: str) -> str | None:
     """Say which first line a cell needs, if its text begins with a known shell command or with SQL.
 
-    Args:
-        code: The text that Python could not run.
-
     Returns:
         A translated sentence, or None if the text may be Python.
     """
@@ -71,11 +68,9 @@ def output_advice(
     """Explain the output of a script that needs another user or node, a terminal or more time.
 
     Args:
-        results: The script's result on each node.
         user: The user who ran the script; None for root.
         has_answers: True if the cell supplied answers to prompts.
         timeout: The seconds that the script was allowed.
-        etcd: The names of the etcd nodes.
 
     Returns:
         A translated sentence, or None if the output shows none of these mistakes.

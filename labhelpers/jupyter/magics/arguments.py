@@ -33,9 +33,6 @@ LONGEST_SECONDS = 86_400
 def with_arguments(magic: Magic) -> Magic:
     """Give a magic the parser that its ``@argument`` decorators describe, and stop IPython from expanding its line.
 
-    Args:
-        magic: The magic's method.
-
     Returns:
         The same method, for ``parse``.
     """
@@ -48,9 +45,6 @@ def split(line: str) -> list[str]:
 
     >>> split(r'pg-1 --user postgres --input "pg-2\\n\\ny\\n"')
     ['pg-1', '--user', 'postgres', '--input', 'pg-2\\\\n\\\\ny\\\\n']
-
-    Args:
-        line: The text after the magic's name.
 
     Returns:
         The words, without their quotes.
@@ -69,11 +63,7 @@ def split(line: str) -> list[str]:
 
 
 def without_comment(line: str) -> str:
-    """Remove the caption that the generator appends to the first line of a folded cell.
-
-    Args:
-        line: The text after the magic's name.
-    """
+    """Remove the caption that the generator appends to the first line of a folded cell."""
     return line.partition(" #")[0]
 
 
@@ -82,10 +72,6 @@ def parse(magic: Callable[..., Any], line: str) -> argparse.Namespace:
 
     Args:
         magic: The magic's method, decorated with ``with_arguments``.
-        line: The text after the magic's name.
-
-    Returns:
-        The arguments.
 
     Raises:
         UsageError: The line does not match the magic's usage.
@@ -104,9 +90,6 @@ def parse(magic: Callable[..., Any], line: str) -> argparse.Namespace:
 
 def duration(text: str) -> float:
     """Parse an option's value as a number of seconds; an endless wait is not allowed.
-
-    Args:
-        text: The value as typed.
 
     Returns:
         The seconds, from 0 to one day.
@@ -127,9 +110,6 @@ def duration(text: str) -> float:
 
 def split_command(line: str) -> tuple[str, str]:
     """Split the line of ``%watch`` at its ``--``.
-
-    Args:
-        line: The text after the magic's name.
 
     Returns:
         The options before ``--``, and the command after it as written.
@@ -165,13 +145,6 @@ def interpolate(words: Iterable[str], names: Mapping[str, Any]) -> list[str]:
     """Replace the words ``$name`` and ``{name}`` by the notebook's variable of that name.
 
     A list becomes several words, so ``%%on $replicas`` works.
-
-    Args:
-        words: The words of a magic's line.
-        names: The notebook's variables.
-
-    Returns:
-        The words after the replacement.
 
     Raises:
         UsageError: The notebook has no such variable, or it is neither a string nor a list.

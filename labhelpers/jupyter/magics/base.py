@@ -69,12 +69,7 @@ class NotebookSession:
 
 @magics_class
 class WorkshopMagics(Magics):
-    """The base class of the course's magics.
-
-    Args:
-        shell: The kernel's interactive shell.
-        session: The notebook's state, which all magics share.
-    """
+    """The base class of the course's magics."""
 
     def __init__(self, shell: Any, session: NotebookSession) -> None:
         super().__init__(shell)
@@ -87,10 +82,6 @@ class WorkshopMagics(Magics):
         return namespace
 
     def log_progress(self, line: progress.Line) -> None:
-        """Add an entry to the progress log of the notebook's lab, if a person uses the notebook.
-
-        Args:
-            line: The entry to add.
-        """
+        """Add an entry to the progress log of the notebook's lab, if a person uses the notebook."""
         if progress.is_kept():
             progress.write(LabPaths(self.session.lab_name()), line)

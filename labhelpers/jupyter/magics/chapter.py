@@ -61,7 +61,6 @@ def start_state(lab: Any, chapter: str) -> list[CheckResult]:
     is already done, Patroni is not installed) is reported at once.
 
     Args:
-        lab: The lab to check.
         chapter: The chapter's number, such as ``05``.
 
     Returns:
@@ -88,7 +87,6 @@ def wrong_state(
     """Return the error that says what a chapter's start state lacks, and how to get there.
 
     Args:
-        chapter: The chapter's number.
         results: The results of ``start_state``.
         experiment: The name of the recording that another process is making of the lab, such as ``07-freeze``.
 
@@ -376,9 +374,6 @@ class CourseMagics(WorkshopMagics):
 
         If the chapter has no checks, a message says so and the list is empty.
 
-        Returns:
-            The checks.
-
         Raises:
             UsageError: The name is unknown.
             LabError: No name is given and no chapter is open.
@@ -402,7 +397,6 @@ def start_text(chapter: str, results: Sequence[CheckResult], *, wrong: bool) -> 
     """Describe a chapter's start state in a few words.
 
     Args:
-        chapter: The chapter's number.
         results: The results of ``start_state``.
         wrong: True if the lab is not in that state.
 

@@ -28,9 +28,6 @@ SHOWN_FINDINGS = 4
 def merged(findings: Sequence[Finding]) -> list[Finding]:
     """Merge the same finding on several nodes into one that names them all, also in its command.
 
-    Args:
-        findings: The findings of a check.
-
     Returns:
         One finding for each distinct problem, in the order of first occurrence.
     """
@@ -54,34 +51,17 @@ def _so_far(done: int, total: int) -> str:
 
 
 def progress_html(done: int, total: int) -> str:
-    """Render the line that follows the results of ``%check``.
-
-    Args:
-        done: The number of checks that have passed.
-        total: The number of checks to run.
-    """
+    """Render the line that follows the results of ``%check``."""
     return f'<div style="padding:0 15px">{bar(done, total)} <span style="{MUTED}">{_so_far(done, total)}</span></div>'
 
 
 def progress_text(done: int, total: int) -> str:
-    """Render the line that follows the results of ``%check``, as plain text.
-
-    Args:
-        done: The number of checks that have passed.
-        total: The number of checks to run.
-    """
+    """Render the line that follows the results of ``%check``, as plain text."""
     return f"{plain_bar(done, total)} {_so_far(done, total)}"
 
 
 def passed_html(result: CheckResult) -> str:
-    """Render a check that has passed.
-
-    Args:
-        result: The check's result.
-
-    Returns:
-        The HTML of a one-line card.
-    """
+    """Render a check that has passed."""
     title = f'<span style="color:{GOOD};font-weight:600">✓</span> {escape(result.check.title)}'
     return card(title, GOOD)
 
@@ -90,11 +70,7 @@ def failed_html(result: CheckResult, hints: int) -> str:
     """Render a check that has failed.
 
     Args:
-        result: The check's result.
         hints: How many of each finding's hints are shown, from 0 to 3; the third is the command.
-
-    Returns:
-        The HTML of a card with the first findings.
     """
     title = f'<span style="color:{BAD};font-weight:600">✗</span> <b>{escape(result.check.title)}</b>'
     findings = merged(result.findings)
@@ -107,23 +83,12 @@ def failed_html(result: CheckResult, hints: int) -> str:
 
 
 def folded_hints_html(result: CheckResult) -> str:
-    """Render all hints of a failed check in a folded section, for a trainee who has no cell for ``%hint``.
-
-    Args:
-        result: The check's result.
-    """
+    """Render all hints of a failed check in a folded section, for a trainee who has no cell for ``%hint``."""
     return f"<details><summary>{tr('All hints')}</summary>{hints_html(result.findings, 3)}</details>"
 
 
 def not_yet_html(result: CheckResult) -> str:
-    """Render a check that fails after another has failed.
-
-    Args:
-        result: The check's result.
-
-    Returns:
-        The HTML of a one-line card without findings.
-    """
+    """Render a check that fails after another has failed."""
     return card(f'<span style="{MUTED}">✗ {escape(result.check.title)}</span>')
 
 
@@ -131,11 +96,7 @@ def finding_html(finding: Finding, hints: int) -> str:
     """Render one finding.
 
     Args:
-        finding: The finding of a check.
         hints: How many of its hints are shown, from 0 to 3; the third is the command.
-
-    Returns:
-        The HTML of the node, what was found, what was expected, and the hints.
     """
     label = f"{MUTED};font-size:0.9em"
     rows = (
@@ -158,7 +119,6 @@ def result_text(result: CheckResult, hints: int, *, brief: bool = False) -> str:
     """Render a check's result as plain text, for terminals and for readers without HTML.
 
     Args:
-        result: The check's result.
         hints: How many of each finding's hints are shown, from 0 to 3; the third is the command.
         brief: Leave out the findings.
 
@@ -185,9 +145,6 @@ def result_text(result: CheckResult, hints: int, *, brief: bool = False) -> str:
 def report_of(result: CheckResult) -> dict[str, object]:
     """Summarise a check's result for the report of a batch.
 
-    Args:
-        result: The check's result.
-
     Returns:
         The check's name, title, verdict and findings, as JSON-compatible data.
     """
@@ -204,10 +161,6 @@ def hints_html(findings: Sequence[Finding], level: int) -> str:
     """Render the output of ``%hint``.
 
     Args:
-        findings: The findings of the failed check.
         level: How many of each finding's hints are shown, from 1 to 3.
-
-    Returns:
-        The HTML of a card with the first findings and their hints.
     """
     return card("".join(finding_html(finding, level) for finding in merged(findings)[:SHOWN_FINDINGS]))

@@ -28,7 +28,6 @@ def words_for(magic: str, before: str, options: Iterable[str]) -> list[str]:
     ['postgres', 'root']
 
     Args:
-        magic: The magic's name, without percent signs.
         before: The text between that name and the cursor.
         options: The magic's options, such as ``--user``.
 

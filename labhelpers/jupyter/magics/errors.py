@@ -20,7 +20,6 @@ class CellInterruptedError(LabError):
     """A person stopped a running cell.
 
     Args:
-        nodes: The nodes on which the cell was running.
         outcome: What is known to have happened there, as a translated sentence.
         results: The command's result on each node; empty if they are not known.
     """
@@ -46,9 +45,6 @@ def explain_cell_errors(ipython: Any) -> None:
     """From now on, show one sentence for a missing variable, and for shell or SQL in a Python cell.
 
     The traceback of a chapter's step is folded. Papermill and nbval still see the cell fail.
-
-    Args:
-        ipython: The kernel's interactive shell.
     """
     ipython.set_custom_exc((Exception,), _show_cell_error)
 

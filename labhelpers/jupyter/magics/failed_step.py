@@ -29,10 +29,6 @@ def explain_failed_steps(ipython: Any, session: NotebookSession) -> None:
     """From now on, explain each step that fails for a person. A batch only reports the error.
 
     A step also says what it is doing while it runs.
-
-    Args:
-        ipython: The kernel's interactive shell.
-        session: The notebook's state.
     """
 
     def announce(cell: Any) -> None:
@@ -68,12 +64,7 @@ def _goal_of(cell: Cell) -> str | None:
 
 
 def checks_above(session: NotebookSession, cell_id: str | None) -> list[Check]:
-    """Return the checks that should hold when a cell of the open chapter runs; none for a trainee's own cell.
-
-    Args:
-        session: The notebook's state.
-        cell_id: The cell's ID in the notebook.
-    """
+    """Return the checks that should hold when a cell of the open chapter runs; none for a trainee's own cell."""
     cells = _cells_through(session, cell_id)
     return earlier_checks(load_chapter(session.chapter or ""), cells[:-1], session.skipped_tasks) if cells else []
 
@@ -82,8 +73,6 @@ def explain_failure(session: NotebookSession, cell_id: str, error: BaseException
     """Show a failed step's command if it is hidden, and then the earlier checks that fail now.
 
     Args:
-        session: The notebook's state.
-        cell_id: The step's ID in the notebook.
         error: The step's error. A check that it reports is not shown again.
     """
     cells = _cells_through(session, cell_id)

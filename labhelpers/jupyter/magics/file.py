@@ -34,10 +34,6 @@ _FIELD = re.compile(r"\{\{\s*([A-Za-z_][\w.-]*)\s*\}\}")
 def fields_of(topology: Any, node: str) -> dict[str, str]:
     """Return the values that ``{{ field }}`` can stand for in a file on a node.
 
-    Args:
-        topology: The lab's topology.
-        node: The node that gets the file.
-
     Returns:
         By field name: the node's name and address, all addresses, and the names of the lab and the cluster.
     """
@@ -55,7 +51,6 @@ def render(body: str, fields: Mapping[str, str]) -> str:
     """Fill in each ``{{ field }}`` of a file. Nothing else is replaced.
 
     Args:
-        body: The cell's text.
         fields: The values, by field name.
 
     Returns:
@@ -77,15 +72,7 @@ def render(body: str, fields: Mapping[str, str]) -> str:
 
 
 def appended(present: str, addition: str) -> str:
-    """Append lines to a file's text, unless it already contains them.
-
-    Args:
-        present: The file's present text.
-        addition: The lines to add.
-
-    Returns:
-        The file's new text.
-    """
+    """Append lines to a file's text, unless it already contains them."""
     lines = addition.strip("\n")
     if f"\n{lines}\n" in f"\n{present}\n":
         return present
@@ -114,14 +101,8 @@ def diff_html(nodes: Sequence[str], change: str, path: str, colour: str, *, fold
     """Render the change of a file on some nodes.
 
     Args:
-        nodes: The nodes that had this change.
         change: The lines of the diff; empty if nothing changed.
-        path: The file's path.
-        colour: The CSS colour of the block's edge.
         folded: Show only the number of lines until the block is opened.
-
-    Returns:
-        The HTML of one block.
     """
     heading_style = f"{MUTED};font-size:0.9em"
     lines = []
@@ -151,9 +132,6 @@ def write_on_nodes(
     The file is rendered for all nodes before anything is written.
 
     Args:
-        lab: The lab that has the nodes.
-        names: The names of the nodes.
-        path: The file's absolute path.
         body: The file's text, with its ``{{ field }}`` placeholders.
         owner: The file's ``user:group``.
         mode: The file's mode, in octal.
@@ -192,7 +170,6 @@ def present(node: Any, path: str) -> str:
 
     Args:
         node: The node, from ``lab.nodes``.
-        path: The file's path.
 
     Returns:
         The file's text, or "" if it does not exist.

@@ -44,12 +44,7 @@ def run_interruptibly(
     """Run a script as ``Nodes.try_run`` does. An interrupt cancels its SQL statements and ends its processes.
 
     Args:
-        names: The names of the nodes.
-        script: The shell script.
         **options: As for ``Node.try_run``.
-
-    Returns:
-        One result for each node.
 
     Raises:
         CellInterruptedError: A person stopped the cell. The error has the results, if every node gave one in time.

@@ -155,9 +155,6 @@ _OPTION = re.compile(
 def split_outcome(line: str) -> OutcomeLine:
     """Parse the line of ``%outcome``.
 
-    Args:
-        line: The text after the magic's name.
-
     Returns:
         Its parts. The expression is kept as written.
 
@@ -185,7 +182,6 @@ def evaluate(expression: str, names: dict[str, Any]) -> Any:
 
     Args:
         expression: The expression of ``%outcome``.
-        names: The notebook's variables.
 
     Returns:
         The value; a scalar of numpy or pandas is converted to Python's own type.

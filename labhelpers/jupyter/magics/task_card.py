@@ -118,7 +118,6 @@ class TaskCard:
     """The widget that shows the result of a task's check and keeps it up to date.
 
     Args:
-        view: The task with its check's first result.
         open_lab: Opens the lab with connections of its own, because a cell's command may occupy the notebook's.
         log_progress: Adds an entry to the progress log.
         answers: The notebook session's answers by check, which the card shares with ``%answer`` and ``%hint``.
@@ -179,11 +178,7 @@ class TaskCard:
         draw_widget(self._canvas, self.widget, self.view.as_html(), self.view.as_text())
 
     def take_over(self, previous: TaskCard) -> None:
-        """Keep the hints, the solution and the success that an earlier card of this task showed.
-
-        Args:
-            previous: The card that this one replaces.
-        """
+        """Keep the hints, the solution and the success that an earlier card of this task showed."""
         self._hints_shown, self.solution_requested = previous._hints_shown, previous.solution_requested
         if self._is_question and previous.view.result.passed:
             self.view = previous.view
@@ -212,11 +207,7 @@ class TaskCard:
             self._announce_check()
 
     def show(self, result: CheckResult) -> None:
-        """Show a newer result of the card's check. A right answer stays right, but a task can become undone.
-
-        Args:
-            result: The result of the card's check.
-        """
+        """Show a newer result of the card's check. A right answer stays right, but a task can become undone."""
         if self._is_question and self.view.result.passed:
             result = self.view.result
         self.view, self._is_checking = replace(self.view, result=result), False

@@ -55,10 +55,7 @@ def watch(
     In a batch nobody sees what the last output replaces, so the command runs only for that one.
 
     Args:
-        lab: The lab whose cluster is polled for the condition.
         node: The node that runs the command, or ``host_name()`` for this machine.
-        command: The shell command.
-        canvas: The output to draw on.
         user: The user who runs the command on a node; root by default.
         until: The condition, as for ``--until``. Without one, the watch ends after ``timeout``.
         timeout: Seconds to watch at most. With a condition, it is multiplied by the slow-machine factor.

@@ -51,7 +51,6 @@ def observe(lab: Any, *, command_failed: bool) -> Observation:
     """Poll Patroni once.
 
     Args:
-        lab: The lab whose cluster is polled.
         command_failed: True if the last run of the watched command failed.
 
     Returns:
@@ -65,9 +64,6 @@ def observe(lab: Any, *, command_failed: bool) -> Observation:
 
 def leads(observation: Observation) -> str | None:
     """Return the leader that accepts writes.
-
-    Args:
-        observation: The latest poll.
 
     Returns:
         The leader's name, or None if there is no running leader.
@@ -119,7 +115,6 @@ def parse_conditions(text: str, nodes: tuple[str, ...]) -> list[Condition]:
 
     Args:
         text: One condition, or several with commas between them.
-        nodes: The names of the PostgreSQL nodes.
 
     Returns:
         The conditions, which must all hold at once.
@@ -183,8 +178,6 @@ def find_obstacle(conditions: Sequence[Condition], observation: Observation, sin
     """Return why waiting cannot make the conditions true, if that is evident.
 
     Args:
-        conditions: The conditions that do not hold yet.
-        observation: The latest poll.
         since: The beginning of the wait, in seconds since the epoch.
 
     Returns:

@@ -51,9 +51,6 @@ def escape(text: object) -> str:
 def strip_terminal(line: str) -> str:
     """Reduce a line to the text that a terminal would finally show.
 
-    Args:
-        line: A line of a command's output.
-
     Returns:
         The line without escape sequences; of a redrawn line, only its last state.
     """
@@ -65,11 +62,7 @@ def colour_of(node: str, topology: Topology | None) -> str:
     """Return the colour that a node has throughout the course.
 
     Args:
-        node: The node's name.
         topology: The lab's nodes. Without it, the result is the grey of the etcd members.
-
-    Returns:
-        A CSS colour.
     """
     if topology is not None and node in topology.postgres:
         return member_colour(node, topology.postgres)
@@ -83,10 +76,6 @@ def card(body: str, colour: str = LINE) -> str:
 
     Args:
         body: The content, as HTML.
-        colour: The edge's CSS colour.
-
-    Returns:
-        The HTML of the box.
     """
     return (
         f'<div style="border-left:3px solid {colour};background-color:{FAINT};padding:6px 12px;margin:2px 0;'
@@ -95,15 +84,7 @@ def card(body: str, colour: str = LINE) -> str:
 
 
 def bar(done: int, total: int) -> str:
-    """Render a progress bar from characters, which every renderer can show.
-
-    Args:
-        done: The number of completed steps.
-        total: The number of all steps.
-
-    Returns:
-        The HTML, with one square for each step.
-    """
+    """Render a progress bar from characters, which every renderer can show."""
     return (
         f'<span style="letter-spacing:1px;color:{GOOD}">{"■" * done}</span>'
         f'<span style="letter-spacing:1px;opacity:0.35">{"■" * (total - done)}</span>'
@@ -112,10 +93,6 @@ def bar(done: int, total: int) -> str:
 
 def plain_bar(done: int, total: int) -> str:
     """Render a progress bar as plain text.
-
-    Args:
-        done: The number of completed steps.
-        total: The number of all steps.
 
     Returns:
         One square for each step, filled if the step is completed.
@@ -127,12 +104,7 @@ class Canvas(Protocol):
     """A place in the output that can be drawn again."""
 
     def draw(self, html: str, plain: str) -> None:
-        """Replace the output.
-
-        Args:
-            html: The new output as HTML.
-            plain: The same as plain text.
-        """
+        """Replace the output."""
         ...
 
 
@@ -205,12 +177,6 @@ def draw_widget(canvas: NotebookCanvas, widget: Any, html: str, plain: str) -> N
     """Show a widget whose output can also be read without a kernel, as HTML and as text.
 
     A notebook opened elsewhere is untrusted and shows the HTML. A batch keeps only the HTML and the text.
-
-    Args:
-        canvas: The output to draw on.
-        widget: The ipywidgets widget.
-        html: The static form as HTML.
-        plain: The static form as plain text.
     """
     bundle: dict[str, Any] = {"text/html": html, "text/plain": plain}
     if not in_batch():

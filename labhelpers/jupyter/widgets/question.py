@@ -74,9 +74,6 @@ class Choice:
     def distance(self, measured: Any) -> float | None:
         """Return how far a measured number is from the nearest one that this answer allows.
 
-        Args:
-            measured: The measured value.
-
         Returns:
             The distance in the value's unit, 0 for a right answer; None if the value is not a number, or the answer
             names none.
@@ -214,12 +211,7 @@ def condition_of(where: str, holds: str, label: str = "") -> Choice:
     """Parse a condition for a measured value.
 
     Args:
-        where: The magic and its key, as the prefix of error messages.
         holds: The expected value, or an expression such as ``value < 3``.
-        label: The answer's text.
-
-    Returns:
-        An answer with that condition.
 
     Raises:
         UsageError: The expression is invalid, or does more than compare ``value``.
@@ -257,14 +249,7 @@ def _problem(error: yaml.YAMLError) -> str:
 
 
 def question_html(quiz: Quiz) -> str:
-    """Render a question for readers without a kernel.
-
-    Args:
-        quiz: The question to render.
-
-    Returns:
-        The HTML of the question and its answers, with the chosen one marked.
-    """
+    """Render a question for readers without a kernel."""
     rows = []
     for place, answer in enumerate(quiz.answers):
         is_chosen = place == quiz.chosen and not quiz.skipped
@@ -279,14 +264,7 @@ def question_html(quiz: Quiz) -> str:
 
 
 def question_text(quiz: Quiz) -> str:
-    """Render a question as plain text.
-
-    Args:
-        quiz: The question to render.
-
-    Returns:
-        The question, and a line for each answer with the chosen one marked.
-    """
+    """Render a question as plain text."""
     rows = [f"({'x' if place == quiz.chosen else ' '}) {answer.label}" for place, answer in enumerate(quiz.answers)]
     return "\n".join([quiz.text, *rows])
 
@@ -359,8 +337,6 @@ def to_progress_entry(quiz: Quiz, measured: Any, unit: str = "") -> progress.Ans
     """Return the progress log's entry for a prediction.
 
     Args:
-        quiz: The question, with the trainee's choice.
-        measured: The value to compare with.
         unit: The value's unit. With a unit, the entry also says how far off the answer was.
 
     Returns:
@@ -377,7 +353,6 @@ def ask(quiz: Quiz, step: Step | None = None) -> None:
     """Show a question with its radio buttons.
 
     Args:
-        quiz: The question, which a click updates.
         step: The question's cell, if the notebook waits there for "Continue" or "Skip".
     """
     import ipywidgets as w
@@ -417,11 +392,7 @@ def ask(quiz: Quiz, step: Step | None = None) -> None:
 
 
 def close(quiz: Quiz) -> None:
-    """Close a question: it then shows the chosen answer and can't be changed.
-
-    Args:
-        quiz: The question to close.
-    """
+    """Close a question: it then shows the chosen answer and can't be changed."""
     quiz.closed = True
     if quiz.canvas is not None:
         quiz.canvas.draw(question_html(quiz), question_text(quiz))

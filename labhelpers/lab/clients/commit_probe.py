@@ -63,7 +63,6 @@ def commit_as_client(connection: psycopg.Connection[Any], topology: Topology, ti
 
     Args:
         connection: A connection to a primary, in autocommit mode.
-        topology: The topology that names the lab and the instance.
         timeout: Seconds that the commit may take.
 
     Returns:
@@ -101,8 +100,6 @@ def commit_as_superuser(node: Node, topology: Topology, timeout: float) -> int |
     """Make a test commit with ``psql`` on the node itself, for a cluster that has no client role yet.
 
     Args:
-        node: The primary's node.
-        topology: The topology that names the lab and the instance.
         timeout: Seconds that ``psql`` may take. It then gets SIGINT, at which it cancels the commit's wait.
 
     Returns:
@@ -136,9 +133,7 @@ def note_test_commit(topology: Topology, server_start: str, xid: int) -> None:
     """Record the transaction ids of a test commit. If that fails, the lab merely counts as changed.
 
     Args:
-        topology: The topology that names the lab and the instance.
         server_start: The value of ``SERVER_START`` on the server.
-        xid: The id of the test's transaction.
     """
     path = _xids_file(topology)
     with suppress_and_log(OSError):
@@ -150,9 +145,7 @@ def next_xid_without_test_commits(topology: Topology, server_start: str, next_xi
     """Return the next transaction id as it was before the latest test commits.
 
     Args:
-        topology: The topology that names the lab and the instance.
         server_start: The value of ``SERVER_START`` on the server.
-        next_xid: The server's next transaction id.
 
     Returns:
         A number that test commits leave the same, and that any other writing transaction increases.

@@ -44,7 +44,6 @@ def read_cluster(document: object, scope: str) -> Cluster:
     """Convert the answer to ``GET /cluster``.
 
     Args:
-        document: The decoded JSON.
         scope: The cluster's name, used if the answer has none.
 
     Returns:
@@ -69,9 +68,6 @@ def read_cluster(document: object, scope: str) -> Cluster:
 def read_history(document: object) -> list[HistoryLine]:
     """Convert the answer to ``GET /history``.
 
-    Args:
-        document: The decoded JSON.
-
     Returns:
         The readable lines, the oldest first.
 
@@ -94,9 +90,6 @@ def read_history(document: object) -> list[HistoryLine]:
 def read_config(document: object) -> dict[str, Any]:
     """Validate the answer to ``GET /config``.
 
-    Args:
-        document: The decoded JSON.
-
     Returns:
         The document itself.
 
@@ -117,9 +110,6 @@ _STATUS_FIELD_TYPES: Mapping[str, type | tuple[type, ...]] = {
 
 def read_status(document: object) -> dict[str, Any] | None:
     """Validate the answer to ``GET /patroni``.
-
-    Args:
-        document: The decoded JSON.
 
     Returns:
         The document without fields of the wrong type, or None if it is not a mapping. The positions in ``xlog`` are
@@ -197,9 +187,6 @@ def _restart_reasons(changes: object) -> tuple[str, ...]:
 
 def integer(value: object) -> int | None:
     """Accept a JSON value only if it is an integer.
-
-    Args:
-        value: Any decoded JSON value.
 
     Returns:
         The value, or None if it is of another type, including a boolean.

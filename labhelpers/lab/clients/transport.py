@@ -154,7 +154,6 @@ class Service:
         """Send a request, and repeat it once if the service refuses it and its endpoint has changed.
 
         Args:
-            method: The HTTP method.
             path: The path, without a leading slash.
             timeout: The HTTP timeout of each attempt, in seconds.
             sender: If given, use the credentials that ``patronictl`` has on that service's node.
@@ -224,11 +223,6 @@ class Service:
 def patroni_service(topology: Topology, node: str, scope: str) -> Service:
     """Return the REST API of a node's Patroni.
 
-    Args:
-        topology: The lab's topology.
-        node: The name of a PostgreSQL node.
-        scope: The name of the cluster that this Patroni runs.
-
     Returns:
         The service, which all callers with the same arguments share.
 
@@ -251,10 +245,6 @@ def patroni_service(topology: Topology, node: str, scope: str) -> Service:
 @cache
 def etcd_service(topology: Topology, node: str) -> Service:
     """Return the JSON gateway of a node's etcd. If it requires a login, Patroni's user and password are used.
-
-    Args:
-        topology: The lab's topology.
-        node: The name of an etcd node.
 
     Returns:
         The service, which all callers with the same arguments share.
@@ -285,8 +275,6 @@ def rest_api(configs: Sequence[str], scope: str, address: str, read: ReadFiles) 
     Args:
         configs: The text of each of Patroni's YAML files.
         scope: The cluster whose file is used. If no file has this scope, the first is used.
-        address: The node's IP address.
-        read: Reads certificates and keys on the node.
 
     Returns:
         The endpoint, or None if no file is a YAML mapping with content.
@@ -325,8 +313,6 @@ def etcd_gateway(environment: str, address: str, read: ReadFiles) -> Endpoint | 
 
     Args:
         environment: The content of ``/proc/PID/environ``.
-        address: The node's IP address.
-        read: Reads the certificate and the key on the node.
 
     Returns:
         The endpoint, or None if the environment has no client URL.
@@ -345,9 +331,6 @@ def etcd_gateway(environment: str, address: str, read: ReadFiles) -> Endpoint | 
 def wants_login(etcd: Endpoint) -> bool:
     """Test whether etcd requires a login.
 
-    Args:
-        etcd: The endpoint to try.
-
     Returns:
         True if etcd refuses to read a key; False if it reads it or does not answer.
     """
@@ -362,7 +345,6 @@ def logged_in(etcd: Endpoint, configs: Iterable[str]) -> Endpoint:
     See https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/#authentication.
 
     Args:
-        etcd: The endpoint to log in to.
         configs: The text of each of Patroni's YAML files, which are tried in order.
 
     Returns:
@@ -383,9 +365,6 @@ def _post(etcd: Endpoint, call: str, body: Mapping[str, str]) -> httpx.Response:
 def is_of_tls(error: httpx.HTTPError) -> bool:
     """Recognize a TLS error: the service is reachable, but one side refused the other's certificate.
 
-    Args:
-        error: The error of a request.
-
     Returns:
         True if it comes from the TLS layer.
     """
@@ -400,9 +379,6 @@ def _refusal(error: httpx.HTTPError) -> Refusal:
 
 def yaml_document(text: str) -> Mapping[str, Any]:
     """Parse a YAML file, tolerating errors.
-
-    Args:
-        text: The file's content.
 
     Returns:
         Its top-level mapping; empty if the text is not valid YAML or not a mapping.

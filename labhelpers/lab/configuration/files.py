@@ -66,10 +66,6 @@ class File:
 def read_files(lab: Lab, nodes: Sequence[str], salt: str) -> tuple[dict[str, dict[str, File]], dict[str, str]]:
     """Read the configuration files of several nodes in parallel.
 
-    Args:
-        nodes: The names of the nodes.
-        salt: The salt for the digests of secrets.
-
     Returns:
         The files by node and path, and the error of each node that could not be read.
     """
@@ -103,7 +99,6 @@ def read_dynamic_configuration(lab: Lab, nodes: Sequence[str], salt: str) -> tup
 
     Args:
         nodes: The nodes that answer. The etcd nodes among them are queried in turn.
-        salt: The salt for the digests of secrets.
 
     Returns:
         A line for each value, such as ``postgresql.use_slots: true``; none if there is no dynamic configuration.

@@ -51,7 +51,6 @@ def split_lines(content: str, salt: str) -> tuple[Line, ...]:
     """Return the lines of a file, without empty ones and comments.
 
     Args:
-        content: The file's text.
         salt: The salt of the digests. Only lines with the same salt can be compared.
     """
     lines = []
@@ -89,9 +88,6 @@ def differences(before: Sequence[Line], after: Sequence[Line]) -> Iterator[str]:
 
     >>> list(differences(split_lines("ttl: 30", ""), split_lines("ttl: 3", "")))
     ['ttl 30 → 3']
-
-    Yields:
-        A description of each line that was changed, added or removed.
     """
     for tag, old_start, old_end, new_start, new_end in SequenceMatcher(None, before, after, False).get_opcodes():
         if tag != "equal":

@@ -39,7 +39,6 @@ def assess(lab: Lab, cluster: Cluster | None, nodes: Nodes) -> list[Problem]:
 
     Args:
         cluster: The cluster as Patroni lists it, or None if no Patroni does.
-        nodes: Runs commands on the nodes.
 
     Returns:
         The problems and warnings; empty if every member works and a client can commit.
@@ -136,7 +135,6 @@ def without_remedies_for_consequences(
     """Remove the remedy of each problem that follows from another one.
 
     Args:
-        problems: All problems of the cluster.
         leader: The node that holds the leader key, or None.
         members: The PostgreSQL nodes.
 

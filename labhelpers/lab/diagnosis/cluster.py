@@ -42,9 +42,6 @@ def diagnose(
 
     Args:
         cluster: The cluster as Patroni lists it, or None if no Patroni does.
-        patroni: The client for the cluster's REST API.
-        etcd: The client for the lab's etcd.
-        nodes: Runs commands on the nodes.
         states: The container state of each node, by name. Nodes that do not run are not queried.
 
     Returns:

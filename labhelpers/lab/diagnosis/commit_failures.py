@@ -40,14 +40,8 @@ def client_problem(kind: str, node: str, text: str, remedy: str, *, is_permanent
     """Describe a reason why the test commit fails.
 
     Args:
-        kind: The problem's identifier.
-        node: The affected node.
         text: The cause, in the user's language.
-        remedy: The repair.
         is_permanent: Whether waiting does not repair it.
-
-    Returns:
-        A problem that makes the cluster unhealthy.
     """
     return Problem(kind, node, text, remedy=remedy, is_permanent=is_permanent, affects_clients=True)
 
@@ -56,12 +50,7 @@ def why_port_is_closed(node: str, error: OSError, state: ServerState | None, top
     """Explain why no TCP connection to the leader's PostgreSQL can be made.
 
     Args:
-        node: The leader's node.
-        error: The error of the attempt.
         state: The server's state, or None if it can't be queried on the node either.
-
-    Returns:
-        The problem.
     """
     reason = error.strerror or tr("no answer")
     text = tr("clients can't connect to the leader's port {port} ({reason})", port=topology.port, reason=reason)
@@ -84,15 +73,7 @@ def why_port_is_closed(node: str, error: OSError, state: ServerState | None, top
 
 
 def why_client_is_refused(node: str, error: str, topology: Topology) -> Problem:
-    """Explain why the leader's PostgreSQL refuses the application's connection.
-
-    Args:
-        node: The leader's node.
-        error: libpq's error message.
-
-    Returns:
-        The problem, which quotes the server's reason.
-    """
+    """Explain why the leader's PostgreSQL refuses the application's connection."""
     if "timeout expired" in error:
         text = tr("the leader's port is open, but the application's login does not complete in time")
         remedy = tr("see what the sessions wait for (wait_event in pg_stat_activity), and check the disk: df -h")
@@ -109,15 +90,7 @@ def why_client_is_refused(node: str, error: str, topology: Topology) -> Problem:
 
 
 def why_still_in_recovery(node: str, state: ServerState, topology: Topology) -> Problem:
-    """Explain why the holder of the leader key has not been promoted.
-
-    Args:
-        node: The leader's node.
-        state: Its server's state.
-
-    Returns:
-        The problem.
-    """
+    """Explain why the holder of the leader key has not been promoted."""
     text = tr("it holds the leader key, but its PostgreSQL is still in recovery and accepts no writes")
     remedy = tr("if this lasts, see what the promotion waits for: journalctl -u {unit}", unit=topology.patroni_unit)
     if state.startup_wait == "RestoreCommand":
@@ -130,11 +103,7 @@ def why_read_only(node: str, source: str) -> Problem:
     """Explain why the application's transactions on a primary are read-only.
 
     Args:
-        node: The leader's node.
         source: The ``source`` of ``default_transaction_read_only`` in ``pg_settings``, in the application's session.
-
-    Returns:
-        The problem.
     """
     owner = {"user": "role app", "database": "database app", "database user": "role app in database app"}
     if scope := (owner | {"global": "role all"}).get(source):
@@ -151,13 +120,7 @@ def why_commit_waits(node: str, state: ServerState, settings: Settings, timeout:
     """Explain why the test commit did not return.
 
     Args:
-        node: The leader's node.
-        state: Its server's state.
-        settings: The dynamic configuration.
         timeout: Seconds after which the commit was cancelled.
-
-    Returns:
-        The problem.
     """
     text = tr("a test commit did not return within {timeout}", timeout=in_seconds(timeout))
     if not state.standby_names:
@@ -222,9 +185,6 @@ class ServerState:
 
 def read_server_state(node: Node, topology: Topology) -> ServerState | None:
     """Query a node's PostgreSQL through its Unix socket.
-
-    Args:
-        node: A PostgreSQL node.
 
     Returns:
         The state, or None if the node or its PostgreSQL does not answer.

@@ -43,11 +43,6 @@ def present_end(leader: Mapping[str, Any]) -> list[HistoryLine]:
 def leader_history(nodes: Runs, leader: str, timeline: int, topology: Topology) -> list[HistoryLine]:
     """Read the leader's timeline history file. The history in the DCS may be late, shortened or from before a restore.
 
-    Args:
-        nodes: Reads the file on the leader.
-        leader: The name of the leader's node.
-        timeline: The leader's timeline.
-
     Returns:
         The earlier timelines with their ends; empty if there is none, or the file can't be read.
     """
@@ -125,8 +120,6 @@ def with_foreign_wal(
 
     Args:
         nodes: Runs ``pg_waldump`` on the leader.
-        leader: The name of the leader's node.
-        timeline: The leader's timeline.
         reports: The reports of the nodes to check, by name.
         statuses: Their answers to ``GET /patroni``, by name.
 

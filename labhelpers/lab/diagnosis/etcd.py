@@ -79,8 +79,6 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
     node is not a problem, and neither is a disabled one that the others have removed.
 
     Args:
-        etcd: The client for the lab's etcd.
-        nodes: Runs commands on the nodes whose etcd does not answer.
         states: The container state of each node, by name.
 
     Returns:
@@ -185,7 +183,6 @@ def peer_url(node: str, topology: Topology, members: Sequence[EtcdMember] = ()) 
     """Return the URL at which the other members reach a node's etcd.
 
     Args:
-        node: The name of an etcd node.
         members: The present members. If any of them uses TLS for its peers, so does the result.
 
     Returns:
@@ -379,8 +376,6 @@ def rejoin(node: str, members: Sequence[EtcdMember], others: Sequence[str], topo
     accepted the new member.
 
     Args:
-        node: The etcd node that rejoins.
-        members: The cluster's present member list.
         others: The nodes through which ``etcdctl`` reaches the cluster.
 
     Returns:

@@ -50,11 +50,7 @@ def read_membership(etcd: Etcd, states: Mapping[str, str], topology: Topology) -
     """Read etcd's member list, which needs no majority, and the status of each member.
 
     Args:
-        etcd: The client for the lab's etcd.
         states: The container state of each node, by name. Nodes that do not run are not queried.
-
-    Returns:
-        The members and their answers at this moment.
     """
     running = [node for node in topology.names if states.get(node) == "running"]
     statuses, errors = statuses_of(etcd, [node for node in topology.etcd if node in running])
@@ -90,10 +86,6 @@ def _by_node(
 def member_of(node: str, members: Iterable[EtcdMember], topology: Topology) -> EtcdMember | None:
     """Find a node in etcd's member list, by its peer URL.
 
-    Args:
-        node: The name of a node.
-        members: The member list.
-
     Returns:
         The node's entry, or None if it is not a member.
     """
@@ -103,10 +95,6 @@ def member_of(node: str, members: Iterable[EtcdMember], topology: Topology) -> E
 
 def statuses_of(etcd: Etcd, nodes: Iterable[str]) -> tuple[dict[str, EtcdStatus], dict[str, EtcdUnreachableError]]:
     """Query the status of etcd on several nodes.
-
-    Args:
-        etcd: The client for the lab's etcd.
-        nodes: The names of the nodes to query.
 
     Returns:
         The statuses of the nodes that answer, and the errors of those that are unreachable or refuse, both by node

@@ -31,8 +31,6 @@ def failover_warnings(lab: Lab, cluster: Cluster, nodes: Runs, problems: Sequenc
     """Check whether the replicas could take over, and whether the other members could then follow.
 
     Args:
-        cluster: The cluster as Patroni lists it.
-        nodes: Runs commands on the nodes.
         problems: The problems found so far. Their nodes are not queried, since they may not answer.
 
     Returns:

@@ -31,9 +31,6 @@ _CSV_SEVERITY, _CSV_MESSAGE = 11, 13
 def server_message(line: str) -> str | None:
     """Keep a log line only if it is about the server, because a client can have any text quoted in the log.
 
-    Args:
-        line: A line of PostgreSQL's log, or of the systemd journal.
-
     Returns:
         The line without its SQLSTATE. None for a statement, its error, or the details of a message.
     """
@@ -104,9 +101,6 @@ def patroni_entries(lines: Sequence[str], local_offset: str) -> Iterator[Entry]:
 
 def patroni_lines(line: str) -> list[str]:
     """Convert a record of Patroni's JSON log to the lines of its plain log.
-
-    Args:
-        line: A line of Patroni's log, of either type.
 
     Returns:
         The message and the lines of its traceback; the line itself if it is not such a record.

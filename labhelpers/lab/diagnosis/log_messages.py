@@ -139,9 +139,6 @@ _LEVEL = re.compile(r"^.*?(?=\b(FATAL|PANIC|CRITICAL|ERROR|WARNING|INFO|LOG): )"
 def why_it_fails(report: NodeReport, topology: Topology) -> Problem | None:
     """Return the problem that a member's logs show.
 
-    Args:
-        report: The report of the member's node.
-
     Returns:
         The problem, or None if Patroni runs and the logs show no known error, or if Patroni has never been set up on
         the node.
@@ -157,7 +154,6 @@ def known_problem(report: NodeReport, topology: Topology, ignored: Container[str
     Running services repeat an error while it persists. A service that has failed logged it shortly before it exited.
 
     Args:
-        report: The report of the member's node.
         ignored: The kinds of problem that can't be the cause in the caller's situation.
 
     Returns:
@@ -174,9 +170,6 @@ def known_problem(report: NodeReport, topology: Topology, ignored: Container[str
 
 def patroni_stopped(report: NodeReport, topology: Topology) -> Problem:
     """Describe a Patroni service that does not run.
-
-    Args:
-        report: The node's report, which has the state of the systemd unit.
 
     Returns:
         The problem, with the error with which Patroni exited. A mere start is advised only if there is no such error.
@@ -214,10 +207,6 @@ def _why_stopped(report: NodeReport, topology: Topology) -> Problem:
 
 def with_unreadable_logs(problem: Problem, report: NodeReport) -> Problem:
     """Add to a problem without a known cause that the node's logs could not be read.
-
-    Args:
-        problem: The problem of the report's node.
-        report: The node's report.
 
     Returns:
         The problem, unchanged if all logs were read.

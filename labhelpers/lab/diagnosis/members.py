@@ -98,9 +98,6 @@ def why_not_following(
     """Return the first provable reason why a member does not stream from the leader.
 
     Args:
-        member: The member, as the DCS lists it.
-        node: The name of its node.
-        leader: The cluster's leader.
         report: The node's report, or None if the node does not answer.
         status: The answer of the node's own Patroni to ``GET /patroni``; empty if there is none.
         history: The leader's timelines, including the present one with its end so far.
@@ -160,7 +157,6 @@ def second_primary(node: str, leader: Member | None, status: Mapping[str, Any], 
     """Describe a node that accepts writes and is not the leader.
 
     Args:
-        node: The node's name.
         leader: The cluster's leader, or None if there is none.
         status: The answer of the node's own Patroni to ``GET /patroni``; empty if there is none.
 
@@ -244,9 +240,6 @@ def _permanent(kind: str, node: str, text: str, line: LogLine | None, remedy: st
 def failed_start_line(report: NodeReport) -> LogLine | None:
     """Find the reason why a member's PostgreSQL did not start.
 
-    Args:
-        report: The report of the member's node.
-
     Returns:
         The latest fatal error of the server since its last shutdown request and Patroni's last start, or None.
     """
@@ -269,8 +262,6 @@ def why_not_listed(
     """Return why the cluster does not list a node that has a member's data, or whose Patroni fails.
 
     Args:
-        node: The node's name.
-        report: The node's report.
         status: The answer of the node's own Patroni to ``GET /patroni``; empty if there is none.
         system: The system identifier of the leader's data; empty if unknown.
 

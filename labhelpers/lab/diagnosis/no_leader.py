@@ -35,11 +35,9 @@ def why_nobody_leads(
     """Return the reasons why no member becomes the leader.
 
     Args:
-        cluster: The cluster without a leader.
         members: Its members, by node name.
         states: The container state of each node, by name.
         reports: The reports of the nodes that answer, by name.
-        settings: The dynamic configuration.
         sync_key: The value of Patroni's ``/sync`` key, or None if there is none.
 
     Returns:
@@ -64,14 +62,7 @@ def why_nobody_leads(
 
 
 def paused(cluster: Cluster) -> Problem:
-    """Describe a cluster that is in maintenance mode.
-
-    Args:
-        cluster: The paused cluster.
-
-    Returns:
-        The problem, with the command that resumes the cluster.
-    """
+    """Describe a cluster that is in maintenance mode."""
     return Problem(
         "paused",
         None,

@@ -39,12 +39,7 @@ class Runs(Protocol):
         """Run a bash script on nodes, without raising if it fails.
 
         Args:
-            names: The nodes' names.
-            command: The script.
             timeout: Seconds that the script may take on each node.
-
-        Returns:
-            One result for each node.
         """
         ...
 
@@ -100,7 +95,6 @@ class NodeReport:
         """Search the log lines.
 
         Args:
-            pattern: The pattern to search for in each line.
             max_age_seconds: Older lines are ignored.
 
         Returns:
@@ -113,7 +107,6 @@ class NodeReport:
         """Search the lines since Patroni's last start, because a restart may have ended an earlier error.
 
         Args:
-            pattern: The pattern to search for in each line.
             max_age_seconds: Older lines are ignored too.
 
         Returns:
@@ -171,11 +164,7 @@ def lsn(text: str) -> int | None:
 
 
 def log_path(topology: Topology) -> str:
-    """Return the path of PostgreSQL's own log on a node, as the course configures it.
-
-    Returns:
-        An absolute path.
-    """
+    """Return the path of PostgreSQL's own log on a node, as the course configures it."""
     return f"/var/log/postgresql/postgresql-{topology.instance}.log"
 
 
@@ -246,11 +235,7 @@ def read(node: str, output: str, topology: Topology) -> NodeReport:
     """Parse a node's report.
 
     Args:
-        node: The node's name.
         output: The output of ``script``.
-
-    Returns:
-        The report.
     """
     clock = _NOW.search(output)
     now, local_offset = (float(clock[1]), clock[2]) if clock else (math.inf, "")  # without it, every line is old
@@ -317,10 +302,6 @@ def _hiding_settings(settings: Mapping[str, str]) -> Iterator[str]:
 
 def reports(nodes: Runs, names: Sequence[str], topology: Topology) -> dict[str, NodeReport]:
     """Collect the reports of several nodes in parallel.
-
-    Args:
-        nodes: Runs commands on the nodes.
-        names: The PostgreSQL nodes to query.
 
     Returns:
         The reports of the nodes that answer, by node name.

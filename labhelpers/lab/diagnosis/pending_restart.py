@@ -22,9 +22,7 @@ def pending_restarts(lab: Lab, cluster: Cluster, problems: Sequence[Problem], ru
     role ``app`` can connect.
 
     Args:
-        cluster: The cluster as Patroni lists it.
         problems: The problems found so far. Their nodes are not queried, since they may not answer.
-        running: The names of the nodes that run.
 
     Returns:
         A warning for each member that needs a restart, and for each replica that can't be queried unlike the leader.

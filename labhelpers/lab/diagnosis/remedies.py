@@ -41,10 +41,6 @@ _REMEDIES = {
 def connection_remedy(message: str, leader: str, topology: Topology) -> str:
     """Return the remedy for a failed replication connection, in the user's language.
 
-    Args:
-        message: The error message of libpq, or a log line that quotes it.
-        leader: The name of the member to which the connection goes.
-
     Returns:
         The remedy; empty if the reason is not a known one.
     """

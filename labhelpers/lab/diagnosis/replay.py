@@ -29,7 +29,6 @@ def await_replay(read_xlog: Callable[[str], Xlog], replicas: Iterable[str], posi
 
     Args:
         read_xlog: Returns the WAL positions of a node; empty if it does not answer.
-        replicas: The replicas' nodes.
         position: The WAL position, in bytes.
 
     Returns:
@@ -54,10 +53,8 @@ def why_replay_is_behind(node: str, xlog: Xlog, position: int, state: ServerStat
     """Explain why a streaming replica has not replayed up to a position.
 
     Args:
-        node: The replica's node.
         xlog: Its WAL positions.
         position: The position that it should have reached, in bytes.
-        state: Its server's state.
 
     Returns:
         The problem. It is only a warning if the replica has received the WAL and is configured to delay its replay.

@@ -68,11 +68,7 @@ def without_answer(nodes: Runs, running: Sequence[str], topology: Topology) -> l
     """Find the nodes whose PostgreSQL accepts new connections but does not answer them.
 
     Args:
-        nodes: Runs commands on the nodes, to read the state of the postmaster process.
         running: The names of the running PostgreSQL nodes.
-
-    Returns:
-        One problem for each such node.
     """
     if not may_send(topology):
         return []

@@ -25,9 +25,6 @@ FIND_AGAIN_SECONDS = 0.5
 def find_cgroup(lab: str, node: str) -> Path | None:
     """Locate a node's cgroup, in the hierarchy that can freeze it.
 
-    Args:
-        node: The node's name.
-
     Returns:
         The cgroup's directory, or None while the node is stopped.
     """
@@ -53,9 +50,6 @@ def _v2_base() -> str:
 def freezer_file(cgroup: Path) -> Path:
     """Locate the file that says whether a cgroup is frozen.
 
-    Args:
-        cgroup: The cgroup's directory.
-
     Returns:
         Its ``freezer.state`` (cgroups version 1) or ``cgroup.freeze`` (version 2).
     """
@@ -65,9 +59,6 @@ def freezer_file(cgroup: Path) -> Path:
 
 def is_frozen(cgroup: Path) -> bool:
     """Check whether a cgroup is frozen.
-
-    Args:
-        cgroup: The cgroup's directory.
 
     Returns:
         True if it is frozen or freezing; False otherwise, also if it has disappeared.
@@ -98,9 +89,6 @@ class ContainerStates(Protocol):
     def state(self, name: str) -> str:
         """Return a node's state.
 
-        Args:
-            name: The node's name.
-
         Returns:
             ``running``, ``frozen``, ``stopped`` or ``absent``.
         """
@@ -108,9 +96,6 @@ class ContainerStates(Protocol):
 
     def freezer_file(self, name: str) -> Path | None:
         """Locate the file that says whether a node is frozen.
-
-        Args:
-            name: The node's name.
 
         Returns:
             The file's path, or None while the node is stopped.
@@ -125,8 +110,6 @@ class StatesReader:
     open. A stopped node is looked up again every ``FIND_AGAIN_SECONDS``.
 
     Args:
-        containers: Looks up the states and the freezer files.
-        names: The nodes to report on.
         clock: Returns a monotonic time in seconds.
     """
 

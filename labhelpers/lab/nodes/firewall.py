@@ -68,9 +68,6 @@ def load_rules(topology: Topology) -> None:
 def ensure_rules(topology: Topology) -> bool:
     """Load the lab's rules if one is missing.
 
-    Returns:
-        Whether one was missing.
-
     Raises:
         HostError: The rules can't be listed or loaded.
     """

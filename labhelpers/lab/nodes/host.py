@@ -96,9 +96,6 @@ def _may_use_sudo() -> bool:
 def root_argv(argv: Sequence[str]) -> list[str]:
     """Return the command line that runs a command as root.
 
-    Args:
-        argv: The program and its arguments.
-
     Returns:
         The same arguments if this process is root's; otherwise prefixed with ``sudo -n``.
 
@@ -171,15 +168,11 @@ def as_root(
     """Run a command on this machine as root.
 
     Args:
-        argv: The program and its arguments.
         input: The text for its standard input.
         output: An open file for its standard output. It is not a path, because root must not open a file that other
             users may replace.
         timeout: Seconds that the command may take.
         check: Whether a non-zero exit status is an error.
-
-    Returns:
-        The finished process, with its captured output as text.
 
     Raises:
         RootCommandFailedError: The command failed and ``check`` is set.

@@ -32,7 +32,6 @@ def run_streaming(
     """Run a command, and pass on its output as it arrives.
 
     Args:
-        argv: The program and its arguments.
         streams: The receivers of ``stdout`` and ``stderr``, under these keys, each written to by its own thread.
             Without ``stderr``, both go to ``stdout``.
         timeout: Seconds that the command may take.

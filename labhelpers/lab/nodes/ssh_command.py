@@ -50,7 +50,6 @@ def for_any_shell(script: str, mark: str = "") -> str:
     """Wrap a bash script in a command line that any login shell can run.
 
     Args:
-        script: The bash script.
         mark: If given, it is printed on both stdout and stderr before the script runs.
 
     Returns:
@@ -67,7 +66,6 @@ def behind(mark: str, text: str) -> str:
     """Remove the login's output from a command's output.
 
     Args:
-        mark: The mark that the command prints first.
         text: The whole output of one stream.
 
     Returns:
@@ -85,7 +83,6 @@ def remote_command(
     standard input, and ends the command when that closes.
 
     Args:
-        script: The bash script.
         user: The user to run it as; None for root.
         login: Whether to use the environment of that user's login, instead of a fixed, minimal one.
         timeout: Seconds after which the node ends the script.

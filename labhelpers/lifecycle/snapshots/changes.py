@@ -110,11 +110,7 @@ def is_fresh(lab: Lab) -> bool:
 
 
 def expectations(lab: Lab) -> Expected:
-    """Return the services that work now, and are expected to work after a return to this state.
-
-    Returns:
-        The state of etcd, the leader, and the number of streaming replicas.
-    """
+    """Return the services that work now, and are expected to work after a return to this state."""
     states = lab.containers.states()
     etcd = all(states[node] == "running" for node in lab.topology.etcd) and lab.etcd.has_quorum()
     if etcd:

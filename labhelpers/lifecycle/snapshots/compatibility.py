@@ -47,9 +47,6 @@ def free_bytes(directory: Path) -> int:
 def lab_config(lab: Lab) -> LabConfig:
     """Read the configuration with which a lab was built.
 
-    Returns:
-        The configuration, including the image and the first user id.
-
     Raises:
         LabConfigDamagedError: The file is damaged.
         LabNotFoundError: The lab has not been built.
@@ -63,9 +60,6 @@ def lab_config(lab: Lab) -> LabConfig:
 @cache
 def packages_of(image: str) -> str:
     """Return a digest of the packages in an image, with their versions. Reading them needs root.
-
-    Args:
-        image: The name of an image on this machine.
 
     Returns:
         16 hexadecimal digits.
@@ -85,11 +79,7 @@ def present_layers(lab: Lab) -> tuple[str, ...]:
 
 
 def present_image(lab: Lab) -> str:
-    """Return the image on which the nodes run.
-
-    Returns:
-        The image's name.
-    """
+    """Return the image on which the nodes run."""
     return generations.below(lab.paths.root)[1]
 
 
@@ -97,9 +87,6 @@ def image_for(lab: Lab, snapshot: Snapshot) -> str | None:
     """Return the image to put below a snapshot's layers.
 
     Images may differ in unimportant details, such as their mirror, but not in their packages.
-
-    Args:
-        snapshot: The snapshot to restore.
 
     Returns:
         The snapshot's own image or, if that is not on this machine, the lab's. None if neither fits.
@@ -130,15 +117,10 @@ def new_snapshot(
     """Return the record for a new snapshot of the lab. Nothing is written yet.
 
     Args:
-        name: The snapshot's name.
         kind: The snapshot's origin: ``named``, ``automatic``, or ``state`` for the state after a chapter.
-        expected: The services that work now.
         layers: The snapshot's layers; by default the nodes' present layers and a new one for their changes.
         state: For the state after a chapter, a digest of what it depends on.
         before: For an automatic snapshot, the target of the ``goto`` that takes it.
-
-    Returns:
-        The record, with the id of the generation in use.
     """
     config = lab_config(lab)
     image = config.image
@@ -181,9 +163,6 @@ def _secrets(paths: LabPaths) -> dict[str, str]:
 def why_unusable(lab: Lab, snapshot: Snapshot) -> str | None:
     """Return the reason why a snapshot can't be used in a lab.
 
-    Args:
-        snapshot: The snapshot to check.
-
     Returns:
         A clause in the user's language, or None if the snapshot can be used.
     """
@@ -217,9 +196,6 @@ def why_unusable(lab: Lab, snapshot: Snapshot) -> str | None:
 
 def require_usable(lab: Lab, snapshot: Snapshot) -> None:
     """Check that a snapshot can be used in a lab.
-
-    Args:
-        snapshot: The snapshot to check.
 
     Raises:
         LabError: It can't be used; the message has the reason.

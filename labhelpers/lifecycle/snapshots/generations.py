@@ -23,22 +23,12 @@ from labhelpers.common.suggested_commands import command_hint
 
 
 def current(lab_dir: Path) -> str:
-    """Return the generation in use.
-
-    Args:
-        lab_dir: The lab's directory.
-
-    Returns:
-        The generation's id.
-    """
+    """Return the generation in use."""
     return (lab_dir / "current").resolve().name
 
 
 def below(lab_dir: Path) -> tuple[tuple[str, ...], str]:
     """Return the read-only layers and the image of the generation in use.
-
-    Args:
-        lab_dir: The lab's directory.
 
     Returns:
         The layers' ids, the uppermost first, and the image's name.
@@ -60,13 +50,6 @@ def begin(lab_dir: Path, generation: str) -> Path:
 
     While this directory exists, the removal of unused disks (the verb ``collect`` of ``disks``) keeps the generation's
     disks.
-
-    Args:
-        lab_dir: The lab's directory.
-        generation: The new generation's id.
-
-    Returns:
-        The new directory.
     """
     directory = lab_dir / "generations" / generation
     shutil.copytree(lab_dir / "current" / "keys", directory / "keys", copy_function=_copy_and_sync)
@@ -82,7 +65,6 @@ def switch(lab_dir: Path, generation: str) -> None:
     """Put a generation into use atomically, and remove the directories of the others. The nodes must be stopped.
 
     Args:
-        lab_dir: The lab's directory.
         generation: The id of a completely built generation.
     """
     link = lab_dir / ".current"

@@ -35,8 +35,6 @@ def goto(
     snapshots are kept.
 
     Args:
-        target: The snapshot's name or id.
-        progress: Called at each step, with its description and the nodes' states.
         free: Returns the free bytes for a directory.
         keep: False to discard the present state without an automatic snapshot.
 
@@ -65,9 +63,7 @@ def take(
     The same call after an interruption finishes the interrupted snapshot.
 
     Args:
-        name: The new snapshot's name.
         replace: If true, an existing snapshot of that name is deleted after the new one is taken.
-        progress: Called at each step, with its description and the nodes' states.
         free: Returns the free bytes for a directory.
         longest_chain: The number of layers above which they are merged.
 
@@ -111,9 +107,6 @@ def present_snapshot(lab: Lab) -> Snapshot | None:
 def keep_to_return(lab: Lab, *, progress: ProgressCallback = no_progress) -> Snapshot:
     """Return a snapshot of the present state, taking one only if necessary.
 
-    Args:
-        progress: Called at each step, with its description and the nodes' states.
-
     Returns:
         The snapshot that the lab is at, or a new automatic one.
 
@@ -132,10 +125,6 @@ def keep_to_return(lab: Lab, *, progress: ProgressCallback = no_progress) -> Sna
 
 def delete(lab_name: str, name: str) -> Snapshot:
     """Delete all snapshots of a name, and the layers that nothing else needs.
-
-    Args:
-        lab_name: The name of the lab, which may be down.
-        name: The snapshot's name or id.
 
     Returns:
         The newest of the deleted snapshots.
@@ -160,9 +149,6 @@ def resume(lab: Lab, progress: ProgressCallback = no_progress) -> str | None:
     """Finish what an interrupted command left. The caller holds the lab's lock.
 
     After a reboot of this machine, the lab's network is brought up first.
-
-    Args:
-        progress: Called at each step, with its description and the nodes' states.
 
     Returns:
         The message that was printed, or None if nothing was left.

@@ -175,9 +175,6 @@ def now() -> str:
 def automatic_name(taken: Iterable[str]) -> str:
     """Return a name for a new automatic snapshot.
 
-    Args:
-        taken: The names in use.
-
     Returns:
         A name such as ``auto-1123-174510``: month, day, time. If that is in use, it gets a number: ``-2``, ``-3``, …
     """
@@ -202,9 +199,6 @@ def read_snapshots(paths: LabPaths) -> list[Snapshot]:
 def record_path(paths: LabPaths, snapshot: Snapshot) -> Path:
     """Return the path of a snapshot's JSON file.
 
-    Args:
-        snapshot: The snapshot, whose id names the file.
-
     Returns:
         The path, whether or not the file exists.
     """
@@ -215,8 +209,6 @@ def checked_name(name: str, existing: Iterable[Snapshot], *, replace: bool = Fal
     """Validate the name that a user gives to a new snapshot.
 
     Args:
-        name: The requested name.
-        existing: The lab's snapshots.
         replace: Whether the name of an existing snapshot is allowed.
 
     Returns:

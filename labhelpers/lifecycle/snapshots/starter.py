@@ -61,9 +61,6 @@ class NodeStarter:
         The leader asks its replicas for their positions before it takes the leader key. A stopped replica does not
         answer, which costs two seconds (``fetch_node_status`` in
         https://github.com/patroni/patroni/blob/master/patroni/ha.py).
-
-        Args:
-            nodes: The names of the replicas.
         """
         list(self._pool.map(self._hold, nodes))
         self._require_none_refused()
@@ -72,7 +69,6 @@ class NodeStarter:
         """Start the stopped nodes, repeatedly, until a condition holds.
 
         Args:
-            nodes: The names of the nodes.
             condition: Returns true when the wait is over.
             goal: The awaited condition in words, for the error message.
 

@@ -79,7 +79,6 @@ class Transition:
         Transition(lab).goto(find(lab, "before-my-idea"))
 
     Args:
-        report: Called at each step, with its description and the nodes' states.
         free: Returns the free bytes for a directory.
         longest_chain: The number of layers above which they are merged.
     """
@@ -102,7 +101,6 @@ class Transition:
         """Restore a snapshot. The present state becomes an automatic snapshot first, unless it is unchanged.
 
         Args:
-            target: The snapshot to restore.
             keep: False to discard the present state without an automatic snapshot.
 
         Returns:

@@ -83,9 +83,6 @@ class Account:
 def lost_commits(accounts: Collection[Account]) -> int | None:
     """Count the lost acknowledged commits of all clients.
 
-    Args:
-        accounts: The audit of each client.
-
     Returns:
         The total; None if there is no audit, because the commits were not counted.
     """
@@ -102,14 +99,10 @@ def account_for(
     """Audit the commits of one client.
 
     Args:
-        client: The client's name.
         attempts: The recorded attempts; those of other clients are ignored.
         rows: The sequence numbers in the table, by node and then by client.
         counted_on: The node in ``rows`` that decides whether a commit is lost, normally the leader.
         readings: The rows that readers saw during the recording.
-
-    Returns:
-        The client's audit.
     """
     present = set(rows[counted_on].get(client, ()))
     by_outcome: dict[str, list[Attempt]] = defaultdict(list)
@@ -144,10 +137,6 @@ def account_for(
 def read_rows(lab: Lab, nodes: Iterable[str], clients: Collection[str]) -> dict[str, dict[str, set[int]]]:
     """Read the clients' rows on several nodes.
 
-    Args:
-        nodes: The names of the PostgreSQL nodes to query.
-        clients: The names of the clients whose rows are read.
-
     Returns:
         The sequence numbers, by node and then by client. A node that does not answer is left out, not counted as empty.
     """
@@ -172,8 +161,6 @@ def account_on(
     """Read the table on the leader and on other nodes, and audit the commits of every client.
 
     Args:
-        recording: The recording with the clients' attempts.
-        clients: The names of the clients to audit.
         nodes: Further nodes on which to look for lost commits.
         leader: The node that decides whether a commit is lost; None for the current leader.
 

@@ -24,9 +24,6 @@ PAUSE_SECONDS = 1.0
 def dual_acknowledgement(attempts: Iterable[Attempt]) -> float:
     """Measure split brain: the time in which two nodes both acknowledged commits.
 
-    Args:
-        attempts: The attempts of all clients.
-
     Returns:
         The total overlap, in seconds.
     """
@@ -97,12 +94,8 @@ def report(attempts: Sequence[Attempt], accounts: Sequence[Account], outage: Out
     """Check the invariants of a recording and collect further observations.
 
     Args:
-        attempts: The attempts of all clients.
         accounts: The commit audit of each client; empty if the commits were not counted.
         outage: The measured outage, if any.
-
-    Returns:
-        The report.
     """
     observations = tuple(_observations(attempts, accounts, outage))
     return Report((*_losses(accounts), _second_writer(attempts)), observations)

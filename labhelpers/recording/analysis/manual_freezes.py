@@ -37,9 +37,6 @@ class ManualFreeze:
 def manual_mark(recording: Recording) -> Mark | None:
     """Build the mark for the latest group of manually frozen nodes.
 
-    Args:
-        recording: The recording with the nodes' state changes.
-
     Returns:
         The mark, which has an end once none of the nodes is frozen; None if there was no manual freeze.
     """

@@ -407,9 +407,6 @@ def longest_gap(
 def find_fault(recording: Recording) -> Mark | None:
     """Find the latest marked incident.
 
-    Args:
-        recording: The recording to search.
-
     Returns:
         The incident's mark; None if there is none.
     """
@@ -425,7 +422,6 @@ def measure_outage(
         recording: The recording, which may still be running.
         fault: The incident's mark. By default the latest marked incident, or else the first fault that the containers'
             states or the leader key show.
-        prediction: The prediction with which to compare the outage.
         client: The name of the client to measure. By default the first one that is not pinned to a node.
 
     Returns:

@@ -87,7 +87,6 @@ def duration_finding(name: str, kind: str, seconds: float, timing: Timing | None
     """Describe an outage that a chapter measured without a recording, so that its lost commits are unknown.
 
     Args:
-        name: The experiment's name.
         kind: Its cause: an id of the catalogue, ``SWITCHOVER``, or any other word.
         seconds: The time that the client waited.
         timing: Patroni's timings; None if they could not be read.
@@ -120,9 +119,6 @@ def note_outage(session: EndedSession) -> None:
 def without_commit(recording: Recording) -> str | None:
     """Explain that no outage can be measured because the clients committed nothing.
 
-    Args:
-        recording: The recording to examine.
-
     Returns:
         A sentence with the last error; None if there was an acknowledged commit or no client.
     """
@@ -135,9 +131,6 @@ def without_commit(recording: Recording) -> str | None:
 
 def title_of_fault(fault: Mark) -> str:
     """Return the title of a marked incident.
-
-    Args:
-        fault: The incident's mark.
 
     Returns:
         The title from the catalogue, or else the mark's label, or else its kind.

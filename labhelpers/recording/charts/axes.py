@@ -180,9 +180,6 @@ def final_axis(chart_data: ChartData, begin: float | None = None, end: float | N
     Args:
         begin: The start of the period shown, in monotonic seconds; by default just before the first event.
         end: The end of the period shown, in monotonic seconds; by default the end of the recording.
-
-    Returns:
-        The axis.
     """
     first, starts = chart_data.begin or 0.0, episode_starts(chart_data)
     if begin is None:

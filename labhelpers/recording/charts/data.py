@@ -73,11 +73,7 @@ class ChartData:
         return tuple(member for member in self.members if member in self._answering)
 
     def feed(self, records: Iterable[Record]) -> None:
-        """Add several records.
-
-        Args:
-            records: The next records of the recording.
-        """
+        """Add several records."""
         for record in records:
             self.add(record)
 
@@ -205,7 +201,6 @@ class ChartData:
         """Clip a lane to an interval, and remove the periods in which the nodes were not observed.
 
         Args:
-            lane: The stretches of a member, of the leader key or of an address.
             begin: The start of the interval, in monotonic seconds.
             end: The end of the interval, in monotonic seconds.
 
@@ -264,9 +259,6 @@ def chart_data_of(records: Iterable[Record], accounts: Iterable[Account] = ()) -
     Args:
         records: The records in any order. They are sorted here, because several writers do not write in time order.
         accounts: The commit audits, whose lost commits are highlighted.
-
-    Returns:
-        The figure's data.
     """
     chart_data = ChartData(accounts)
     chart_data.feed(sorted(records, key=_time))

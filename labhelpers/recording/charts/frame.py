@@ -41,12 +41,8 @@ class Frame:
         """Wrap the texts of a figure.
 
         Args:
-            headline: The sentences above the plot.
             legend: The entries of the legend, with Plotly's subset of HTML.
             width: The width of the figure, in pixels.
-
-        Returns:
-            The frame.
         """
         pixels = width - 2 * PADDING
         findings, details = (
@@ -72,7 +68,6 @@ class Frame:
             left: The margin for the labels of the vertical axes, in pixels.
             gap: The pixels between the headline and the plot.
             plot_height: The height of the plot, in pixels.
-            annotations: The figure's own annotations.
 
         Returns:
             The layout. Its ``meta`` is the headline as plain text.

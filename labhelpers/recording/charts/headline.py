@@ -73,9 +73,6 @@ def final_headline(chart_data: ChartData, outage: Outage | None = None, accounts
     Args:
         outage: The measured outage. Without it, the main client's strip provides the time.
         accounts: The commit audits; empty if the commits were not counted.
-
-    Returns:
-        The headline.
     """
     since, fault = _latest_fault(chart_data)
     key = chart_data.key.stretches.last

@@ -70,7 +70,6 @@ class Stretches:
             at: The time from which the state holds, in monotonic seconds.
             state: A member's ``LaneState``, or the state of the leader key.
             timeline: The member's timeline, if known.
-            note: The member's notes, or the holder of the leader key.
         """
         if (last := self.last) is not None:
             at = max(at, last.end)
@@ -124,11 +123,7 @@ def lane_state(sample: MemberSample, key_holder: str | None) -> LaneState:
     """Classify a sample for its member's lane.
 
     Args:
-        sample: The member's sample.
         key_holder: The holder of the leader key. A replica that holds the key is being promoted.
-
-    Returns:
-        The member's role or state.
     """
     if sample.node_state == "frozen":
         return "frozen"
@@ -146,9 +141,6 @@ def lane_state(sample: MemberSample, key_holder: str | None) -> LaneState:
 def note_of(sample: MemberSample) -> str:
     """List the notes to show beside a member's role.
 
-    Args:
-        sample: The member's sample.
-
     Returns:
         The comma-separated, untranslated notes: paused replay, paused cluster, synchronous standby, and Patroni's state
         for a member without a role.
@@ -162,9 +154,6 @@ def note_of(sample: MemberSample) -> str:
 
 def words(stretch: Stretch) -> tuple[str, ...]:
     """Build the label of a stretch in a member's lane.
-
-    Args:
-        stretch: The stretch to label.
 
     Returns:
         The translated parts: the state, the timeline if it is known, and the notes.
@@ -192,11 +181,7 @@ def _words(state: str, timeline: int | None, note: str, _language: str) -> tuple
 
 
 class MemberLane:
-    """A member's lane, built from its samples and from its LXC state changes, whose times are exact.
-
-    Args:
-        member: The member's name.
-    """
+    """A member's lane, built from its samples and from its LXC state changes, whose times are exact."""
 
     def __init__(self, member: str) -> None:
         self.member = member
@@ -211,7 +196,6 @@ class MemberLane:
 
         Args:
             at: The time of the change, in monotonic seconds.
-            state: The new state.
         """
         self._node_state = state
         if state == "frozen":

@@ -71,8 +71,6 @@ class LeaseCurve:
         """Return the (time, seconds left) points in a period, by holder. A value of None is a hole in the line.
 
         Args:
-            begin: The start of the period.
-            end: The end of the period.
             bends: The times, in ascending order, that need a point because the scale of the time axis changes there.
         """
         lines: dict[str, list[Point]] = {}

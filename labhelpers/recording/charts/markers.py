@@ -36,9 +36,6 @@ class Marker:
 def mark_words(mark: Mark) -> str:
     """Return the label of a mark, such as ``pg-1 frozen``.
 
-    Args:
-        mark: The mark to label.
-
     Returns:
         The mark's own label, or else a translated one made of its nodes and its kind.
     """

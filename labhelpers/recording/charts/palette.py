@@ -30,7 +30,6 @@ def member_colour(member: str, members: Sequence[str]) -> str:
     """Return the colour of a member.
 
     Args:
-        member: The member's name.
         members: All members, in the inventory's order.
 
     Returns:

@@ -20,11 +20,7 @@ def rectangle(x: Span, y: Span, yref: str, colour: str, **style: Any) -> dict[st
         x: Its two ends on the time axis, in seconds.
         y: Its two ends on the vertical axis.
         yref: Plotly's name for that axis, such as ``y``, ``y3 domain`` or ``paper``.
-        colour: The fill colour.
         **style: Further properties of the shape.
-
-    Returns:
-        The shape.
     """
     return {
         "type": "rect",
@@ -42,12 +38,8 @@ def line(x: Span, y: Span, yref: str, colour: str, width: float, **style: Any) -
         x: Its two ends on the time axis, in seconds.
         y: Its two ends on the vertical axis.
         yref: Plotly's name for that axis.
-        colour: The line's colour.
         width: The line's width, in pixels.
         **style: Further properties of the line, such as ``dash``.
-
-    Returns:
-        The shape.
     """
     return {
         "type": "line",
@@ -65,11 +57,7 @@ def annotation(x: float, y: float, yref: str, text: str, colour: str, **style: A
         y: The position on the vertical axis.
         yref: Plotly's name for that axis.
         text: The text, with Plotly's subset of HTML.
-        colour: The text's colour.
         **style: Further properties of the annotation, such as ``xanchor``.
-
-    Returns:
-        The annotation.
     """
     position = {"xref": "x", "x": round(x, 3), "yref": yref, "y": y, "xanchor": "center", "yanchor": "middle"}
     return {**position, "text": text, "showarrow": False, "font": {"size": FONT_PIXELS, "color": colour}, **style}
@@ -82,14 +70,10 @@ def text_block(
 
     Args:
         lines: The lines, with Plotly's subset of HTML.
-        colour: The text's colour.
         yref: Plotly's name for the vertical axis.
         y: A position on that axis.
         shift: The pixels from that position on the plot's left edge to the text's top left corner, right and up.
         font_pixels: The size of the font.
-
-    Returns:
-        The annotation.
     """
     anchors = {"xref": "paper", "xanchor": "left", "yanchor": "top", "align": "left", "borderpad": 0}
     font = {"size": font_pixels, "color": colour}

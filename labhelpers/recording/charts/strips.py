@@ -17,9 +17,6 @@ WAITING_SECONDS = 1.0
 class ClientStrip:
     """The strip of one client, built from its attempts.
 
-    Args:
-        info: The client's name and settings.
-
     Attributes:
         ended_at: The time at which the client was asked to stop, in monotonic seconds; None while it runs.
     """
@@ -35,7 +32,6 @@ class ClientStrip:
         """Record the client's next attempt.
 
         Args:
-            attempt: The attempt.
             is_lost: Whether an audit has found that the commit was acknowledged and lost.
         """
         is_acknowledged = attempt.outcome == "acknowledged"
@@ -56,7 +52,6 @@ class ClientStrip:
         """Divide the client's time into stretches. Time in which the client itself did not run is left out.
 
         Args:
-            stalls: The client's own stalls.
             now: The end of the recording so far, in monotonic seconds.
 
         Returns:

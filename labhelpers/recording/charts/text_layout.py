@@ -42,9 +42,6 @@ def wrap(phrases: Iterable[str], pixels: float, font_pixels: float = FONT_PIXELS
         pixels: The width of a line.
         font_pixels: The size of the font.
         separator: The text between two phrases on the same line.
-
-    Returns:
-        The lines.
     """
     lines: list[str] = []
     for phrase in phrases:

@@ -67,10 +67,6 @@ class Bar:
 def member_style(state: str, colour: str) -> Style:
     """Choose the style of a stretch in a member's lane.
 
-    Args:
-        state: The member's role or state.
-        colour: The member's colour.
-
     Returns:
         A style that is solid for a leader, pale for a replica, hatched for a frozen node, dotted during a start,
         and grey while PostgreSQL does not answer.
@@ -90,14 +86,7 @@ def member_style(state: str, colour: str) -> Style:
 
 
 def lane_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
-    """Build the bars of the members' lanes and, below them, of the leader key's.
-
-    Args:
-        axis: The period shown.
-
-    Returns:
-        The bars.
-    """
+    """Build the bars of the members' lanes and, below them, of the leader key's."""
     bars, members = [], chart_data.shown_members
     splits = chart_data.split_brains
     for row, member in enumerate(members):
@@ -125,9 +114,6 @@ def lane_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
 def address_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
     """Build the bars of the virtual IP addresses' lanes.
 
-    Args:
-        axis: The period shown.
-
     Returns:
         The bars: in the colour of the node that has the address, red if several have it, and empty if none has.
     """
@@ -145,9 +131,6 @@ def address_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
 
 def client_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
     """Build the bars of the clients' strips.
-
-    Args:
-        axis: The period shown.
 
     Returns:
         The bars: green for commits, red for a time without any, and purple for commits that were lost.
@@ -176,10 +159,8 @@ def bar_trace(bars: Sequence[Bar], lanes: Sequence[str], yaxis: str, axis: TimeA
     """Build the trace of a band of lanes.
 
     Args:
-        bars: The bars of all its lanes.
         lanes: The names of the lanes, with Plotly's subset of HTML.
         yaxis: Plotly's name for the band's vertical axis.
-        axis: The time axis.
         pixels: The width of the time axis, which decides how long the labels can be.
 
     Returns:
@@ -222,7 +203,6 @@ def lag_traces(chart_data: ChartData, axis: TimeAxis, yaxis: str) -> list[Trace]
     """Build the lines of the replication lag.
 
     Args:
-        axis: The period shown.
         yaxis: Plotly's name for the band's vertical axis.
 
     Returns:
@@ -240,7 +220,6 @@ def lease_traces(chart_data: ChartData, axis: TimeAxis, yaxis: str) -> list[Trac
     """Build the lines of the time that is left on the lease. Compressed periods are left out: they would be a blur.
 
     Args:
-        axis: The period shown.
         yaxis: Plotly's name for the band's vertical axis.
 
     Returns:

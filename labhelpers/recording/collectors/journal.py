@@ -17,7 +17,6 @@ class IncidentFollower:
     """A poller of the incident journal.
 
     Args:
-        directory: The journal's directory.
         read: Returns the journal's current entries.
         began: Called with each new entry, and again when its action has completed.
         ended: Called with the id of each removed entry.

@@ -63,9 +63,6 @@ class WatchMessage:
 def parse_message(line: str) -> WatchMessage | None:
     """Parse one line of etcd's watch stream.
 
-    Args:
-        line: A JSON document.
-
     Returns:
         The message; None for an error response or a line that is not JSON.
     """
@@ -100,7 +97,6 @@ class KeyWatch:
 
     Args:
         services: The etcd service of each member, by node name.
-        scope: The cluster whose leader key is watched.
         on_change: Called once for each change of the key.
         may_send: Returns whether requests may be sent.
 
@@ -191,11 +187,7 @@ class KeyWatch:
 
 
 class KeyLog:
-    """A writer of leader key changes into the lab's event log.
-
-    Args:
-        log_directory: The directory of the event log.
-    """
+    """A writer of leader key changes into the lab's event log."""
 
     def __init__(self, log_directory: Path) -> None:
         self._log_directory = log_directory

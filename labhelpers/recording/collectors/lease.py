@@ -21,7 +21,6 @@ async def read_lease(post: Callable[[str, dict[str, str]], Awaitable[dict[str, A
 
     Args:
         post: Sends a JSON document to a path on one etcd member, and returns the response.
-        scope: The cluster's name.
 
     Returns:
         The sample; an empty one if there is no leader key, or it has no lease.

@@ -54,8 +54,6 @@ def parse(node: str, text: str, header: Header, since: float) -> Iterator[NodeEv
     """Parse the output of ``script``.
 
     Args:
-        node: The node on which the script ran.
-        text: The script's standard output.
         header: The recording's header, which converts wall-clock times.
         since: Older events are skipped; in monotonic seconds.
 
@@ -81,7 +79,6 @@ def read_events(lab: Lab, nodes: Iterable[str], header: Header, since: float) ->
     """Read the events in the logs of running nodes. A node that does not answer within 5 seconds adds none.
 
     Args:
-        nodes: The names of the PostgreSQL nodes to read.
         header: The recording's header, which converts wall-clock times.
         since: Older events are skipped; in monotonic seconds.
 

@@ -28,12 +28,7 @@ TIMEOUT_SECONDS = 0.8
 
 
 class PostgresProbe:
-    """A connection to one node's PostgreSQL, opened at the first query and then kept.
-
-    Args:
-        member: The node's name.
-        conninfo: The libpq connection string for that node.
-    """
+    """A connection to one node's PostgreSQL, opened at the first query and then kept."""
 
     def __init__(self, member: str, conninfo: str) -> None:
         self.member = member

@@ -71,7 +71,6 @@ class Sampler:
     """A background thread that samples a lab until it is stopped.
 
     Args:
-        scope: The cluster whose leader key is watched.
         on_record: Receives each record, normally on the sampler's thread.
         states: Returns the LXC state of every node, without starting a process.
         conninfo: Returns the connection string for querying a node's PostgreSQL directly; None if that is not possible,
@@ -133,7 +132,6 @@ class Sampler:
         """Create the sampler of a real lab, which sends no request while the lab's bridge is down.
 
         Args:
-            scope: The cluster whose leader key is watched.
             on_record: Receives each record, normally on the sampler's thread.
             on_poll: Called on the sampler's thread after each poll of the LXC states.
             every: Seconds between two samples of a PostgreSQL node.
@@ -355,9 +353,6 @@ async def request_json(service: Service, method: str, path: str, *, timeout: flo
     """Send a request without blocking the event loop.
 
     Args:
-        service: Patroni or etcd on one node.
-        method: The HTTP method.
-        path: The path, without a leading slash.
         timeout: Seconds for the whole request. The timeout of httpx alone applies to each phase separately.
         **request: Further arguments for httpx.
 
@@ -384,7 +379,6 @@ def lag_behind(leader: tuple[float, int | None, int] | None, sample: MemberSampl
 
     Args:
         leader: The time in monotonic seconds, the timeline and the WAL position in bytes of the leader's last sample.
-        sample: The replica's sample.
 
     Returns:
         The bytes not yet replayed; None if a position is unknown, stale or on another timeline.
@@ -403,12 +397,7 @@ def read_etcd_status(body: Mapping[str, object], node: str, at: float) -> EtcdSa
     Format: https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/, Maintenance.
 
     Args:
-        body: The decoded JSON response.
-        node: The etcd member that answered.
         at: The time of the response, in monotonic seconds.
-
-    Returns:
-        The member's sample.
 
     Raises:
         KeyError: The response has no header.
@@ -424,11 +413,7 @@ def read_etcd_status(body: Mapping[str, object], node: str, at: float) -> EtcdSa
 
 
 class QuorumJudge:
-    """A tracker of the etcd members that run and answer. A member without any sample counts as running.
-
-    Args:
-        nodes: The names of all etcd members.
-    """
+    """A tracker of the etcd members that run and answer. A member without any sample counts as running."""
 
     def __init__(self, nodes: Iterable[str]) -> None:
         self.nodes = tuple(nodes)
@@ -439,7 +424,6 @@ class QuorumJudge:
         """Record an observation of an etcd member.
 
         Args:
-            node: The member's name.
             gone: Whether LXC reports it as frozen, stopped or absent.
             answers: Whether it answered; None if it was not queried.
         """
@@ -475,9 +459,7 @@ def read_answer(
     """Convert Patroni's response to ``GET /patroni`` into a sample.
 
     Args:
-        body: The decoded JSON response.
         at: The time of the response, in monotonic seconds.
-        member: The node that answered.
         node_state: The container's state, if known.
         took_seconds: The duration of the request.
 

@@ -89,9 +89,6 @@ class ClientSettings:
 
         Args:
             line: The output of ``to_line``.
-
-        Returns:
-            The settings.
         """
         return cls(**json.loads(line))
 
@@ -104,7 +101,6 @@ class CommitError(Exception):
     """A commit was not acknowledged.
 
     Args:
-        message: The error message.
         sqlstate: The error's SQLSTATE; None if the server sent none.
     """
 
@@ -125,7 +121,6 @@ class InDoubtError(Exception):
     """The server's response does not show whether it has committed.
 
     Args:
-        message: The error message.
         sqlstate: The error's SQLSTATE; None if the server sent none.
     """
 
@@ -138,7 +133,6 @@ def one_line(error: BaseException | str, longest: int = 160) -> str:
     """Shorten an error message to one line.
 
     Args:
-        error: The exception or its text.
         longest: The maximum length, in characters.
 
     Returns:
@@ -153,7 +147,6 @@ def classify(sqlstate: str | None, message: str) -> Exception:
 
     Args:
         sqlstate: The error's SQLSTATE; None if the server sent none.
-        message: The error message.
 
     Returns:
         An ``InDoubtError`` if the server may have committed, otherwise a ``RefusedError``.
@@ -188,7 +181,6 @@ class Writer:
     """The loop that commits one row after another.
 
     Args:
-        settings: The client's connection string, rate and timeouts.
         emit: Receives each finished attempt.
         stopping: Ends the loop when it is set.
     """
@@ -224,7 +216,6 @@ class Writer:
         """Try once to commit a row, and create the table if it does not exist.
 
         Args:
-            sequence: The row's sequence number.
             attempt: The number of this attempt for that row, from 1.
 
         Returns:
@@ -275,9 +266,6 @@ class Writer:
 
     def connect(self) -> psycopg.Connection[Any]:
         """Open a connection unless there is one.
-
-        Returns:
-            The connection, in autocommit mode.
 
         Raises:
             psycopg.Error: No suitable server accepted the connection.
@@ -345,7 +333,6 @@ class Reader:
     """The loop that reads the client's latest committed row, over a separate connection to the same server.
 
     Args:
-        settings: The client's name and connection string.
         emit: Receives each reading.
         stopping: Ends the loop when it is set.
     """
@@ -386,7 +373,6 @@ def keep_beating(heartbeat: Heartbeat, stopping: threading.Event) -> None:
     """Record that this process is running, until it is asked to stop.
 
     Args:
-        heartbeat: The heartbeat of this process.
         stopping: Ends the loop when it is set.
     """
     while not stopping.wait(BEAT_SECONDS):

@@ -22,11 +22,7 @@ DISK_SECONDS = (2.0, 4.0)
 
 
 class Faults:
-    """The active faults of one run.
-
-    Args:
-        world: The simulated cluster that they affect.
-    """
+    """The active faults of one run."""
 
     def __init__(self, world: World) -> None:
         self._world, self._active = world, list[Fault]()
@@ -46,11 +42,7 @@ class Faults:
         self._apply()
 
     def heal(self, fault: Fault) -> None:
-        """Heal a fault now.
-
-        Args:
-            fault: An active fault.
-        """
+        """Heal a fault now."""
         self._active.remove(fault)
         self._apply()
         for name in fault.nodes:

@@ -14,7 +14,6 @@ class HAProxy:
     """An HAProxy on the clients' machine. Patroni's own handler answers its requests for ``/primary``.
 
     Args:
-        check: The settings of the health check.
         nodes: The members, by name.
         leader: The member that is up at first.
 

@@ -25,29 +25,17 @@ def response_waiter() -> Callable[..., bool]:
 
 
 def host(node: str) -> str:
-    """Return a node's host name, quoted so that Patroni can parse it in a URL.
-
-    Args:
-        node: The node's name, which may contain any character.
-    """
+    """Return a node's host name, quoted so that Patroni can parse it in a URL."""
     return quote(node, safe="").lower()
 
 
 def address(node: str) -> str:
-    """Return a second host name for a node, which stands for its IP address.
-
-    Args:
-        node: The node's name.
-    """
+    """Return a second host name for a node, which stands for its IP address."""
     return f"{host(node)}.address"
 
 
 class Network:
     """The links between the simulated machines.
-
-    Args:
-        scheduler: The scheduler of the run.
-        nodes: The names of all machines.
 
     Attributes:
         names: The node behind each host name and each address.
@@ -62,32 +50,17 @@ class Network:
         self.off: set[str] = set()
 
     def arrives(self, source: str, destination: str) -> bool:
-        """Return whether packets get through in one direction.
-
-        Args:
-            source: The sending node.
-            destination: The receiving node.
-        """
+        """Return whether packets get through in one direction."""
         return source == destination or not (
             source in self.off or destination in self.off or (source, destination) in self.blocked_pairs
         )
 
     def only_arrives(self, source: str, destination: str) -> bool:
-        """Return whether packets get through in one direction, but not back.
-
-        Args:
-            source: The sending node.
-            destination: The receiving node.
-        """
+        """Return whether packets get through in one direction, but not back."""
         return self.arrives(source, destination) and not self.arrives(destination, source)
 
     def connects(self, node: str, peer: str) -> bool:
-        """Return whether packets get through in both directions.
-
-        Args:
-            node: One end of the link.
-            peer: The other end.
-        """
+        """Return whether packets get through in both directions."""
         if node in self.off or peer in self.off:
             return node == peer
         return not self.blocked_pairs or (self.arrives(node, peer) and self.arrives(peer, node))
@@ -105,9 +78,7 @@ class Network:
         """Send a request to a server, and wait for the response.
 
         Args:
-            source: The client's node.
             server: The process that handles the request in a new fiber.
-            node: The server's node.
             answer: The handler. An exception that it raises is raised in the client.
             connect: The timeout for a new connection, in seconds.
             total: The timeout for the whole request, in seconds.

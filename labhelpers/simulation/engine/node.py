@@ -35,9 +35,6 @@ class SimulatedNode:
     """One member's machine, with its Patroni and its PostgreSQL.
 
     Args:
-        dcs: The cluster's DCS, whose scheduler and network the node shares.
-        name: The member's name.
-        local_config: The member's local configuration.
         device: Whether the machine has a watchdog device.
     """
 
@@ -133,7 +130,6 @@ class SimulatedNode:
 
         Args:
             seconds: The delay in virtual time.
-            call: The function to call.
         """
         power_cuts = self._power_cuts
         self.scheduler.later(seconds, lambda: self._power_cuts == power_cuts and call())
@@ -176,15 +172,9 @@ class SimulatedNode:
         As in urllib3, a POST is retried only if the connection could not be made.
 
         Args:
-            member: The name of the member to ask.
-            method: The HTTP method.
             endpoint: The path; ``patroni`` by default.
-            data: The request's body, as parsed JSON.
             timeout: The time limit for each attempt, in seconds.
             retries: The number of attempts after the first.
-
-        Returns:
-            The member's response.
 
         Raises:
             OSError: The last attempt was refused or timed out.
@@ -206,10 +196,6 @@ class SimulatedNode:
 
         Args:
             name: The name of the handler's method, such as ``do_GET_patroni``.
-            data: The request's body, as parsed JSON.
-
-        Returns:
-            The handler's response.
 
         Raises:
             ConnectionRefusedError: Patroni is not listening yet.
@@ -238,7 +224,6 @@ def member_data(name: str, leads: bool) -> dict[str, Any]:
     """Return the value of a running member's key in the DCS.
 
     Args:
-        name: The member's name.
         leads: Whether the member is the primary.
     """
     return {

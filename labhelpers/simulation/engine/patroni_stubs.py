@@ -220,10 +220,6 @@ class _Api(RestApiServer):
 class ApiRequest(RestApiHandler):
     """One request to the REST API, handled by Patroni's own methods such as ``do_GET_patroni``.
 
-    Args:
-        server: The API of the member that is asked.
-        body: The request's body, as parsed JSON.
-
     Attributes:
         reply: The response; status 500 until the handler has written one.
     """
@@ -410,7 +406,6 @@ def replace(path: str, stub: Any) -> None:
 
     Args:
         path: The part's dotted name, such as ``log.PatroniLogger``.
-        stub: Its replacement.
 
     Raises:
         StubBrokenError: The installed Patroni lacks this part.

@@ -79,12 +79,6 @@ class WalSender:
 class Server:
     """One data directory and its postmaster, if it runs.
 
-    Args:
-        scheduler: The scheduler of the run.
-        network: The network that carries replication and remote connections.
-        name: The member's name.
-        process: The simulated process in which the server runs.
-
     Attributes:
         lsn: The end of the server's WAL, in bytes.
         replay_backlog: The bytes of WAL that a standby has received and not yet replayed.
@@ -275,9 +269,6 @@ class Server:
     def command(self, command: Sequence[str]) -> CommandResult:
         """Run one of PostgreSQL's programs. A user's own script succeeds at once and does nothing.
 
-        Args:
-            command: The program's path and its arguments.
-
         Returns:
             The exit status, standard output and standard error.
         """
@@ -425,11 +416,7 @@ class Server:
             self.replay_backlog = max(self.replay_backlog - int(elapsed * rate), 0) if rate else 0
 
     def diverged(self, source: Server) -> bool:
-        """Return whether this server has WAL that another one does not have.
-
-        Args:
-            source: The server to follow.
-        """
+        """Return whether this server has WAL that another one does not have."""
         branch = self.branches[-1]
         return self.lsn > (source.lsn if branch == source.branches[-1] else source.branch_ends.get(branch, 0))
 
@@ -534,11 +521,7 @@ class Server:
         """Execute a statement.
 
         Args:
-            sql: One of the statements that Patroni sends.
             start: The value of ``starts`` when the connection was opened.
-
-        Returns:
-            The rows of the result.
 
         Raises:
             ConnectionLostError: The server has stopped or restarted since then.
@@ -628,10 +611,6 @@ def _columns(sql: str) -> tuple[str, ...]:
 
 class Connection:
     """A stub for ``psycopg.Connection``, to the local PostgreSQL or to another node's.
-
-    Args:
-        source: The server on the client's node.
-        server: The server to connect to.
 
     Raises:
         ConnectionLostError: The connection is refused or times out, or the login fails.

@@ -30,10 +30,6 @@ INTERNAL_ERRORS = (AttributeError, TypeError, NameError, LookupError, AssertionE
 class Process:
     """A group of fibers that are frozen, thawed and killed together.
 
-    Args:
-        scheduler: The scheduler that runs the fibers.
-        name: The name of the process's node.
-
     Attributes:
         context: The values that its fibers use as process-wide globals.
     """
@@ -65,15 +61,7 @@ class Process:
         self.dead = True
 
     def spawn(self, work: Callable[..., Any], *args: Any) -> Fiber:
-        """Start a new thread of the process at the current virtual time.
-
-        Args:
-            work: The thread's function.
-            *args: The function's arguments.
-
-        Returns:
-            The new fiber.
-        """
+        """Start a new thread of the process at the current virtual time."""
         fiber = Fiber(self, lambda: work(*args))
         self.scheduler.fibers.append(fiber)
         self.scheduler.push(self.scheduler.now, fiber, fiber.ticket)
@@ -106,10 +94,6 @@ class Process:
 
 class Fiber(greenlet):
     """One thread of a simulated process.
-
-    Args:
-        process: The process to which it belongs.
-        work: The thread's function.
 
     Attributes:
         ticket: A counter that identifies the current wait. A wake-up with another ticket is ignored.
@@ -158,11 +142,7 @@ LogRecord = tuple[float, str, str, str]
 
 
 class Scheduler:
-    """The virtual clock, the random generator and the event queue of one run.
-
-    Args:
-        seed: The seed of the random generator.
-    """
+    """The virtual clock, the random generator and the event queue of one run."""
 
     def __init__(self, seed: int) -> None:
         self.now = START
@@ -193,7 +173,6 @@ class Scheduler:
 
         Args:
             at: The virtual time in seconds.
-            task: The fiber to resume or the function to call.
             ticket: For a fiber, the wait that this event ends.
         """
         heapq.heappush(self._queue, (at, next(self._order), task, ticket))
@@ -203,7 +182,6 @@ class Scheduler:
 
         Args:
             seconds: The delay in virtual time.
-            call: The function to call.
         """
         self.push(self.now + seconds, call)
 
@@ -280,12 +258,7 @@ class Scheduler:
         self.push(self.now, *waiter)
 
     def signal(self, fiber: Fiber, error: BaseException) -> None:
-        """Raise an exception in a waiting fiber, as a signal handler would.
-
-        Args:
-            fiber: The fiber to interrupt.
-            error: The exception to raise.
-        """
+        """Raise an exception in a waiting fiber, as a signal handler would."""
         fiber.interrupt = error
         self.wake((fiber, fiber.ticket))
 

@@ -42,7 +42,6 @@ def cycle_position(seed: int, loop_wait: float) -> float:
     """Return about how many seconds after the start of the leader's HA loop cycle a settled ``World`` is.
 
     Args:
-        seed: The world's seed.
         loop_wait: The length of a cycle, in seconds.
     """
     return (LEADER_ALONE_SECONDS + seed * GOLDEN * loop_wait) % loop_wait
@@ -61,11 +60,6 @@ def _create_dcs(scheduler: Scheduler, network: Network, cluster: SimulatedCluste
 
 class World:
     """A simulated cluster, which starts healthy and has run until its roles no longer change.
-
-    Args:
-        cluster: The nodes and the settings.
-        initial_state: The leader, timelines and lags to set up.
-        seed: The seed for all random choices.
 
     Attributes:
         origin: The virtual time that counts as 0, in seconds.
@@ -222,11 +216,7 @@ class World:
         self.dcs.reserved = self._key("leader"), leader
 
     def request_switchover(self, candidate: str) -> None:
-        """Request a switchover as the leader's REST API does: write the failover key, and wake the HA loop.
-
-        Args:
-            candidate: The member to promote.
-        """
+        """Request a switchover as the leader's REST API does: write the failover key, and wake the HA loop."""
         if self.leader:
             self.dcs.put(self._key("failover"), json.dumps({"leader": self.leader, "member": candidate}))
             self.scheduler.later(DELAY_SECONDS[1], self.nodes[self.leader].api.patroni.ha.wakeup)  # etcd has answered
@@ -324,11 +314,7 @@ class World:
                 self._commits.append((server.branches[-1], server.lsn))
 
     def lost(self, member: str) -> int:
-        """Return the number of acknowledged commits that a member does not have.
-
-        Args:
-            member: The member's name.
-        """
+        """Return the number of acknowledged commits that a member does not have."""
         ends = self.servers[member].branch_ends
         unflushed = sum(server.unflushed_commits for server in self.servers.values())
         return unflushed + sum(lsn > ends.get(branch, 0) for branch, lsn in self._commits)
@@ -348,22 +334,14 @@ class World:
     # Machines
 
     def power_off(self, name: str) -> None:
-        """Power a machine off at once.
-
-        Args:
-            name: The name of a member, an etcd node or a machine that is both.
-        """
+        """Power a machine off at once."""
         self.network.off.add(name)
         if name in self.nodes:
             self.nodes[name].power_off()
         self.dcs.power_off(name)
 
     def power_on(self, name: str) -> None:
-        """Boot a machine, powering it off first if it is on.
-
-        Args:
-            name: The name of a member, an etcd node or a machine that is both.
-        """
+        """Boot a machine, powering it off first if it is on."""
         self.power_off(name)
         self.network.off.discard(name)
         if name in self.nodes:

@@ -39,9 +39,6 @@ class WorldCache:
         """Call a function with a settled world of its own, and return its result or raise its exception.
 
         Args:
-            cluster: The nodes and the settings.
-            initial_state: The leader, timelines and lags to set up.
-            seed: The seed for all random choices.
             run: The function. It may run in a child process, so only its result has an effect.
 
         Raises:

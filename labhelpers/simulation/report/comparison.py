@@ -27,13 +27,7 @@ NOTICEABLE_SECONDS = 1.0
 def differences(
     simulator: Simulator, specs: Sequence[ClusterSpec], scenarios: Sequence[Scenario]
 ) -> Iterator[tuple[ScenarioResult, ScenarioResult]]:
-    """Yield both results of each scenario that ends differently with two configurations, or whose simulation fails.
-
-    Args:
-        simulator: The pool that runs the simulations.
-        specs: The cluster with the first and with the second configuration.
-        scenarios: The scenarios of the first.
-    """
+    """Yield both results of each scenario that ends differently with two configurations, or whose simulation fails."""
     pairs = [(scenario, scenario_named(specs[1], scenario.name)) for scenario in scenarios]
     streams = [[simulator.results(spec, [one]) for spec, one in zip(specs, pair, strict=True)] for pair in pairs]
     for pair, ((before,), (after,)) in zip(pairs, streams, strict=True):

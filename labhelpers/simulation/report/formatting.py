@@ -28,22 +28,14 @@ def who_writes(effect: OutcomeSummary) -> str:
 
 
 def outage_text(effect: OutcomeSummary) -> str:
-    """Return the length of the outage, such as ``21–32 s``, or ``–`` if it was too short to notice.
-
-    Args:
-        effect: The summary of the runs with one kind of outcome.
-    """
+    """Return the length of the outage, such as ``21–32 s``, or ``–`` if it was too short to notice."""
     if effect.outage is None:
         return tr("until an operator intervenes")
     return span_text(effect.outage) if effect.outage[1] else "–"
 
 
 def limit_text(limit: SurvivalLimit) -> str:
-    """Return how long a fault may last, such as ``survives 9 s``.
-
-    Args:
-        limit: The result of the search.
-    """
+    """Return how long a fault may last, such as ``survives 9 s``."""
     if limit.is_lower_bound:
         return tr("survives {seconds} s, the longest that was tried", seconds=limit.seconds)
     return tr("survives {seconds} s; longer may demote the leader", seconds=limit.seconds)
@@ -65,11 +57,7 @@ def span_text(span: Span) -> str:
 
 
 def loss_text(effect: OutcomeSummary) -> str:
-    """Return which acknowledged commits are lost, or an empty string if none is.
-
-    Args:
-        effect: The summary of the runs with one kind of outcome.
-    """
+    """Return which acknowledged commits are lost, or an empty string if none is."""
     if effect.is_open_ended:
         return tr("until an operator intervenes")
     if effect.lost_seconds is None:
@@ -82,12 +70,7 @@ def loss_text(effect: OutcomeSummary) -> str:
 
 
 def share_text(effect: OutcomeSummary, result: ScenarioResult) -> str:
-    """Return how often an outcome occurred, such as `` (3 of 8 runs)``, or an empty string if it always did.
-
-    Args:
-        effect: The summary of the runs with one kind of outcome.
-        result: The result to which the summary belongs.
-    """
+    """Return how often an outcome occurred, such as `` (3 of 8 runs)``, or an empty string if it always did."""
     runs = len(result.outcomes)
     return "" if effect.share == 1 else tr(" ({count} of {runs} runs)", count=round(effect.share * runs), runs=runs)
 
@@ -103,11 +86,7 @@ def choices_text(trace: Trace) -> str:
 
 
 def settings_text(finding: Surprise) -> str:
-    """Return the sentence that names the settings that affect a finding.
-
-    Args:
-        finding: The finding.
-    """
+    """Return the sentence that names the settings that affect a finding."""
     return tr("Related settings: {settings}.", settings=", ".join(finding.settings)) if finding.settings else ""
 
 
@@ -117,11 +96,7 @@ def finding_text(finding: Surprise) -> str:
 
 
 def legend(seeds: range) -> Iterator[str]:
-    """Yield the sentences that explain the table.
-
-    Args:
-        seeds: The seeds of each scenario's runs.
-    """
+    """Yield the sentences that explain the table."""
     yield tr(
         "Outage: the time in which a client cannot commit, from the shortest run to the longest; – is less than a "
         "second. Lost commits: acknowledged, but missing on the member that writes afterwards. A ! marks a split "
@@ -143,12 +118,7 @@ def legend(seeds: range) -> Iterator[str]:
 
 
 def settings_that_differ(specs: Sequence[ClusterSpec], settings: Sequence[EffectiveSettings]) -> Iterator[str]:
-    """Yield each setting that differs between two configurations, such as ``ttl 30 → 20``.
-
-    Args:
-        specs: The cluster with the first and with the second configuration.
-        settings: The effective settings of each.
-    """
+    """Yield each setting that differs between two configurations, such as ``ttl 30 → 20``."""
     before, after = (
         flattened({**spec.cluster.settings, **effective.settings}) | flattened(spec.cluster.members)
         for spec, effective in zip(specs, settings, strict=True)

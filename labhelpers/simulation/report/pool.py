@@ -58,8 +58,6 @@ class Simulator:
         """Submit all runs at once.
 
         Args:
-            spec: The cluster and its leader.
-            scenarios: The scenarios to simulate.
             seeds: The seeds of each scenario's runs; by default, the simulator's. A scenario that has more choices
                 gets one run for each.
 
@@ -119,9 +117,6 @@ def _merge(scenario: Scenario, futures: Sequence[Future[ScenarioResult]]) -> Sce
 
 def require_all(results: Iterable[ScenarioResult]) -> None:
     """Check that no simulation has failed.
-
-    Args:
-        results: The results of all scenarios.
 
     Raises:
         LabError: At least one result has a ``failure``.

@@ -64,12 +64,7 @@ class ScenarioResult:
 
     @classmethod
     def of(cls, scenario: Scenario, traces: Sequence[Trace]) -> ScenarioResult:
-        """Return the result of a scenario whose runs have all finished.
-
-        Args:
-            scenario: The scenario that was simulated.
-            traces: The trace of each run.
-        """
+        """Return the result of a scenario whose runs have all finished."""
         outcomes = tuple(trace.outcome for trace in traces)
         is_switchover = any(fault.kind == "switchover" for fault in scenario.faults)
         summaries = [replace(one, is_refused=is_switchover and one.kind == "steady") for one in effects(outcomes)]
@@ -178,7 +173,6 @@ def surprises(
     """Yield the results that few users expect.
 
     Args:
-        results: The results of all scenarios.
         synchronous: Whether the cluster is in synchronous mode, in which a lost commit is a surprise.
         dcs_nodes: The machines of the DCS's servers, to tell whether an outage is due to the loss of their majority.
         is_in_pod: See ``Surprise``.

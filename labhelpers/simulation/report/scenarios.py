@@ -62,11 +62,7 @@ class Scenario:
 
 
 def scenarios_for(spec: ClusterSpec) -> tuple[Scenario, ...]:
-    """Return the scenarios that apply to a cluster, in the order of the report's rows.
-
-    Args:
-        spec: The cluster, with its leader and its sites.
-    """
+    """Return the scenarios that apply to a cluster, in the order of the report's rows."""
     leader, replicas = (spec.leader,), tuple(sorted(set(spec.cluster.members) - {spec.leader}))
     return (
         *_merged(_incidents(spec, {"leader": leader, "postgres": leader, "replica": (STANDBY,) if replicas else ()})),
@@ -83,7 +79,6 @@ def scenario_named(spec: ClusterSpec, name: str) -> Scenario:
     """Return one of a cluster's scenarios by its name.
 
     Args:
-        spec: The cluster, with its leader and its sites.
         name: The scenario's name, such as ``primary-frozen``.
 
     Raises:

@@ -131,10 +131,6 @@ class Deployment:
 def dynamic_settings(config: Mapping[Any, Any], source: str) -> dict[str, Any]:
     """Return the allowed part of a dynamic configuration.
 
-    Args:
-        config: The whole dynamic configuration.
-        source: Its file, for the error message.
-
     Raises:
         TemplateError: A simulated value is a placeholder.
     """
@@ -148,7 +144,6 @@ def configured_member(config: Mapping[Any, Any], source: str) -> ConfiguredMembe
 
     Args:
         config: The configuration, after its fragments and variables have been merged.
-        source: Its file, for error messages.
 
     Raises:
         UnusableSourceError: Patroni cannot load the configuration, or a value that matters is a placeholder.
@@ -236,19 +231,12 @@ def parse_endpoint(address: object) -> tuple[str, int | None] | None:
 
 
 def natural_order(name: str) -> list[str]:
-    """Return a sort key with which ``db2`` precedes ``db10``.
-
-    Args:
-        name: A member's or a host's name.
-    """
+    """Return a sort key with which ``db2`` precedes ``db10``."""
     return [*(part.zfill(20) if part.isdigit() else part for part in re.split(r"(\d+)", name)), name]
 
 
 def one_cluster(members: Sequence[ConfiguredMember]) -> tuple[ConfiguredMember, ...]:
     """Return members in the order of their names, so that the order of the sources never matters.
-
-    Args:
-        members: The members of all sources.
 
     Raises:
         UsageError: The members do not form one cluster.

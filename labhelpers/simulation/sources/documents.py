@@ -74,10 +74,6 @@ def read_text(path: Path) -> str:
 def parse_yaml(text: str, source: str) -> list[Any]:
     """Return the documents of a YAML or JSON text, without the empty ones.
 
-    Args:
-        text: The text.
-        source: Its name, for error messages.
-
     Raises:
         TemplateError: The text is not YAML, and contains a template's syntax.
         UnusableSourceError: The text is not YAML, or has too many values.
@@ -135,7 +131,6 @@ def refuse_placeholders(values: Mapping[str, Any], source: str) -> None:
 
     Args:
         values: The values that a simulation depends on, in nested mappings and lists.
-        source: The file's name, for the error message.
 
     Raises:
         TemplateError: A value contains a placeholder.

@@ -153,7 +153,6 @@ def has_known_key(config: Mapping[Any, Any], path: str) -> bool:
     """Return whether Patroni reads any key of a section.
 
     Args:
-        config: The section's contents.
         path: The section's place in a member's file, such as ``restapi``.
     """
     return any(f"{path}.{name}" in _known_paths() for name in config)
@@ -167,19 +166,13 @@ def matches(path: str, patterns: Iterable[str]) -> bool:
     """Return whether a key matches any of the patterns.
 
     Args:
-        path: The key.
         patterns: Keys that may contain the shell's wildcards.
     """
     return any(fnmatchcase(path, pattern) for pattern in patterns)
 
 
 def similar(name: object, candidates: Iterable[str]) -> str | None:
-    """Return the candidate of which a key is probably a misspelling, or None.
-
-    Args:
-        name: The key.
-        candidates: The valid keys.
-    """
+    """Return the candidate of which a key is probably a misspelling, or None."""
     closest = difflib.get_close_matches(str(name).lower(), sorted(candidates), n=1, cutoff=0.8)
     return closest[0] if closest else None
 
@@ -188,20 +181,12 @@ def printable_key(name: object, value: object) -> str:
     """Return an unknown key's name, or an ellipsis if it may be part of a password.
 
     In ``{password: abc,def}``, YAML reads ``def`` as a key without a value.
-
-    Args:
-        name: The key.
-        value: Its value.
     """
     return str(name) if value is not None and re.fullmatch(r"[\w.-]{1,64}", str(name)) else "…"
 
 
 def account_local(config: Mapping[Any, Any], source: str) -> list[KeyReport]:
     """Report on every key of a member's file, or of a fragment of one.
-
-    Args:
-        config: The file's contents.
-        source: The file's name.
 
     Raises:
         UnusableSourceError: A section is not a mapping, or a simulated setting has no simple value.

@@ -60,7 +60,6 @@ def read_sources(names: Sequence[str], tls: TlsFiles, read_as: Literal["member",
     Args:
         names: Paths of members' files, directories of fragments, environment files, or the output of
             ``patronictl show-config``; and the URL of one member's REST API.
-        tls: The certificates for a REST API.
         read_as: The kind of a document that may be either a member's file or a dynamic configuration.
 
     Raises:

@@ -51,9 +51,6 @@ def document_kind(document: object) -> Literal["member", "dynamic", "either"] | 
     """Return whether a document is a member's file, a dynamic configuration or has keys of both; None if of neither.
 
     A document is Patroni's if Patroni knows at least half of its top-level keys, and a key in one of its sections.
-
-    Args:
-        document: A parsed YAML document of any shape.
     """
     if not isinstance(document, Mapping) or not document:
         return None
@@ -80,8 +77,6 @@ def fragment_of(document: Mapping[Any, Any], source: str, text: str = "") -> Fra
     """Account for the keys of a member's file, or of a part of one.
 
     Args:
-        document: The parsed file.
-        source: The file's name.
         text: The file's text, in which repeated keys are looked for.
 
     Raises:
@@ -91,23 +86,14 @@ def fragment_of(document: Mapping[Any, Any], source: str, text: str = "") -> Fra
 
 
 def overwritten_keys(text: str, source: str) -> Iterator[KeyReport]:
-    """Report the keys that have no effect because the same mapping repeats them.
-
-    Args:
-        text: The text of a YAML file.
-        source: The file's name.
-    """
+    """Report the keys that have no effect because the same mapping repeats them."""
     for name, line in repeated_keys(text):
         reason = tr("line {line} is overwritten by a later key of the same name", line=line)
         yield KeyReport(source, printable_key(name, line), "ignored", reason)
 
 
 def fragment_paths(directory: Path) -> list[Path]:
-    """Return the files that Patroni reads from a directory, in its order (``Config._load_config_path``).
-
-    Args:
-        directory: The directory.
-    """
+    """Return the files that Patroni reads from a directory, in its order (``Config._load_config_path``)."""
     return sorted(
         (path for path in directory.iterdir() if path.suffix in (".yml", ".yaml") and path.is_file()), key=str
     )
@@ -143,7 +129,6 @@ def with_variables(base: Fragment | None, variables: Mapping[str, str], source: 
     Args:
         base: The member's file, or None if it has none.
         variables: The member's environment. Only names that begin with ``PATRONI_`` are looked at.
-        source: The file that defines the variables.
 
     Raises:
         UnusableSourceError: A variable cannot be parsed.

@@ -69,7 +69,6 @@ def read_rest_api(url: str, tls: TlsFiles) -> Deployment:
 
     Args:
         url: The member's URL, such as ``http://db1:8008``.
-        tls: The certificates for HTTPS.
 
     Raises:
         LabError: The API does not respond, or is not Patroni's.
@@ -141,7 +140,6 @@ class RestApi:
 
     Args:
         url: The member's URL, such as ``http://db1:8008``. The port defaults to 8008.
-        tls: The certificates for HTTPS.
 
     Raises:
         UsageError: The URL is invalid, or a certificate cannot be loaded or is given for plain HTTP.

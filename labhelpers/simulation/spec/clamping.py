@@ -54,9 +54,6 @@ class EffectiveSettings:
 def effective_settings(spec: ClusterSpec) -> EffectiveSettings:
     """Return the settings that Patroni's own configuration code derives for a cluster.
 
-    Args:
-        spec: The cluster, with its dynamic configuration and local parameters.
-
     Raises:
         UsageError: Patroni would reject the dynamic configuration.
     """

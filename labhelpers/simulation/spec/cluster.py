@@ -73,10 +73,6 @@ def describe(sources: Sequence[str], options: ClusterOptions) -> ClusterSpec:
 
     Args:
         sources: See ``read_sources``. Their order does not matter.
-        options: The options that override the sources.
-
-    Returns:
-        The cluster to simulate.
 
     Raises:
         UsageError: A source cannot be used, the sources do not belong together, the cluster lacks a node that
@@ -92,11 +88,7 @@ def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> 
 
     Args:
         source: One source. A dynamic configuration replaces the first one, and a member's file replaces that member's.
-        options: The options that override the source.
         first: The cluster from the first configuration, whose nodes and leader are kept.
-
-    Returns:
-        The cluster with the second configuration.
     """
     before, after = first.deployment, _read_sources([source], options)
     names = tuple(first.cluster.members)

@@ -27,10 +27,6 @@ _NOT_SIMULATED = {"zookeeper": "ZooKeeper", "exhibitor": "Exhibitor (ZooKeeper)"
 def choose_dcs(deployment: Deployment, options: ClusterOptions) -> tuple[DcsSettings, Assumption, list[Caveat]]:
     """Return the DCS to simulate.
 
-    Args:
-        deployment: What the sources say.
-        options: The user's options.
-
     Returns:
         Its settings, the assumption, and a caveat if it is not the configured DCS.
 
@@ -74,9 +70,7 @@ def choose_members(
     """Return the members to simulate. One without a file copies the first file, except for its tags.
 
     Args:
-        deployment: What the sources say.
         settings: The dynamic configuration, which may mention other members.
-        options: The user's options.
 
     Returns:
         Each member's local configuration by name, and the assumptions.
@@ -118,7 +112,6 @@ def standby_names(settings: Mapping[str, Any], members: Mapping[str, Mapping[str
     """Return the names in any hand-written ``synchronous_standby_names`` and in ``replicatefrom`` tags.
 
     Args:
-        settings: The dynamic configuration.
         members: Each member's local configuration.
     """
     from patroni.postgresql.sync import parse_sync_standby_names
@@ -175,11 +168,7 @@ def choose_dcs_nodes(
     """Return the DCS's servers. One that shares a member's machine has that member's name.
 
     Args:
-        deployment: What the sources say.
-        dcs: The DCS to simulate.
-        members: The names of all members.
         leader: The leader. If only some members have a server, it is assumed to be one of them, as the worse case.
-        options: The user's options.
 
     Returns:
         The servers' names, the DCS's settings with the Consul server that all members use, the assumptions, and a

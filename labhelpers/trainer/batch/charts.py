@@ -31,9 +31,6 @@ class Chart:
 def charts_of(notebook: Path) -> tuple[Chart, ...]:
     """Extract the charts of a notebook.
 
-    Args:
-        notebook: The path of an executed notebook.
-
     Returns:
         The charts in order; none if the file does not exist.
     """

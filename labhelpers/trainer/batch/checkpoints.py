@@ -47,7 +47,6 @@ class LabCheckpoints:
     automatic ones.
 
     Args:
-        name: The lab's name.
         opened: Opens a lab by name.
         prepare: Puts a lab into a chapter's start state.
     """

@@ -20,12 +20,6 @@ MOST_TTL_SECONDS = 60
 def parameters_of(notebook: Path) -> frozenset[str]:
     """Read the parameters that a notebook declares.
 
-    Args:
-        notebook: The path of a generated notebook.
-
-    Returns:
-        The parameters' names.
-
     Raises:
         NotebooksMissingError: The notebook does not exist.
     """
@@ -41,7 +35,6 @@ def require_known(combinations: Sequence[Mapping[str, Any]], notebooks: Iterable
 
     Args:
         combinations: For each run, the values to set, by name.
-        notebooks: The notebooks that will be executed.
 
     Raises:
         UsageError: No notebook declares one of the names, or ``require_in_range`` rejects a value.

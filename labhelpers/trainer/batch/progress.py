@@ -18,9 +18,6 @@ from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord
 def outcome_line(record: ChapterRecord) -> str:
     """Describe a chapter's result in one line.
 
-    Args:
-        record: The chapter's result.
-
     Returns:
         A text such as ``✓ 05 Switchover: passed (48 s)``, followed by the reason if there is one.
     """
@@ -61,11 +58,7 @@ class Lines:
 
 
 class Display:
-    """A ``Watcher`` with two progress bars, for chapters and for cells. Results are printed above them.
-
-    Args:
-        progress: The Rich display that draws the bars.
-    """
+    """A ``Watcher`` with two progress bars, for chapters and for cells. Results are printed above them."""
 
     def __init__(self, progress: Progress) -> None:
         self._progress = progress

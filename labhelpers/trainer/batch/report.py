@@ -63,12 +63,7 @@ class ReportItem(msgspec.Struct, frozen=True):
 
 
 def write_report(record: RunRecord, directory: Path) -> None:
-    """Write ``report.json`` and ``report.html``, replacing each atomically.
-
-    Args:
-        record: The run so far.
-        directory: The run's directory, which has its notebooks and logs.
-    """
+    """Write ``report.json`` and ``report.html``, replacing each atomically."""
     write_text(directory / "report.html", report_html(record, directory))
     # Written last, because chapters recorded here are not run again.
     write(directory / REPORT, record.to_json(), otherwise=str)
@@ -82,8 +77,6 @@ def write_summary(records: Mapping[Path, RunRecord], request: RunRequest, direct
 
     Args:
         records: The record of each run that has one, by the run's directory.
-        request: The request that the runs belong to.
-        directory: The directory above the runs' own directories.
     """
     outputs = [output for output in request.directories(directory) if output in records]
     summary = summarise([records[output] for output in outputs], len(request.runs), request.sweep)
@@ -101,13 +94,8 @@ def summary_html(
     """Render the page of a summary, in the language of the runs.
 
     Args:
-        summary: The summary of the runs.
-        request: The request that the runs belong to.
         directories: The directory of each run's own report, relative to the page.
         machines: The outages of each machine, if several took part.
-
-    Returns:
-        The page's HTML.
     """
     measurements = measurements_of(summary.runs) if request.sweep else []
     with speaking(request.language):
@@ -127,13 +115,6 @@ def summary_html(
 
 def report_html(record: RunRecord, directory: Path) -> str:
     """Render the page of a run, in the language of the run.
-
-    Args:
-        record: The run so far.
-        directory: The run's directory, from which charts and logs are read.
-
-    Returns:
-        The page's HTML.
 
     Raises:
         ValueError: A finding or a time in the record is malformed.
@@ -160,9 +141,6 @@ def report_html(record: RunRecord, directory: Path) -> str:
 
 def counts(record: RunRecord) -> str:
     """Count a run's chapters by outcome.
-
-    Args:
-        record: The run so far.
 
     Returns:
         A text such as ``5 passed, 1 failed``, in the language of the run.

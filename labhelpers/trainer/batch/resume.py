@@ -69,9 +69,6 @@ class RunRequest:
     def directories(self, directory: Path) -> list[Path]:
         """Return the directory for the report of each run.
 
-        Args:
-            directory: The batch's directory.
-
         Returns:
             That directory for a single run, otherwise a numbered subdirectory for each run.
         """
@@ -83,10 +80,6 @@ class RunRequest:
 
 def begin(request: RunRequest, directory: Path) -> None:
     """Write a request into its directory, and remove the records of an earlier request there.
-
-    Args:
-        request: The new request.
-        directory: The batch's directory.
 
     Raises:
         ForeignFileError: The batch would replace a file that no batch has written.
@@ -124,9 +117,6 @@ def _has_request(directory: Path) -> bool:
 def read_request(directory: Path) -> RunRequest:
     """Read the request of a batch.
 
-    Args:
-        directory: The batch's directory.
-
     Returns:
         The request that ``begin`` wrote.
 
@@ -141,9 +131,6 @@ def read_request(directory: Path) -> RunRequest:
 
 def read_record(directory: Path) -> RunRecord | None:
     """Read the record of a run.
-
-    Args:
-        directory: The run's directory.
 
     Returns:
         The record, or None if the run has no report yet.
@@ -170,7 +157,6 @@ def is_interrupted(request: RunRequest, record: RunRecord | None) -> bool:
     """Return whether a run is incomplete.
 
     Args:
-        request: The request that the run belongs to.
         record: The run's record; None if it has no report.
 
     Returns:
@@ -185,10 +171,6 @@ def is_interrupted(request: RunRequest, record: RunRecord | None) -> bool:
 def is_unfinished(request: RunRequest, directory: Path) -> bool:
     """Return whether any run of a batch is incomplete, according to the reports.
 
-    Args:
-        request: The batch's request.
-        directory: The batch's directory.
-
     Returns:
         True if a chapter of some run has no result yet.
 
@@ -200,12 +182,6 @@ def is_unfinished(request: RunRequest, directory: Path) -> bool:
 
 def last_unfinished(runs: Path) -> Path:
     """Find the latest unfinished batch. A batch with a damaged file is reported and skipped.
-
-    Args:
-        runs: The directory that contains the batches' directories.
-
-    Returns:
-        The batch's directory.
 
     Raises:
         NothingToResumeError: No batch is unfinished.
@@ -223,10 +199,6 @@ def last_unfinished(runs: Path) -> Path:
 def require_something_to_do(request: RunRequest, directory: Path) -> None:
     """Require that a batch has a chapter that has not passed.
 
-    Args:
-        request: The batch's request.
-        directory: The batch's directory.
-
     Raises:
         NothingToResumeError: Every chapter of every run has passed, or a report cannot be read.
     """
@@ -238,9 +210,6 @@ def require_something_to_do(request: RunRequest, directory: Path) -> None:
 @contextmanager
 def held(directory: Path) -> Iterator[None]:
     """Lock a batch for this process during the block. The kernel releases the lock when the process ends.
-
-    Args:
-        directory: The batch's directory.
 
     Raises:
         BusyError: Another process is running the batch.

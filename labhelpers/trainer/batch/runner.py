@@ -40,26 +40,14 @@ class Watcher(Protocol):
         """Show that a chapter begins.
 
         Args:
-            chapter: The chapter that begins.
             position: Its position in the batch, from 1.
-            total: The number of chapters in the batch.
         """
 
     def note(self, chapter: Chapter, text: str) -> None:
-        """Show a step that is done to the lab before or after a chapter.
-
-        Args:
-            chapter: The current chapter.
-            text: The step's description.
-        """
+        """Show a step that is done to the lab before or after a chapter."""
 
     def cell_started(self, chapter: Chapter, cell: CellStarted) -> None:
-        """Show that a cell begins.
-
-        Args:
-            chapter: The current chapter.
-            cell: The cell's position and first line.
-        """
+        """Show that a cell begins."""
 
     def chapter_ended(self, record: ChapterRecord) -> None:
         """Show the result of a chapter.
@@ -75,10 +63,6 @@ class Checkpoints(Protocol):
     def prepare(self, chapter: Chapter, say: Callable[[str], None]) -> str | None:
         """Put the lab into the state that a chapter starts from.
 
-        Args:
-            chapter: The chapter that is about to run.
-            say: Receives each step.
-
         Returns:
             A description of how the lab got there, or None if it was already in that state.
         """
@@ -86,20 +70,12 @@ class Checkpoints(Protocol):
     def has_checkpoint(self, chapter: Chapter) -> bool:
         """Return whether a chapter can start although one that it builds on has just failed.
 
-        Args:
-            chapter: The chapter that is about to run.
-
         Returns:
             True if its start state was kept, or if it needs none.
         """
 
     def remember(self, chapter: Chapter, say: Callable[[str], None]) -> None:
-        """Keep the state that a chapter leaves.
-
-        Args:
-            chapter: The chapter that has just passed.
-            say: Receives each step.
-        """
+        """Keep the state that a chapter leaves."""
 
     def versions(self) -> dict[str, str]:
         """Return the versions of the software on the nodes, by name."""
@@ -125,16 +101,9 @@ def run_batch(
     Args:
         chosen: The file and the source of each chapter to run.
         foundations: For each chapter's number, the numbers of the chapters that it builds on.
-        language: The language of the notebooks.
-        output: The directory for the executed notebooks and the logs.
-        watcher: Shows the progress.
-        checkpoints: Restores and keeps the lab's states.
         parameters: The values of notebook parameters, by name.
         after_each: Called with the record so far after each chapter, so that there is always a report.
         earlier: The record of this run before it was interrupted. Chapters that passed are not run again.
-
-    Returns:
-        The record of the whole run.
 
     Raises:
         UsageError: No chosen chapter has a parameter of a given name, or a value is invalid. Nothing was run.

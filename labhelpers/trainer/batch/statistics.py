@@ -126,12 +126,8 @@ def summarise(runs: Sequence[RunRecord], planned: int, swept: Collection[str] = 
     """Summarise several runs.
 
     Args:
-        runs: The records of the runs that have begun.
         planned: The number of requested runs.
         swept: The names of the parameters that differ between the runs.
-
-    Returns:
-        The runs with their outage statistics and causes of failures.
     """
     return Summary(planned, tuple(runs), tuple(outage_statistics(runs, swept)), tuple(causes(runs)))
 

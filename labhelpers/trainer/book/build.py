@@ -72,14 +72,10 @@ def build_book(
     """Build the book from executed notebooks.
 
     Args:
-        selection: The chapters, the languages and the title.
         sources: The directories that are searched for executed notebooks, at any depth.
         output: The book's directory. The files of an earlier build there are replaced.
         with_simulator: Include the simulator.
         on_page: Called as each page begins, with its translation, its number from 1, and the total.
-
-    Returns:
-        The finished book.
 
     Raises:
         UsageError: No selected chapter was executed, or ``output`` contains something other than a book of

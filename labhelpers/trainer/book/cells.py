@@ -48,11 +48,7 @@ def select_cells(notebook: Any, *, with_own: bool = False) -> Iterator[Any]:
 
 
 def is_own(cell: Mapping[str, Any]) -> bool:
-    """Return whether a cell has the trainee's text: an added cell, or an exercise with more than its placeholder.
-
-    Args:
-        cell: The cell, in nbformat's structure.
-    """
+    """Return whether a cell has the trainee's text: an added cell, or an exercise with more than its placeholder."""
     if "exercise" in cell["metadata"].get("tags", ()):
         return bool(cell["source"].strip()) and not is_untouched(cell["source"].partition("\n")[2])
     return bool(OWN_ID.fullmatch(cell.get("id", "")) and cell["source"].strip())

@@ -74,13 +74,9 @@ def render_chapter(
 
     Args:
         notebook: The notebook, as ``read_notebook`` returns it.
-        language: The notebook's language.
         page: The file name of the page that will contain the HTML.
         terms: The glossary's terms with their anchors, from ``terms_of``.
         glossary: The file name of the glossary's page.
-
-    Returns:
-        The HTML and its sections.
     """
     soup = _parsed_cells(notebook, language)
     sections = tuple(_sections(soup))
@@ -97,7 +93,6 @@ def render_standalone(notebook: Any, language: Language) -> str:
 
     Args:
         notebook: The notebook, which anybody may have written.
-        language: The notebook's language.
 
     Returns:
         The HTML of its cells, for a page that follows ``labhelpers.trainer.policy``.
@@ -110,9 +105,6 @@ def render_standalone(notebook: Any, language: Language) -> str:
 
 def terms_of(notebook: Any) -> dict[str, str]:
     """Extract the terms of the glossary.
-
-    Args:
-        notebook: The glossary's notebook.
 
     Returns:
         The anchor of each term, by the term in lower case. A term with two names is listed under both.

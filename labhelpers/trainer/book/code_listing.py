@@ -58,9 +58,6 @@ class Listing:
 def listings(source: str) -> list[Listing]:
     """Split a code cell into listings, with captions in the current language.
 
-    Args:
-        source: The cell's source.
-
     Returns:
         One listing for a cell magic. For Python, one for each ``%watch``, each incident and the code between them.
     """

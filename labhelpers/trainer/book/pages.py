@@ -108,10 +108,6 @@ def standalone_page(notebook: Any, name: str) -> str:
 
     Args:
         notebook: The notebook, which anybody may have written.
-        name: The page's title.
-
-    Returns:
-        The page's HTML.
     """
     language: Language = "fr" if notebook.metadata.get("workshop", {}).get("language") == "fr" else "en"
     template = _environment(language).get_template("standalone.html.j2")

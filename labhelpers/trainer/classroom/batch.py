@@ -92,11 +92,7 @@ class Batch(msgspec.Struct, frozen=True):
         return RunRequest("main", self.language, self.chapters, repeat=self.repeat)
 
     def local_directory(self, classroom: Classroom) -> Path:
-        """Return the batch's directory on the trainer's machine.
-
-        Returns:
-            A path below the class's directory.
-        """
+        """Return the batch's directory on the trainer's machine."""
         return classroom.directory / RUNS / self.name
 
 
@@ -137,7 +133,6 @@ def new_batch(
         hosts: The names of the machines; empty for all.
         chapters: The chapters' names, as in ``workshop run``; empty for all.
         repeat: The number of runs on each machine.
-        language: The language of the notebooks.
 
     Returns:
         The batch, for ``start``.
@@ -178,10 +173,6 @@ def start(classroom: Classroom, batch: Batch, report: HostProgressCallback = no_
 
     A machine on which the batch runs or has finished is left alone.
 
-    Args:
-        batch: The batch to start.
-        report: Receives each step of the playbook.
-
     Returns:
         The playbook's result for each machine, by name.
     """
@@ -196,10 +187,6 @@ def start(classroom: Classroom, batch: Batch, report: HostProgressCallback = no_
 
 def states(connections: HostConnections, batch: Batch) -> dict[str, BatchState | str]:
     """Ask each machine for the progress of a batch.
-
-    Args:
-        connections: The connections to the machines.
-        batch: The batch to ask about.
 
     Returns:
         For each machine's name, its state, or a sentence that says why the state is unknown.
@@ -221,10 +208,6 @@ def _state(host: TraineeHost, result: Any) -> BatchState | str:
 
 def collect(classroom: Classroom, batch: Batch, hosts: Sequence[str]) -> dict[str, HostResult]:
     """Fetch the reports of several machines, each into a directory with the machine's name.
-
-    Args:
-        batch: The batch whose reports are fetched.
-        hosts: The names of the machines.
 
     Returns:
         The result for each machine, by name. A machine whose reports cannot be read counts as failed.
@@ -249,8 +232,6 @@ def take_in(batch: Batch, archive: Path, directory: Path) -> str:
     """Unpack one machine's reports. If they cannot be read, keep none, because they would spoil the summary.
 
     Args:
-        batch: The batch that the reports belong to.
-        archive: The fetched archive.
         directory: The directory to unpack into. Other files there stay.
 
     Returns:
@@ -308,14 +289,7 @@ def _log_link(log: str | None) -> str | None:
 
 
 def class_summary(classroom: Classroom, batch: Batch) -> Summary:
-    """Summarise all fetched reports, and write ``summary.html`` and ``summary.json``.
-
-    Args:
-        batch: The batch, into whose directory the files are written.
-
-    Returns:
-        The summary of all runs on all machines.
-    """
+    """Summarise all fetched reports, and write ``summary.html`` and ``summary.json``."""
     root = batch.local_directory(classroom)
     request = batch.request
     records: dict[str, list[RunRecord]] = {}

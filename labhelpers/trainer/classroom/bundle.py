@@ -27,8 +27,6 @@ def prepare(
 
     Args:
         directory: The directory for both files, created if necessary.
-        report: Receives each step.
-        edition: The versions of the labs.
 
     Returns:
         The variables for ``setup.yml``.

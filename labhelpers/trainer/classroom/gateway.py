@@ -48,7 +48,6 @@ def open_links(
         links: The options, and the links that are still valid.
         only: The names of the machines; empty for all.
         until: The new expiry of these machines' links, in seconds since 1970; None to keep it.
-        report: Receives each step of each machine and of the gateway.
 
     Returns:
         All links of the class, and why a machine's link does not work, by name.
@@ -155,7 +154,6 @@ def close_links(
     Args:
         only: The names of the machines; empty for all.
         end_service: Also stop JupyterLab for good, instead of restarting it with another token.
-        report: Receives each step of each machine.
 
     Returns:
         The result of each machine by name, and that of the gateway if it failed.

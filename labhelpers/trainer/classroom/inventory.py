@@ -180,7 +180,6 @@ def hosts_in(listing: Mapping[str, Any], file: Path) -> tuple[TraineeHost, ...]:
 
     Args:
         listing: The output of ``ansible-inventory --list``, decoded.
-        file: The inventory's path, for error messages.
 
     Returns:
         The machines, in the order of the inventory.

@@ -78,7 +78,6 @@ class ClassLinks:
         """Return a machine's link, or a new one if it has none.
 
         Args:
-            machine: The machine's name in the inventory.
             until: The link's new expiry; None to keep it, or for the class's.
         """
         link = self.by_machine.get(machine) or Link(new_token(), self.until)
@@ -95,9 +94,6 @@ def label(machine: str) -> str:
 
     >>> label("ada"), label("Host_01"), label("vm1.example.org")
     ('ada', 'host-01', 'vm1-example-org')
-
-    Args:
-        machine: The machine's name in the inventory.
     """
     return re.sub("[^a-z0-9]+", "-", machine.lower())[:LONGEST_LABEL].strip("-")
 

@@ -45,8 +45,6 @@ def write_page(path: Path, statuses: Sequence[HostStatus], *, every_seconds: flo
     """Replace the overview atomically. Only its owner may read it, because it has the trainees' results.
 
     Args:
-        path: The file to write.
-        statuses: The current status of each machine.
         every_seconds: The interval at which the page will be rewritten; None if it will not be.
     """
     write_text(path, class_page(statuses, datetime.datetime.now().astimezone(), every_seconds), mode=0o600)
@@ -56,12 +54,8 @@ def class_page(statuses: Sequence[HostStatus], now: datetime.datetime, every_sec
     """Render the overview in the current language.
 
     Args:
-        statuses: The current status of each machine.
         now: The time of the statuses, in the reader's time zone.
         every_seconds: The interval at which the page will be rewritten; None if it will not be.
-
-    Returns:
-        The page's HTML.
     """
     trainees = [progress_of(status) for status in statuses]
     texts = titles(language())
@@ -140,19 +134,12 @@ def _check_title(name: str) -> str:
 
 
 def cards_page(classroom: Classroom) -> str:
-    """Render the login cards, eight on a sheet of A4.
-
-    Returns:
-        The page's HTML.
-    """
+    """Render the login cards, eight on a sheet of A4."""
     return _environment(language()).get_template("cards.html.j2").render(hosts=classroom.hosts, clone=CLONE)
 
 
 def link_cards_page(classroom: Classroom, links: ClassLinks) -> str:
     """Render the cards with a link and its QR code, eight on a sheet of A4.
-
-    Args:
-        links: The links of the class.
 
     Returns:
         The page's HTML, which contains the tokens.
@@ -173,9 +160,6 @@ def _expiry(link: Link, card_language: Language) -> str:
 
 def entry_page(page_language: Language) -> str:
     """Render the page with which the gateway answers a link. It logs in to JupyterLab, or says why it cannot.
-
-    Args:
-        page_language: The trainee's language.
 
     Returns:
         The page's HTML, which is the same for all links.

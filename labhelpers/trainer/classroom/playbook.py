@@ -89,12 +89,7 @@ class HostResult:
 
 
 def no_progress(host: str, step: str) -> None:
-    """Ignore a progress report; the default ``HostProgressCallback``.
-
-    Args:
-        host: The machine's name.
-        step: The step that it has begun.
-    """
+    """Ignore a progress report; the default ``HostProgressCallback``."""
 
 
 def task_count(playbook: str) -> int:
@@ -102,9 +97,6 @@ def task_count(playbook: str) -> int:
 
     Args:
         playbook: The name of a file in ``playbooks/``.
-
-    Returns:
-        The number of tasks in all its plays.
     """
     plays = yaml.safe_load((PLAYBOOKS / playbook).read_text(encoding="utf-8"))
     return sum(len(play_spec["tasks"]) for play_spec in plays)
@@ -122,9 +114,7 @@ def play(
 
     Args:
         playbook: The name of a file in ``playbooks/``.
-        variables: Extra variables for the playbook.
         only: The names of the machines; empty for all.
-        report: Receives each step of each machine.
 
     Returns:
         The result of each machine, by name, in the order of the inventory.
@@ -180,11 +170,7 @@ def answer_of(host: TraineeHost, event: Mapping[str, Any]) -> HostResult:
     """Convert the event at the end of a step into a result.
 
     Args:
-        host: The machine on which the step ran.
         event: A line of the ``json_lines`` callback plugin, decoded.
-
-    Returns:
-        The machine's result so far.
     """
     text = str(event.get("stdout", "")).strip()
     if event["event"] == "unreachable":
@@ -202,15 +188,7 @@ def _json(text: str) -> Any:
 
 
 def why_unreachable(host: TraineeHost, message: str) -> str:
-    """Explain why SSH did not reach a machine.
-
-    Args:
-        host: The unreachable machine.
-        message: The error message of SSH.
-
-    Returns:
-        The reason and what to do about it.
-    """
+    """Explain why SSH did not reach a machine."""
     if "HOST IDENTIFICATION HAS CHANGED" in message or "Host key for server" in message:
         address = host.address if host.port == SSH_PORT else f"'[{host.address}]:{host.port}'"
         return tr(
@@ -237,12 +215,5 @@ def _why_failed(host: TraineeHost, event: Mapping[str, Any]) -> str:
 
 
 def no_course(host: TraineeHost) -> str:
-    """Return the message that the course is not installed on a machine.
-
-    Args:
-        host: The machine without the course.
-
-    Returns:
-        The message, with the command that installs the course.
-    """
+    """Return the message that the course is not installed on a machine."""
     return tr("the course is not installed there yet: {setup}", setup=class_command(f"setup {host.name}"))

@@ -92,9 +92,6 @@ def _why_unfit(result: HostResult) -> str:
 def problems(machine: MachineFacts) -> Iterator[str]:
     """Compare a machine with the course's requirements.
 
-    Args:
-        machine: The facts about the machine.
-
     Yields:
         A message for each requirement that is not met, with what to do.
     """
@@ -118,9 +115,6 @@ def problems(machine: MachineFacts) -> Iterator[str]:
 def disk_mb_needed(machine: MachineFacts) -> int:
     """Return the disk space that the course still needs on a machine.
 
-    Args:
-        machine: The facts about the machine, which say what is already installed.
-
     Returns:
         The space in megabytes.
     """
@@ -132,10 +126,6 @@ def disk_mb_needed(machine: MachineFacts) -> int:
 
 def course_text(machine: MachineFacts, commit: str) -> str:
     """Say whether a machine has the same course as the trainer.
-
-    Args:
-        machine: The facts about the machine.
-        commit: The commit of the trainer's clone.
 
     Returns:
         A few words, with the command to run if the machine has another commit.

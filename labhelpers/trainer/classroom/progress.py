@@ -98,9 +98,6 @@ class TraineeProgress:
 def progress_of(status: HostStatus) -> TraineeProgress:
     """Interpret the documents of a machine's status. This never raises.
 
-    Args:
-        status: The status, as the machine sent it.
-
     Returns:
         The trainee's progress, whose ``problem`` says so if a document cannot be read.
     """

@@ -67,9 +67,6 @@ def unit_text(user: str, clone: Path, settings: Path, commit: str, language: Lan
     """Return the service's unit file.
 
     Args:
-        user: The account that runs JupyterLab.
-        clone: The course's directory.
-        settings: The directory of the token and of Jupyter's configuration.
         commit: The course's commit. Another one changes the text, so that an update restarts JupyterLab.
         language: The trainee's language; None for that of the browser.
     """
@@ -85,11 +82,7 @@ def unit_text(user: str, clone: Path, settings: Path, commit: str, language: Lan
 
 
 def jupyter_config(settings: Path) -> dict[str, dict[str, object]]:
-    """Return Jupyter's configuration for a server behind the gateway.
-
-    Args:
-        settings: The directory of the token.
-    """
+    """Return Jupyter's configuration for a server behind the gateway."""
     return {
         "ServerApp": {
             "allow_remote_access": True,  # accepts the link's name in the Host header; it still listens on localhost
@@ -105,7 +98,6 @@ def install(commit: str, language: Language | None) -> None:
     """Install and start the service. An existing token is kept, and an unchanged service is not restarted.
 
     Args:
-        commit: The course's commit.
         language: The trainee's language; None for that of the browser.
     """
     settings = Path.home() / SETTINGS

@@ -15,7 +15,6 @@ def ssh_line(host: TraineeHost, *, tunnel: bool = False, key: bool = False) -> s
     """Build the command that logs in to a trainee's machine.
 
     Args:
-        host: The machine.
         tunnel: Forward JupyterLab's port, so that a local browser reaches it.
         key: Use the trainer's key, if the inventory names one.
 

@@ -135,10 +135,6 @@ class QuestionStatistics:
 def progress(trainees: Sequence[TraineeProgress], titles: Titles) -> list[Progress]:
     """Count the trainees who have finished, have begun and are working on each chapter.
 
-    Args:
-        trainees: The progress of each trainee.
-        titles: The titles of the chapters.
-
     Returns:
         The chapters up to the last one that somebody has begun, in course order.
     """
@@ -158,9 +154,6 @@ def progress(trainees: Sequence[TraineeProgress], titles: Titles) -> list[Progre
 
 def experiments(trainees: Sequence[TraineeProgress]) -> list[Experiment]:
     """Group the trainees' outages by experiment. Only a trainee's last outage in each counts.
-
-    Args:
-        trainees: The progress of each trainee.
 
     Returns:
         The experiments that were measured, in course order.
@@ -200,10 +193,6 @@ def _dots(waits: Sequence[Wait], end: float) -> Iterator[Dot]:
 
 def questions(trainees: Sequence[TraineeProgress], titles: Titles) -> list[QuestionStatistics]:
     """Group the trainees' answers by question.
-
-    Args:
-        trainees: The progress of each trainee.
-        titles: The texts of the questions.
 
     Returns:
         The questions that were answered, ordered by chapter.

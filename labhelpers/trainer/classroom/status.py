@@ -84,11 +84,7 @@ class _StatusOutput(msgspec.Struct, frozen=True):
 
 
 class HostConnections:
-    """SSH connections to the trainees' machines, which stay open from one poll to the next.
-
-    Args:
-        hosts: The machines to connect to.
-    """
+    """SSH connections to the trainees' machines, which stay open from one poll to the next."""
 
     def __init__(self, hosts: Collection[TraineeHost]) -> None:
         from fabric import ThreadingGroup
@@ -105,9 +101,6 @@ class HostConnections:
 
     def run(self, script: str) -> dict[TraineeHost, Any]:
         """Run a bash script on each machine. It is retried once on a machine whose connection broke.
-
-        Args:
-            script: The script's source.
 
         Returns:
             For each machine, Fabric's result or the exception that took its place.
@@ -197,7 +190,6 @@ def host_status(host: TraineeHost, result: Any) -> HostStatus:
     """Interpret a machine's answer to ``STATUS_SCRIPT``.
 
     Args:
-        host: The machine that ran the script.
         result: Fabric's result, or the exception that took its place.
 
     Returns:
@@ -219,10 +211,6 @@ def host_status(host: TraineeHost, result: Any) -> HostStatus:
 
 def without_answer(host: TraineeHost, error: BaseException) -> HostStatus:
     """Interpret an exception that ``HostConnections.run`` returned for a machine.
-
-    Args:
-        host: The machine that did not answer.
-        error: The exception of Fabric, paramiko or the socket.
 
     Returns:
         A status whose ``problem`` gives the reason.

@@ -22,11 +22,7 @@ _selected: Path | None = None
 
 
 def select(file: Path) -> None:
-    """Remember the inventory of the running command.
-
-    Args:
-        file: The inventory's path, as the user gave it.
-    """
+    """Remember the inventory of the running command."""
     global _selected
     _selected = file
 
@@ -39,12 +35,5 @@ def inventory_option() -> str:
 
 
 def class_command(words: str) -> str:
-    """Build a ``workshop class`` command for the selected inventory.
-
-    Args:
-        words: The subcommand and its arguments.
-
-    Returns:
-        The command as the user has to type it.
-    """
+    """Build a ``workshop class`` command for the selected inventory."""
     return f"{program()} class {words}{inventory_option()}"

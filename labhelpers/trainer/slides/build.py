@@ -56,7 +56,6 @@ def make_decks(selection: Selection, sources: Sequence[Path], output: Path) -> D
     """Write the agenda and the decks of a class.
 
     Args:
-        selection: The chapters, the languages and the title.
         sources: The directories that are searched for executed notebooks, at any depth.
         output: The directory for the decks, which gets a subdirectory for each language.
 

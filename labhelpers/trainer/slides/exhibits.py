@@ -39,7 +39,6 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     """Return a cell's last chart, else its last table or picture, else its command and text; None if nothing is left.
 
     Args:
-        cell: An executed cell, in nbformat's structure.
         height: The pixels that the slide's own text leaves.
         options: The slide's metadata. Its regular expressions ``lines`` and ``columns`` trim a text.
     """

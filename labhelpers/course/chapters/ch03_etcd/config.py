@@ -109,7 +109,6 @@ def faults(
     Args:
         files: The parsed file of each node that answered, by node name.
         addresses: The address of each node, by name.
-        nodes: The names of all nodes that should be members.
 
     Yields:
         Each mistake, in the order in which a person should repair them.

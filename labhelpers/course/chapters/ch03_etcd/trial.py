@@ -40,7 +40,6 @@ def etcd_objection(lab: Lab, node: str, variables: Mapping[str, str]) -> str | N
     """Start a trial etcd on a node, and return its complaint about the configuration; None if it has none.
 
     Args:
-        node: The name of an etcd node.
         variables: The ``ETCD_*`` variables to try.
 
     Raises:

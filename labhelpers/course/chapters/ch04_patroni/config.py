@@ -53,7 +53,6 @@ def dcs_faults(
     Args:
         document: The parsed ``dcs.yml`` or Patroni configuration.
         addresses: The address of each node, by name.
-        etcd: The names of the etcd nodes.
 
     Yields:
         The first mistake, if there is one.
@@ -122,14 +121,7 @@ def config_faults(
     """Validate the scope, name, DCS settings and addresses in a node's Patroni configuration.
 
     Args:
-        document: The parsed configuration file.
-        node: The name of the node that the file belongs to.
-        scope: The expected name of the cluster.
         addresses: The address of each node, by name.
-        etcd: The names of the etcd nodes.
-
-    Yields:
-        Each mistake.
     """
     if str(document.get("scope", "")) != scope:
         yield PatroniFault("config-scope", f"scope: {document.get('scope', '—')}", f"scope: {scope}")

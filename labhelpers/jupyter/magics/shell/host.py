@@ -42,9 +42,7 @@ def run_on_host(script: str, *, name: str, lab: str, timeout: float, on_line: On
     A ``KeyboardInterrupt`` ends the script's process group as a timeout does, and is then raised again.
 
     Args:
-        script: The shell script.
         name: The name of this machine in the result and in the calls of ``on_line``.
-        lab: The name of the lab that the script's commands use.
         timeout: Seconds after which the script is terminated.
         on_line: Called with ``name``, each line of output, and ``stdout`` or ``stderr``.
 

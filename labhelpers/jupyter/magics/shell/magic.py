@@ -51,15 +51,7 @@ def host_name() -> str:
 
 
 def conceal(line: str, secrets: Sequence[str]) -> str:
-    """Hide the secrets in a line of output, because executed notebooks are shared.
-
-    Args:
-        line: The line as the command printed it.
-        secrets: The values to hide.
-
-    Returns:
-        The line with dots in place of each secret.
-    """
+    """Hide the secrets in a line of output, because executed notebooks are shared."""
     for secret in secrets:
         if secret:
             line = line.replace(secret, CONCEALED)
@@ -82,9 +74,6 @@ def run_on_nodes(
     """Run a script on several nodes in parallel, and show one block of output for each.
 
     Args:
-        names: The names of the nodes.
-        script: The shell script.
-        canvas: The output to draw on.
         user: The user who runs the script, as after a login; root by default.
         timeout: Seconds that each node has.
         answers: Lines to type at the script's prompts. With them, the script gets a terminal.

@@ -93,7 +93,6 @@ class Block:
         """Add a line of output; the older half of the lines is discarded when the block gets too large.
 
         Args:
-            line: The line as the command printed it.
             stderr: True if it came from stderr.
         """
         text = shortened(strip_terminal(line), LONGEST_LINE)
@@ -178,9 +177,6 @@ class Block:
         Args:
             now_seconds: The time since the command began, which is shown while it runs.
             most: The number of lines that the block may show without being folded.
-
-        Returns:
-            The node's name, its output and the remark.
         """
         parts = []
         texts, is_error = self.lines, self.failed and not self.failure_expected
@@ -287,10 +283,6 @@ def note(text: str, colour: str) -> str:
 
     Args:
         text: The line, as plain text.
-        colour: The CSS colour of its left edge.
-
-    Returns:
-        The HTML.
     """
     return (
         f'<div style="border-left:3px solid {colour};padding:1px 10px;margin:0 0 5px 0;font-size:0.9em;'
@@ -305,9 +297,6 @@ def lines_each(lengths: Iterable[int]) -> int:
 
     >>> lines_each([2, 30, 60])
     19
-
-    Args:
-        lengths: The number of lines of each block.
 
     Returns:
         The limit for each block, at least ``FEWEST_LINES``.
@@ -326,7 +315,6 @@ class BlocksView:
     """The blocks of one command on a canvas. Lines may come from any thread.
 
     Args:
-        canvas: The output to draw on.
         blocks: One block for each node, in the order in which they are shown.
         quiet: Reduce the nodes that succeed to one line.
     """
@@ -343,8 +331,6 @@ class BlocksView:
         """Add a line to a node's block.
 
         Args:
-            name: The node's name.
-            line: The line as the command printed it.
             stream: ``stdout`` or ``stderr``.
         """
         with self._lock:
@@ -355,7 +341,6 @@ class BlocksView:
         """Record the end of the command on a node.
 
         Args:
-            name: The node's name.
             exited: The exit status, or None if there is none.
             error: Why there is no exit status.
             took_seconds: The command's duration.
@@ -402,9 +387,6 @@ class BlocksView:
         """Draw now and after each change; the last drawing is at the exit.
 
         The drawing thread runs in a copy of the cell's context, so that its output belongs to the cell.
-
-        Returns:
-            This view.
         """
         self.draw()
         self._stop = threading.Event()

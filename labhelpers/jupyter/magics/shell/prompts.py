@@ -48,7 +48,6 @@ def typed(script: str, answers: Sequence[str]) -> str:
     """Wrap a script so that it runs at a terminal, and its prompts are answered.
 
     Args:
-        script: The shell script.
         answers: The lines to type, one at each prompt.
 
     Returns:

@@ -113,11 +113,6 @@ def ask_all_over_tcp(
     """Connect to nodes as an application does, and execute SQL on all of them in parallel.
 
     Args:
-        lab: The lab that has the nodes.
-        nodes: The names of the PostgreSQL nodes.
-        sql: One or more statements.
-        user: The role that connects.
-        database: The database to connect to.
         timeout: Seconds that the statements have on each node.
 
     Returns:
@@ -223,10 +218,6 @@ def ask_through_psql(
     """Run ``psql`` on nodes as ``postgres``, which works even before connections from outside are allowed.
 
     Args:
-        lab: The lab that has the nodes.
-        nodes: The names of the PostgreSQL nodes.
-        sql: One or more statements.
-        database: The database to connect to.
         timeout: Seconds that each node has.
 
     Returns:
@@ -275,7 +266,6 @@ def parse_psql(output: str, markers: Markers) -> list[Column]:
     Python would print them the same: the name of a WAL file also consists of digits, and stays a string.
 
     Args:
-        output: The standard output of psql.
         markers: The strings that psql was given.
 
     Returns:

@@ -31,7 +31,6 @@ class PanelChart(LiveFigure):
 
     Args:
         fills: Whether the figure fills the height that its container gives it.
-        start_monitor: Starts a monitor of the lab.
     """
 
     def __init__(self, lab: Lab, *, fills: bool, start_monitor: Callable[[Lab], Monitor] = Monitor) -> None:

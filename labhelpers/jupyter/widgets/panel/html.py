@@ -74,14 +74,7 @@ _SYMBOLS = {"frozen": "❄", "stopped": "□", "unknown": "○", "running": "●
 
 
 def chips_html(state: PanelState, topology: Topology) -> str:
-    """Render the row of node chips.
-
-    Args:
-        state: The panel's contents.
-
-    Returns:
-        The HTML of a list with one chip for each node.
-    """
+    """Render the row of node chips."""
     chips = "".join(_chip_html(chip, colour_of(chip.node, topology)) for chip in state.chips)
     return f'<div class="workshop-chips" role="list" aria-label="{tr("The nodes now")}">{chips}</div>'
 
@@ -119,14 +112,7 @@ def stale_html(notebook: str, scope: str, requests: int, *, is_open: bool) -> st
 
 
 def summary_html(state: PanelState, topology: Topology) -> str:
-    """Render the summary that stays in the executed notebook.
-
-    Args:
-        state: The panel's contents.
-
-    Returns:
-        HTML with plain tags and inline styles, which needs no kernel.
-    """
+    """Render the summary that stays in the executed notebook."""
     chips = " ".join(
         f'<span style="display:inline-block;border:1px solid {LINE};border-left:4px solid '
         f'{colour_of(chip.node, topology)};padding:2px 7px;margin:2px 0"><b>{escape(chip.node)}</b> '

@@ -76,11 +76,7 @@ def panel_state(lab_state: LabState, *, busy: str = "") -> PanelState:
     """Compute the contents of the panel.
 
     Args:
-        lab_state: The lab's present state.
         busy: A sentence about the work in progress, during which no button can be pressed; empty if there is none.
-
-    Returns:
-        The chips and the buttons.
     """
     return PanelState(
         chips=tuple(_chip(node, lab_state) for node in lab_state.topology.names),

@@ -95,8 +95,6 @@ class PanelView:
         """Update all widgets.
 
         Args:
-            state: The chips and the buttons.
-            message: The HTML to show below the buttons.
             busy: The keys of the busy buttons; ``heal`` stands for the Heal button.
         """
         with self._lock:

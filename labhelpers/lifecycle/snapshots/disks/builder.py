@@ -190,10 +190,6 @@ def _take_over_keys(order: Order, layers: list[Path], keys: Path) -> None:
 def own_host_key(lab: Path, node: str) -> dict[str, tuple[bytes, int]]:
     """Return the files of the host key that the lab created for a node.
 
-    Args:
-        lab: The lab's directory.
-        node: The name of the node.
-
     Returns:
         The content and the mode of the private and the public key, by their paths on the node.
     """
@@ -206,8 +202,6 @@ def key_of(keys: Path, node: str, private_key: bytes | None) -> str | None:
     """Return the public host key of a node.
 
     Args:
-        keys: The lab's directory of keys.
-        node: The name of the node.
         private_key: The private key on the node's disk; None to use the lab's own for that node.
 
     Returns:

@@ -58,8 +58,6 @@ class Overlay:
         """Open a subdirectory in all layers that have it.
 
         Args:
-            parent: The directory that contains it.
-            name: The subdirectory's name.
             stack: Closes the descriptors when it exits.
 
         Returns:

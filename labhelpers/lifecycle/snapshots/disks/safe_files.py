@@ -26,7 +26,6 @@ def open_directory(name: str | Path, parent: int | None, stack: ExitStack) -> in
     """Open a directory, but not through a link.
 
     Args:
-        name: The directory's name or path.
         parent: The descriptor to which ``name`` is relative, or None.
         stack: Closes the directory when it exits.
 
@@ -61,7 +60,6 @@ def content(name: str, directory: int | None) -> bytes | None:
     """Read a regular file in an open directory.
 
     Args:
-        name: The file's name.
         directory: The directory's descriptor; None for the working directory.
 
     Returns:

@@ -96,9 +96,6 @@ def changes(upper: Path) -> Iterator[tuple[str, str, int]]:
 def services_with_data(root: Path) -> list[str]:
     """Return the services with data on a running node's disk; the digest ignores their files.
 
-    Args:
-        root: The node's mounted root directory.
-
     Returns:
         Keys of ``DATA``.
     """
@@ -109,7 +106,6 @@ def identity_of(name: str, directory: int) -> str:
     """Return a text that changes when a file changes. Links are not followed.
 
     Args:
-        name: The file's name.
         directory: The descriptor of its directory.
 
     Returns:

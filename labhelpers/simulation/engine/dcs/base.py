@@ -21,12 +21,6 @@ class Dcs(ABC):
 
     The simulation itself names Patroni's keys as etcd does, such as ``/service/simulated/leader``.
 
-    Args:
-        scheduler: The scheduler of the run.
-        network: The network that decides which servers form the majority.
-        nodes: The names of the servers.
-        leader: The server that leads at first.
-
     Attributes:
         processes: The DCS's process on each machine that has one.
         majority: The servers that have quorum; empty if none do.
@@ -51,19 +45,11 @@ class Dcs(ABC):
 
     @abstractmethod
     def patroni_section(self, member: str) -> dict[str, Any]:
-        """Return the part of a member's Patroni configuration that selects this DCS.
-
-        Args:
-            member: The member's name.
-        """
+        """Return the part of a member's Patroni configuration that selects this DCS."""
 
     @abstractmethod
     def http_client(self, member: str) -> Any:
-        """Return a stub for the ``urllib3.PoolManager`` of a member's Patroni.
-
-        Args:
-            member: The member's name.
-        """
+        """Return a stub for the ``urllib3.PoolManager`` of a member's Patroni."""
 
     @abstractmethod
     def get(self, key: str) -> str | None:
@@ -91,21 +77,13 @@ class Dcs(ABC):
         """Recompute the majority, and elect a leader if necessary. Call this after each fault."""
 
     def power_off(self, node: str) -> None:
-        """Kill the DCS's process on a machine, if it has one.
-
-        Args:
-            node: The machine that has lost its power.
-        """
+        """Kill the DCS's process on a machine, if it has one."""
         if node in self.processes:
             self.processes[node].kill()
         self.changed()
 
     def boot(self, node: str) -> None:
-        """Start a new process of the DCS on a machine, if it has one.
-
-        Args:
-            node: The machine that has been powered on.
-        """
+        """Start a new process of the DCS on a machine, if it has one."""
         if node in self.processes:
             self.processes[node] = Process(self.scheduler, node)
         self.changed()

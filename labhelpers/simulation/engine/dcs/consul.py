@@ -68,10 +68,7 @@ class SimulatedConsul(ConsulCluster):
     """A Consul datacenter.
 
     Args:
-        scheduler: The scheduler of the run.
-        network: The network between the agents.
         cluster: The servers, the members and their ``consul`` settings.
-        leader: The server that leads at first.
     """
 
     def __init__(self, scheduler: Scheduler, network: Network, cluster: SimulatedCluster, leader: str) -> None:

@@ -31,10 +31,6 @@ class ConsulCluster(Dcs):
     """Consul's servers and client agents, without the data that they store.
 
     Args:
-        scheduler: The scheduler of the run.
-        network: The network between the agents.
-        nodes: The names of the servers.
-        leader: The server that leads at first.
         agents: The machines that run an agent. It is a client agent unless the machine is one of the servers.
 
     Attributes:

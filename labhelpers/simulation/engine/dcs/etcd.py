@@ -40,11 +40,7 @@ def _bytes(text: str) -> bytes:
 
 
 def decoded(text: str) -> str:
-    """Return a key or a value as plain text.
-
-    Args:
-        text: Its base64 form, as in etcd's JSON.
-    """
+    """Return a key or a value as plain text."""
     return _bytes(text).decode()
 
 
@@ -64,10 +60,6 @@ class SimulatedEtcd(Dcs):
     """An etcd cluster.
 
     Args:
-        scheduler: The scheduler of the run.
-        network: The network that decides which nodes form the majority.
-        nodes: The names of the etcd nodes.
-        leader: The first leader of etcd.
         name: A function that returns the host name that a node advertises.
     """
 
@@ -168,12 +160,7 @@ class SimulatedEtcd(Dcs):
         """Handle a request to the JSON gateway, blocking where etcd would.
 
         Args:
-            node: The etcd node that receives the request.
             path: The URL's path, such as ``/v3/kv/range``.
-            body: The request's body, as parsed JSON.
-
-        Returns:
-            The body of the response.
 
         Raises:
             EtcdRequestError: etcd rejects the request.
@@ -281,8 +268,6 @@ class SimulatedEtcd(Dcs):
         """Open a watch on all keys.
 
         Args:
-            client: The node that watches.
-            node: The etcd node that serves the watch.
             since: The first revision to deliver.
 
         Returns:
@@ -338,11 +323,6 @@ class Reply:
 class WatchStream(urllib3.response.HTTPResponse):
     """The response to a watch: an endless stream of chunks.
 
-    Args:
-        etcd: The cluster that is watched.
-        client: The node that watches.
-        node: The etcd node that serves the watch.
-
     Attributes:
         wait: The client's ``response_waiter``.
     """
@@ -358,11 +338,7 @@ class WatchStream(urllib3.response.HTTPResponse):
         self._broken = False
 
     def send(self, chunk: bytes) -> None:
-        """Queue an event, and deliver it if possible.
-
-        Args:
-            chunk: The change of one key, in etcd's JSON format.
-        """
+        """Queue an event, and deliver it if possible."""
         self._sent.append(chunk)
         self.deliver()
 
@@ -401,12 +377,7 @@ class WatchStream(urllib3.response.HTTPResponse):
 
 
 class Http:
-    """A stub for ``urllib3.PoolManager``, as Patroni's etcd client uses it.
-
-    Args:
-        etcd: The cluster that receives the requests.
-        node: The node on which the client runs.
-    """
+    """A stub for ``urllib3.PoolManager``, as Patroni's etcd client uses it."""
 
     def __init__(self, etcd: SimulatedEtcd, node: str) -> None:
         self.etcd, self.node = etcd, node

@@ -38,10 +38,7 @@ class SimulatedKubernetes(Dcs):
     """A Kubernetes control plane, with one namespace that holds only this cluster's objects.
 
     Args:
-        scheduler: The scheduler of the run.
-        network: The network between the Pods and the control plane nodes.
         cluster: The control plane nodes, the members and their ``kubernetes`` settings.
-        leader: The node whose etcd member leads at first.
     """
 
     stubs = (

@@ -41,9 +41,6 @@ EXPERIMENTS: Mapping[str, Mapping[str, Any]] = {
 def link_of(chapter: str) -> str | None:
     """Return the link that opens the simulator with a chapter's experiment.
 
-    Args:
-        chapter: The chapter's number.
-
     Returns:
         A relative URL, or None if the chapter has no such experiment.
     """
@@ -52,9 +49,6 @@ def link_of(chapter: str) -> str | None:
 
 def controls(language: Language) -> dict[str, Any]:
     """Return the data for the page's controls.
-
-    Args:
-        language: The language of the incidents' texts.
 
     Returns:
         The nodes and their colours; each incident of the panel with its title, its explanation and its fault; the

@@ -26,11 +26,6 @@ GAP_SECONDS = 0.5
 def sketch(query: SimQuery, prediction: Prediction, trace: Trace) -> dict[str, Any]:
     """Convert a prediction and a typical run into plain data for the page.
 
-    Args:
-        query: The simulated cluster and fault.
-        prediction: The summary of all runs.
-        trace: The run to draw.
-
     Returns:
         Data that can be written as JSON. Times are seconds from the fault, and sentences are in the current
         language.
@@ -73,7 +68,6 @@ def sketches(
 
     Args:
         tags: The Patroni tags of each member, by name, the leader first.
-        etcd_members: The names of the etcd members.
         settings: Patroni settings that override Debian's defaults.
         fault: The fields of a ``Fault``.
 
