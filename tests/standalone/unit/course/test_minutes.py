@@ -21,7 +21,7 @@ def test_stated_chapter_duration_matches_the_reading_time(chapter: Chapter) -> N
 
 def test_the_readme_has_the_same_minutes() -> None:
     readme = (clone_root() / "README.md").read_text(encoding="utf-8")
-    table = dict(re.findall(r"^\| (\d\d) [^|]+\| *(\d*) *\|", readme, re.M))
+    table = dict(re.findall(r"^\| \[(\d\d) [^|]+\| *(\d*) *\|", readme, re.M))
     assert table == {chapter.number: str(chapter.minutes or "") for chapter in CHAPTERS}
 
 
