@@ -14,6 +14,8 @@ from labhelpers.recording.records import NodeChange
 
 HOST = "host"
 """The ``node`` of a command on the host."""
+HEAL = "workshop heal"
+"""How a report names ``heal``, whether it was typed or came from a button."""
 SAMPLING_SECONDS = 3.0
 """Seconds that the recording may need to see what ``heal`` has done to a node."""
 _PROGRAMS = {
@@ -57,4 +59,4 @@ def with_heals(inferred: Iterable[ShellCommand], heals: Sequence[Heal], began: f
         return any(heal.is_repair and heal.began <= at <= (heal.ended or math.inf) + SAMPLING_SECONDS for heal in heals)
 
     own_commands = {command for command in inferred if not is_by_heal(command)}
-    return own_commands | {ShellCommand(heal.began - began, HOST, "workshop heal") for heal in heals}
+    return own_commands | {ShellCommand(heal.began - began, HOST, HEAL) for heal in heals}

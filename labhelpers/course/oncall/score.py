@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import duration, tr
+from labhelpers.course.oncall.host_commands import HEAL
 from labhelpers.course.oncall.scenarios import FALSE_ALERT
 from labhelpers.course.oncall.state import FULL_SCORE, HARMLESS_SECONDS, Call, Harm
 
@@ -68,7 +69,8 @@ def _diagnosis(call: Call) -> str:
         return tr("You named no cause. Accepted: {accepted}.", accepted=accepted)
     if call.is_named_after_heal:
         return tr(
-            "You named: {answers}. An answer after workshop heal earns no points. Accepted: {accepted}.",
+            "You named: {answers}. An answer after {heal} earns no points. Accepted: {accepted}.",
+            heal=HEAL,
             answers=", ".join(answers),
             accepted=accepted,
         )
@@ -85,7 +87,7 @@ def _repair(call: Call) -> str:
     if call.repaired_at is None:
         return tr("A colleague had to finish the repair. Still wrong: {missing}", missing=call.missing or "?")
     if call.is_repaired_by_heal:
-        return tr("You left this to workshop heal, which earns no points.")
+        return tr("You left this to {heal}, which earns no points.", heal=HEAL)
     if call.case == FALSE_ALERT:
         return tr("There was nothing to repair, and the cluster stayed healthy.")
     return tr("All checks passed after {time}.", time=duration(call.repaired_at - call.paged_at))

@@ -300,7 +300,7 @@ def _reports(nodes: Runs, names: Sequence[str], cluster_id: str) -> dict[str, Se
     if not names:
         return {}
     return {
-        result.node: read(result.stdout, cluster_id)
+        result.node: read(result.stdout, cluster_id=cluster_id)
         for result in nodes.try_run(list(names), _SCRIPT, timeout=SECONDS)
         if result.exited is not None
     }

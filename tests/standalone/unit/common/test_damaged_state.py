@@ -31,6 +31,7 @@ from labhelpers.course.oncall import state
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.journal import Journal, new_incident
 from labhelpers.jupyter.learning_paths import Bookmark, _read_bookmark
+from labhelpers.lab import exam
 from labhelpers.lab.clients.commit_probe import UsedXids, next_xid_without_test_commits
 from labhelpers.lab.configuration import baseline
 from labhelpers.lab.lab import Lab
@@ -181,7 +182,7 @@ FILES = [
     Kept("test-commits-17-main.json", UsedXids("1.5", 700, 704), next_xid, 700, 704),
     Kept("journal/1.notebook", KERNEL, lambda paths: Journal(paths.journal).notebooks(), [KERNEL], []),
 ]
-ELSEWHERE = {LabConfig, RunRequest, RunRecord, Holder, Batch, ClassLinks, Bookmark, archive._AuditFile}
+ELSEWHERE = {LabConfig, RunRequest, RunRecord, Holder, Batch, ClassLinks, Bookmark, exam.Heal, archive._AuditFile}
 """Tested separately: here, a lock's holder in ``test_locks.py``, and a class's in
 ``test_classroom_batches.py`` and ``test_classroom_links.py``."""
 
@@ -209,6 +210,15 @@ def test_a_damaged_bookmark_shows_no_progress(state: Path, damage: str) -> None:
     assert _read_bookmark() == bookmark
     path.write_bytes(damages(as_written(bookmark))[damage])
     assert _read_bookmark() == Bookmark()
+
+
+@pytest.mark.parametrize("damage", DAMAGES)
+def test_a_damaged_note_of_a_heal_does_not_hide_the_others(state: Path, damage: str) -> None:
+    paths, heal = LabPaths(LAB), exam.Heal(1e9, 1e9 + 5)
+    whole, damaged = (paths.root / exam._HEAL_FILES.replace("*", number) for number in "12")
+    write(whole, heal)
+    damaged.write_bytes(damages({"ended": ""})[damage])
+    assert exam.heals(paths, 0) == [heal]
 
 
 @pytest.mark.parametrize("damage", DAMAGES)

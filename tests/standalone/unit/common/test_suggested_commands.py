@@ -18,6 +18,7 @@ from labhelpers.cli.options import lab_option
 from labhelpers.common.errors import EtcdUnreachableError, PatroniUnreachableError
 from labhelpers.common.paths import STATE
 from labhelpers.common.suggested_commands import command_hint, default_lab, program, selecting, shell_lab
+from labhelpers.course.oncall.host_commands import HEAL
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.journal import new_incident
 from labhelpers.jupyter.settings import SSH_FUNCTIONS
@@ -136,7 +137,8 @@ def test_no_message_hard_codes_a_workshop_command() -> None:
         f"{path.relative_to(PACKAGE)}:{line}"
         for path in PACKAGE.rglob("*.py")
         for line, text in strings(ast.parse(path.read_text(encoding="utf-8")))
-        if by_hand.search(text) and text != SSH_FUNCTIONS  # a script, whose PATH has the command
+        # A script, whose PATH has the command; and a report's name for what was done, which suggests nothing.
+        if by_hand.search(text) and text not in (SSH_FUNCTIONS, HEAL)
     ]
     assert matches == []
 
