@@ -16,7 +16,7 @@ from labhelpers.recording.charts.data import ChartData, chart_data_of
 from labhelpers.recording.charts.frame import NARROWEST_PIXELS, PADDING, RIGHT_MARGIN, Frame, horizontal_axis
 from labhelpers.recording.charts.headline import Headline, final_headline
 from labhelpers.recording.charts.markers import Marker, loss_words, mark_words, markers_of
-from labhelpers.recording.charts.palette import FAINT, LEGEND_COLOURS, MARKER, MARKER_LINE, ON_SOLID, RED, SHADE, TEXT
+from labhelpers.recording.charts.palette import FAINT, MARKER, MARKER_LINE, ON_SOLID, RED, SHADE, TEXT
 from labhelpers.recording.charts.shapes import annotation, line, rectangle, text_block
 from labhelpers.recording.charts.text_layout import FONT_PIXELS, spread, text_width
 from labhelpers.recording.charts.traces import bar_trace, client_bars
@@ -159,19 +159,14 @@ def _legend(chart_data: ChartData, axis: TimeAxis, outage: Outage | None, most: 
     if omitted:
         entries.append(plural("{count} event has no marker", "{count} events have no marker", omitted))
     if any(split.end > axis.begin and split.begin < axis.end for split in chart_data.split_brains):
-        entries.append(f"{_key('□')}split brain")
+        entries.append(tr("red frame: split brain"))
     losses = [bar.stretch.note for bar in client_bars(chart_data, axis) if bar.stretch.what == "lost"]
-    entries += [_key("■") + escape(loss_words(node), quote=False) for node in sorted(set(losses))]
+    entries += [tr("purple: {loss}", loss=escape(loss_words(node), quote=False)) for node in sorted(set(losses))]
     if axis.compressed:
         entries.append(f"<b>{ELLIPSIS}</b>\u00a0{tr('time compressed')}")
     if axis.stretched:
         entries.append(f"<b>{ARROWS}</b>\u00a0{tr('time stretched')}")
     return markers, entries
-
-
-def _key(symbol: str) -> str:
-    """Return a coloured symbol for the legend."""
-    return f'<span style="color:{LEGEND_COLOURS[symbol]}">{symbol}</span>\u00a0'
 
 
 def _numbers(markers: Sequence[Marker], axis: TimeAxis, pixels: float) -> list[dict[str, Any]]:

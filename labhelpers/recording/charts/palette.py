@@ -22,8 +22,6 @@ RED = "#C62F0D"  # no leader key; no commits; split brain
 PLUM = "#7B2D8E"  # lost commits
 SAND = "#E2A82E"  # predictions
 GREY = "#7B828C"
-LEGEND_COLOURS = {"□": RED, "■": PLUM}
-"""The symbols of the legend for a split brain's frame and for lost commits."""
 
 
 def member_colour(member: str, members: Sequence[str]) -> str:

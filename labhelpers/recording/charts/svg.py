@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from html import escape, unescape
 from typing import Any
 
-from labhelpers.recording.charts.palette import FAINT, LEGEND_COLOURS
+from labhelpers.recording.charts.palette import FAINT
 from labhelpers.recording.charts.text_layout import LINE_HEIGHT
 
 WIDTH = 800.0
@@ -191,7 +191,7 @@ class _Picture:
         parts = [escape(unescape(re.sub(r"<[^>]+>", "", part))) for part in re.split("</?b>", text)]
         parts[1::2] = [f'<tspan font-weight="bold">{part}</tspan>' for part in parts[1::2]]
         font_size = f' font-size="{size}"' if size != 12 else ""
-        content = re.sub("[■□]", lambda key: f'<tspan fill="{LEGEND_COLOURS[key[0]]}">{key[0]}</tspan>', "".join(parts))
+        content = "".join(parts)
         return f'<text x="{x:.1f}" y="{y:.1f}" fill="{colour}" text-anchor="{anchor}"{font_size}>{content}</text>'
 
     def _stroke(self, x0: float, y0: float, x1: float, y1: float, colour: str, width: float, dash: str = "") -> str:
