@@ -194,7 +194,7 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
         "absent": (tr("the node does not exist"), up),
     }[state]
     hint = tr("Start the lab's nodes: {up}", up=up)
-    if state == "frozen":
+    if state != "stopped":
         hint = tr("Look at the state of the containers: sudo lxc-ls{lxc} -f", lxc=lxc_option(lab.topology))
     return Finding(
         f"node-{state}",
