@@ -2,25 +2,17 @@
 
 from __future__ import annotations
 
-from tests.lab.wrong_states import (
-    etcd_cases,
-    incident_cases,
-    later_cases,
-    patroni_cases,
-    second_year_cases,
-    security_cases,
-    virtual_ip_cases,
-)
+from importlib import import_module
+from pkgutil import iter_modules
+
+from tests.lab.wrong_states import cases
 from tests.lab.wrong_states.case import Case
 
-CASES: tuple[Case, ...] = (
-    *etcd_cases.CASES,
-    *patroni_cases.CASES,
-    *incident_cases.CASES,
-    *later_cases.CASES,
-    *second_year_cases.CASES,
-    *virtual_ip_cases.CASES,
-    *security_cases.CASES,
+CASES: tuple[Case, ...] = tuple(
+    case
+    for module in iter_modules(cases.__path__)
+    if module.name != "shared"
+    for case in import_module(f"{cases.__name__}.{module.name}").CASES
 )
 
 _CHECKS_OF_FILES = ("03.config", "04.dcs", "04.config", "04.profile")

@@ -11,8 +11,8 @@ from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.toolkit.challenge import run_scripts
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
+from tests.lab.wrong_states.cases.shared import REWIND
 from tests.lab.wrong_states.challenge_cases import BAD_REPAIRS, CASES
-from tests.lab.wrong_states.incident_cases import REWIND
 from tests.lab.wrong_states.terminal import terminal, type_scripts
 
 START_TIMEOUT_SECONDS = 180

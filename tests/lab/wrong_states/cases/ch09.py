@@ -1,8 +1,8 @@
-"""Chapters 08 to 10: configuration, backups, restore."""
+"""Wrong states for chapter 09."""
 
 from __future__ import annotations
 
-from labhelpers.course.chapters import ch08_configuration, ch09_backups, ch10_point_in_time_recovery, shared_faults
+from labhelpers.course.chapters import ch09_backups, shared_faults
 from tests.lab.wrong_states.case import (
     Case,
     Step,
@@ -11,37 +11,24 @@ from tests.lab.wrong_states.case import (
     faulty,
     on,
     parameter,
-    psql,
     put_aside,
     restarted,
     right,
-    stored,
     written,
     wrong,
 )
-from tests.support.instance import BIN, CONFIG, DATA, UNIT, VERSION
+from tests.lab.wrong_states.cases.shared import LIBRARY
+from tests.support.instance import BIN, DATA, VERSION
 
 PGBACKREST = "/etc/pgbackrest.conf"
 READ_FIRST = "/etc/pgbackrest/pgbackrest.conf"
 SSH = "/var/lib/postgresql/.ssh"
 PUSH = "pgbackrest --stanza=main archive-push %p"
-GET = 'pgbackrest --stanza=main archive-get %f "%p"'
-LIBRARY = "/var/lib/pgbackrest"
 
 
 def _pgbackrest(name: str, key: str, node: str, script: str, *, fast: bool = False) -> Case:
     return wrong(name, "09.config", key, node, edited(PGBACKREST, node, script), fast=fast)
 
-
-EMPTY_STANZA = (
-    put_aside(f"{LIBRARY}/backup", "backup"),
-    put_aside(f"{LIBRARY}/archive", "backup"),
-    on("leader", "pgbackrest --stanza main stanza-create", "true", user="postgres"),
-)
-
-_FULL = "pgbackrest info --output=json | jq -r '.[0].backup[] | select(.type == \"full\").label'"
-_FORGET_NEW = f"set -e; pgbackrest --stanza main expire --set=$({_FULL} | tail -n 1); {_FULL} | grep ."
-"""The full backup of after the restore goes; the one of before it must be there still."""
 
 OLD_SEGMENT = "00000001000000F000000001"
 """On the first timeline, and far from every segment that the lab has written."""
@@ -59,25 +46,7 @@ mv archive_status/{OLD_SEGMENT}.ready archive_status/{OLD_SEGMENT}.done
 {_CHANGE}
 rm {OLD_SEGMENT}"""
 
-
 CASES: tuple[Case, ...] = (
-    wrong("a chapter begins with a frozen node", "start.nodes", "node-frozen", "pg-3",
-          container("freeze", "unfreeze", "pg-3")),
-    wrong("a chapter begins without an etcd member", "start.etcd", "etcd-stopped", "e2",
-          on("e2", "systemctl stop etcd", "systemctl start etcd"), fast=True),
-    wrong("a chapter begins without a replica", "start.healthy", "patroni-stopped", "pg-3",
-          on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}")),
-    wrong("the value makes no sense", "08.applied", "config-invalid", None, parameter("max_connections",
-        "lots", 123), fast=True),
-    wrong("a restart is pending", "08.applied", "pending-restart", "pg-1", parameter("max_worker_processes", 9, None)),
-    wrong("ALTER SYSTEM on the leader", "08.one-source", "alter-system", None,
-          faulty(ch08_configuration.ALTERED_SYSTEM, value="512kB")),
-    wrong("ttl is no number", "08.timeouts", "timeout-invalid", None, stored({"ttl": "long"}, {"ttl": 30})),
-    wrong("ttl too short for the rest", "08.timeouts", "timeout-sum", None,
-          faulty(ch08_configuration.SHORT_LEASE, ttl="20", retry="10")),
-    right("123 as text", "08.applied", parameter("max_connections", "123", 123)),
-    right("a short lease that agrees", "08.timeouts",
-          stored({"ttl": 20, "loop_wait": 5, "retry_timeout": 5}, {"ttl": 30, "loop_wait": 10, "retry_timeout": 10})),
     wrong("pgBackRest is missing on the backup server", "09.config", "package-missing", "backup",
           put_aside("/usr/bin/pgbackrest", "backup")),
     wrong("the stanza has the path of the hand-out", "09.config", "stanza-path", "pg-1",
@@ -118,8 +87,6 @@ CASES: tuple[Case, ...] = (
           container("freeze", "unfreeze", "backup")),
     wrong("pgBackRest has gone from the backup server", "09.backup", "package-missing", "backup",
           put_aside("/usr/bin/pgbackrest", "backup")),
-    wrong("the backup server is off after the restore", "10.backup-after", "node-stopped", "backup",
-          container("stop", "start", "backup")),
     right("pgBackRest's own place for the file", "09.config",
           on("pg-2", f"install -D -o postgres -m 640 {PGBACKREST} {READ_FIRST}",
              f"rm -r {READ_FIRST}"), written(PGBACKREST, "pg-2", "[demo]\n")),
@@ -139,34 +106,4 @@ CASES: tuple[Case, ...] = (
           faulty(shared_faults.ANOTHER_SCOPE, scope="14-main")),
     wrong("archive_command names another stanza", "09.archiving", "archive-command", "pg-1",
           parameter("archive_command", "pgbackrest --stanza=17-main archive-push %p", PUSH)),
-    wrong("nothing to go back to", "start.backup", "no-backup", "backup", *EMPTY_STANZA),
-    wrong("no backup since the restore", "10.backup-after", "backup-before-restore", "backup", *EMPTY_STANZA),
-    wrong("the newest full backup is of the old past", "10.backup-after", "backup-before-restore", "backup",
-          on("backup", f"cp -a {LIBRARY} {LIBRARY}.kept", f"rm -rf {LIBRARY}; mv {LIBRARY}.kept {LIBRARY}"),
-          on("backup", _FORGET_NEW, "true", user="postgres")),
-    wrong("Patroni is paused", "10.cluster", "paused", None, faulty(shared_faults.PAUSED)),
-    wrong("the table is not there", "10.rows", "table-missing", "pg-2",
-          psql("alter table customers rename to clients", "alter table clients rename to customers", database="app")),
-    wrong("a row too few", "10.rows", "rows-differ", "pg-1",
-          faulty(ch10_point_in_time_recovery.DELETED_ROW, customer="1000"), fast=True),
-    wrong("the configuration was lost", "10.config-kept", "config-lost", None, parameter("archive_mode", None, "on")),
-    wrong("a recovery target for all replicas", "10.config-kept", "recovery-target", None,
-          faulty(ch10_point_in_time_recovery.RECOVERY_TARGET, year="2099")),
-    right("replicas follow the newest timeline", "10.config-kept",
-          stored({"postgresql": {"recovery_conf": {"recovery_target_timeline": "latest"}}},
-                 {"postgresql": {"recovery_conf": {"recovery_target_timeline": None}}})),
-    wrong("a replica has no way to the archive", "10.method", "method-no-archive", "pg-3",
-          stored({"postgresql": {"recovery_conf": {"restore_command": None}}},
-                 {"postgresql": {"recovery_conf": {"restore_command": GET}}})),
-    wrong("the leader is copied first", "10.method", "method-missing", "pg-3",
-          edited(CONFIG, "pg-3", "sed -i '/^    - pgbackrest/d' $f")),
-    wrong("the method lacks no_params", "10.method", "method-settings", "pg-3",
-          edited(CONFIG, "pg-3", "sed -i '/no_params/d' $f")),
-    wrong("the method names another stanza", "10.method", "method-command", "pg-3",
-          edited(CONFIG, "pg-3", "sed -i 's/--stanza=main/--stanza=demo/' $f")),
-    right("the method under another name", "10.method",
-          edited(CONFIG, "pg-3", "sed -i 's/^    - pgbackrest$/    - library/; s/^  pgbackrest:/  library:/' $f")),
-    right("the methods as an inline list", "10.method",
-          edited(CONFIG, "pg-3", r"sed -i '/^    - pgbackrest/d; /^    - pg_clonecluster/d; "
-                 r"s/^  create_replica_methods:/& [pgbackrest, pg_clonecluster]/' $f")),
 )  # fmt: skip

@@ -1,13 +1,12 @@
-"""Chapters 00 to 03: nodes, names, and etcd."""
+"""Wrong states for chapter 03."""
 
 from __future__ import annotations
 
 from labhelpers.course.chapters import ch03_etcd, ch06_dcs_loss, shared_faults
 from labhelpers.lab.diagnosis.etcd import DATA as ETCD_DATA
-from tests.lab.wrong_states.case import Case, container, edited, faulty, on, put_aside, right, wrong
+from tests.lab.wrong_states.case import Case, edited, faulty, on, put_aside, right, wrong
 
 ETC = "/etc/default/etcd"
-HOSTS = "/etc/hosts"
 
 
 def _set(variable: str, value: str) -> str:
@@ -20,17 +19,6 @@ def _named(name: str, key: str, node: str, script: str, *, fast: bool = False) -
 
 
 CASES: tuple[Case, ...] = (
-    wrong("a node is frozen", "00.nodes", "node-frozen", "backup", container("freeze", "unfreeze",
-        "backup"), fast=True),
-    wrong("a node is stopped", "00.nodes", "node-stopped", "backup", container("stop", "start", "backup")),
-    wrong("a machine of the seven is off", "02.nodes", "node-stopped", "backup", container("stop", "start", "backup")),
-    wrong("a name is missing in /etc/hosts", "02.hosts", "hosts-missing", "pg-2", edited(HOSTS, "pg-2",
-        "sed -i '/e2$/d' $f"),
-          fast=True),
-    wrong("a name leads to another node", "02.hosts", "hosts-wrong", "e1",
-          edited(HOSTS, "e1", "sed -i -E 's/^([0-9.]+)[.]102/\\1.103/' $f")),
-    right("aliases and comments in /etc/hosts", "02.hosts",
-          edited(HOSTS, "pg-1", "tac $f.before-wrong | sed 's/$/ # lab/; s/ e1 / e1 etcd-1 /' >$f")),
     wrong("jq is missing", "03.packages", "package-missing", "e2", put_aside("/usr/bin/jq", "e2")),
     wrong("etcdctl is missing", "03.packages", "package-missing", "e3", put_aside("/usr/bin/etcdctl", "e3")),
     _named("the configuration is still the package's", "config-missing", "e2", "echo '# ETCD_NAME=' >$f"),

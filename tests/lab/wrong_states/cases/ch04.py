@@ -1,4 +1,4 @@
-"""Chapters 04 and 05: Patroni, its cluster and its clients."""
+"""Wrong states for chapter 04."""
 
 from __future__ import annotations
 
@@ -91,11 +91,7 @@ CASES: tuple[Case, ...] = (
           on("pg-3", f"systemctl stop {UNIT}", f"systemctl start {UNIT}"), put_aside(DATA, "pg-3"),
           on("pg-3", f"runuser -u postgres -- {BIN}/initdb -D {DATA} >/dev/null; "
              f"systemctl start {UNIT}", f"systemctl stop {UNIT}")),
-    wrong("a replica can't log in to the leader", "05.timelines", "member-state", "pg-2",
-          faulty(shared_faults.REPLICATION_PASSWORD, node="pg-2", password="rep_pass")),
     right("another node leads", "04.cluster", WHOLE, faulty(ch05_switchover.LEADER_ELSEWHERE, node="pg-3"), WHOLE),
-    wrong("another node leads than at the beginning", "05.leader", "leader-elsewhere", "pg-2",
-          WHOLE, faulty(ch05_switchover.LEADER_ELSEWHERE, node="pg-2"), WHOLE, fast=True),
     wrong("pg_hba lets the client in from another network", "04.client", "hba-missing", "pg-1",
           faulty(ch04_patroni.ANOTHER_NETWORK, network="192.168.56.0/24")),
     wrong("a rule for the client is only in pg_hba.conf", "04.client", "hba-by-hand", "pg-2",
