@@ -57,8 +57,6 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     source = re.sub(r"\A%%solution.*\n", "", cell["source"])
     commands = [listing for listing in listings(source) if not listing.is_python]
     texts = [form.get("text/plain", "") for form in reversed(forms)] or [""]
-    if source.startswith("%watch"):
-        texts[0] = texts[0].rpartition("\n")[0]  # its last line says how long it waited, which is not the outage
     html = (
         next(charts, None)
         or next((f'<div class="table">{table}</div>' for table in tables if table and not commands), None)

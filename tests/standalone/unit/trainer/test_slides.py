@@ -242,6 +242,11 @@ def test_chosen_lines_keep_their_node_and_a_wide_table_its_chosen_columns() -> N
     assert shown("e1 | ID | TERM |\n   | 8e | 2 |", columns="TERM") == ["| TERM | …", "| 2 | …"]
 
 
+def test_watched_output_keeps_its_last_line() -> None:
+    cell = {"source": "%watch e1 -- ls", "outputs": [{"data": {"text/plain": "$ ls\ne1 first\n   last"}}]}
+    assert BeautifulSoup(exhibit(cell, 500, {}) or "", "html.parser").get_text().splitlines()[2:] == ["first", "last"]
+
+
 @pytest.mark.parametrize("option", ['"lines": "Leeder"', '"columns": "Rôle"'])
 def test_filter_that_matches_nothing_is_reported_and_asks_for_no_run(option: str, tmp_path: Path) -> None:
     decks = own_decks(tmp_path, SLIDES.replace('"lines": "Leader"', option))
