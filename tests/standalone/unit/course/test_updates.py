@@ -62,6 +62,14 @@ def test_other_commands_tasks_or_answers_are_not_prose(begun: Json, old: str, ne
     assert updated(begun, generated(SOURCE.replace(old, new))) is begun
 
 
+def test_chapter_that_was_only_opened_gets_its_changed_first_step() -> None:
+    opened, reference = generated(SOURCE), generated(SOURCE.replace("old()", "new()"))
+    first_step = next(cell for cell in opened["cells"] if cell["source"] == "old()")
+    first_step["execution_count"] = 1
+    first_step["metadata"]["tags"] = ["automatic"]
+    assert texts(updated(opened, reference)["cells"]) == texts(reference["cells"])
+
+
 def test_steps_after_the_last_one_begun_are_updated_and_marked(begun: Json) -> None:
     reference = generated(SOURCE.replace("task.second", "task.other") + code("last()"))
     notebook = updated(begun, reference)

@@ -46,6 +46,14 @@ def test_run_with_default_parameters_comes_before_a_newer_one_with_others(course
     assert (chosen(course).executed_at, chosen(course).parameters) == ("2026-11-25", "ttl = 60")
 
 
+def test_run_on_another_version_of_postgresql_is_not_used(course: Path) -> None:
+    path = course / "runs" / "first" / "05_switchover.ipynb"
+    notebook = nbformat.read(path, as_version=4)
+    notebook.metadata.workshop["edition"] = "another"
+    nbformat.write(notebook, path)
+    assert chosen(course).state == "unexecuted"
+
+
 def test_run_is_shown_with_the_current_prose_and_answers(course: Path) -> None:
     edit(course, "Look before you act.", "First look.")
     edit(course, "- longer:", "- ten seconds or more:")
