@@ -1,4 +1,4 @@
-"""Installs the Debian packages that some parts of the tests need: a browser, npm, container engines, an SSH server."""
+"""Installs the Debian packages that some parts of the tests need, such as a browser or a container engine."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ BROWSER = ("chromium-headless-shell", "python3-seccomp", "libatomic1", "npm")
 """tests/support/chromium needs seccomp, and Playwright's Node.js needs libatomic."""
 SERVERS = ("openssh-server", "gpg", "gpg-agent")
 PACKAGES = {
+    "tests/standalone/static": ("shellcheck",),
     "tests/browser": BROWSER,
     "tests/lab": BROWSER,
     "tests/lab/lifecycle": SERVERS,

@@ -13,6 +13,7 @@ import re
 from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from html import escape
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import tr
@@ -30,21 +31,8 @@ _OWN_COLOURS = ' style="background:#fff;color:#222"'
 """An image does not inherit the page's colours, and must be legible on a dark one."""
 _BASE64 = "(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}[A-Za-z0-9+/=]=)?"
 _IMAGE = re.compile(rf'<img src="data:image/svg\+xml;base64,({_BASE64})"[^>]*><small>[^<]*</small>')
-
-_DRAW = """
-(function () {
-  var box = document.getElementById("%(id)s");
-  function draw() {
-    if (!box || !window.Plotly || box.dataset.drawn) { return; }
-    box.dataset.drawn = "1";
-    var figure = JSON.parse(box.querySelector("script[type='application/json']").textContent);
-    box.querySelector(".still").style.display = "none";
-    window.Plotly.newPlot(box.querySelector(".drawn"), figure.data, figure.layout, figure.config);
-  }
-  draw();
-  window.addEventListener("load", draw);
-})();
-"""
+_DRAW = Path(__file__).with_suffix(".js").read_text(encoding="utf-8")
+"""Replaces the picture of the figure FIGURE_ID with a chart, if the page has plotly.js."""
 
 
 def bundle(figure: Figure, summary: str) -> dict[str, Any]:
@@ -67,7 +55,7 @@ def bundle(figure: Figure, summary: str) -> dict[str, Any]:
         f'<div class="drawn"></div><div class="still">{_image(picture(document, identity), summary)}</div>'
         f"<figcaption>{escape(summary)}</figcaption>"
         f'<script type="application/json">{embedded}</script>'
-        f"<script>{_DRAW % {'id': identity}}</script></figure>"
+        f"<script>{_DRAW.replace('FIGURE_ID', identity)}</script></figure>"
     )
     return {PLOTLY_MIME: document, "text/html": html, "text/plain": summary}
 

@@ -1,4 +1,4 @@
-"""ESLint, and TypeScript with JupyterLab's own types, report no problems in the extension."""
+"""ESLint reports no problems in any script, and TypeScript with JupyterLab's own types none in the extension."""
 
 from __future__ import annotations
 
@@ -8,9 +8,11 @@ from pathlib import Path
 import playwright
 import pytest
 
+import labhelpers
 from labhelpers.jupyter.settings import LABEXTENSIONS
 
 TOOLS = Path(__file__).parent
+PACKAGE = Path(labhelpers.__file__).parent
 NODE = Path(playwright.__file__).with_name("driver") / "node"
 """Playwright's Node.js is locked with it, and Debian 12's is too old for ESLint."""
 
@@ -31,7 +33,7 @@ def programs() -> Path:
 
 
 def test_eslint_passes(programs: Path) -> None:
-    run(NODE, programs / "eslint", "--config", TOOLS / "eslint.config.js", "--max-warnings=0", directory=LABEXTENSIONS)
+    run(NODE, programs / "eslint", "--config", TOOLS / "eslint.config.js", "--max-warnings=0", directory=PACKAGE)
 
 
 def test_typescript_passes(programs: Path) -> None:

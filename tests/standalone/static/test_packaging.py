@@ -90,6 +90,8 @@ def test_wheel_carries_the_packages_data(tmp_path: Path) -> None:
     assert names >= playbook
     assert {
         "labhelpers/py.typed",
+        "labhelpers/jupyter/widgets/panel/panel.css",
+        "labhelpers/recording/charts/widget.js",
         "labhelpers/trainer/batch/templates/report.html.j2",
         "labhelpers/requirements.lock",
     } <= names

@@ -1,3 +1,4 @@
+/* global Reveal, RevealNotes */
 Reveal.initialize({
   width: 1280, height: 720, margin: 0, center: false, hash: true, transition: "none", plugins: [RevealNotes],
   pdfSeparateFragments: false,
