@@ -143,12 +143,18 @@ def _stages(recording: Recording) -> Iterator[Stage]:
     for fault, following in zip(latest, [*latest[1:], None], strict=True):
         earlier_faults = [mark for mark in faults if mark.at <= fault.at]
         lasting = tuple(mark for mark in earlier_faults if mark.until is None or mark.until > fault.at) or (fault,)
-        new_lasting = [mark for mark in lasting if mark in new_faults]
-        nodes = {node for mark in new_lasting for node in mark.nodes}
-        ends = [mark.until for mark in new_lasting if mark.until is not None]
-        thaws = [change for change in recording.node_changes if change.node in nodes and change.state == "running"]
-        ends += [change.at for change in thaws if change.at > fault.at]
-        yield Stage(lasting, min([*ends, stopped_at, *([following.at] if following else [])]))
+        ends = _repair_times(recording, [mark for mark in lasting if mark in new_faults], fault.at)
+        if following:
+            ends.append(following.at)
+        yield Stage(lasting, min([*ends, stopped_at]))
+
+
+def _repair_times(recording: Recording, faults: Sequence[Mark], since: float) -> list[float]:
+    """Return when these faults were undone, and when one of their nodes ran again after ``since``."""
+    nodes = {node for fault in faults for node in fault.nodes}
+    thaws = [change for change in recording.node_changes if change.node in nodes and change.state == "running"]
+    undo_times = [fault.until for fault in faults if fault.until is not None]
+    return undo_times + [change.at for change in thaws if change.at > since]
 
 
 def _writers_at(recording: Recording, at: float) -> tuple[str, ...]:

@@ -33,10 +33,7 @@ def recording_of(cluster: SimulatedCluster, scenario: Scenario, trace: Trace, en
     scenario = replace(scenario, faults=trace.faults or scenario.faults)
     begin = min([0.0, *(fault.at for fault in scenario.faults)]) - BEFORE_SECONDS
     if end is None:
-        event_times = [*(key.at for key in trace.keys), trace.outcome.seconds or 0.0]
-        commit_times = [at for times in trace.acknowledged.values() for at in times]
-        activity_times = [*commit_times, *(line.at for line in trace.lines), 0.0]
-        end = min(max(event_times) + AFTER_SECONDS, max(activity_times))
+        end = _end_of(trace)
     records: list[Record] = [Header(begin, 0.0, scenario.name, "", "", tuple(cluster.members), cluster.etcd)]
     records += [
         KeyEvent(max(key.at, begin) if key.at else begin, "held" if key.holder else "absent", key.holder)
@@ -61,6 +58,14 @@ def recording_of(cluster: SimulatedCluster, scenario: Scenario, trace: Trace, en
         title = scenario.title.rstrip(".") if fault is scenario.faults[-1] else ", ".join(fault.named_nodes)
         records.append(Mark(fault.at, str(number), scenario.name, fault.nodes, title, title))
     return records
+
+
+def _end_of(trace: Trace) -> float:
+    """Return the time shortly after the run's last event, but not after its last commit or log line."""
+    event_times = [*(key.at for key in trace.keys), trace.outcome.seconds or 0.0]
+    commit_times = [at for times in trace.acknowledged.values() for at in times]
+    activity_times = [*commit_times, *(line.at for line in trace.lines), 0.0]
+    return min(max(event_times) + AFTER_SECONDS, max(activity_times))
 
 
 def _breaks_quorum(cluster: SimulatedCluster, nodes: tuple[str, ...]) -> bool:

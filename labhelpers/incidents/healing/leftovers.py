@@ -258,19 +258,9 @@ def survey(driver: LabDriver) -> Survey:
     Returns:
         The leftovers, and the members of the cluster.
     """
-    leftovers = []
-    if driver.network.table_exists():
-        leftovers.append(Leftover("rules", None, driver.network.table))
-    if driver.network.lacks_lab_rules():
-        leftovers.append(Leftover("firewall", None))
-    if driver.client_network.is_left_behind():
-        leftovers.append(Leftover("namespace", None))
     states = driver.containers.states()
-    leftovers += [Leftover(state, node) for node, state in states.items() if state in ("frozen", "stopped")]
-    leftovers += [Leftover("link-down", node) for node in states if driver.network.is_up(node) is False]
     running = [node for node, state in states.items() if state == "running"]
-    leftovers += [Leftover("link-detached", node) for node in running if driver.network.is_detached(node)]
-    leftovers += _probe_host(driver)
+    leftovers = [*_outside_nodes(driver, states), *_probe_host(driver)]
     on_nodes = _probe_nodes(driver, running)
     if on_nodes.is_restoring:  # a node that boots starts its Patroni
         leftovers = [item for item in leftovers if item.kind != "stopped" or item.node not in driver.topology.postgres]
@@ -283,6 +273,20 @@ def survey(driver: LabDriver) -> Survey:
         leftovers += [Leftover("etcd-removed", node, line) for node, line in removed.items()]
     leftovers += [Leftover("etcd-full", None) for problem in etcd_problems if problem.kind == "etcd-full"]
     return Survey(tuple(leftovers), on_nodes.members, on_nodes.silent, on_nodes.has_etcd, on_nodes.is_restoring)
+
+
+def _outside_nodes(driver: LabDriver, states: Mapping[str, str]) -> Iterator[Leftover]:
+    """Yield the leftovers in the lab's network, and the containers that do not run."""
+    if driver.network.table_exists():
+        yield Leftover("rules", None, driver.network.table)
+    if driver.network.lacks_lab_rules():
+        yield Leftover("firewall", None)
+    if driver.client_network.is_left_behind():
+        yield Leftover("namespace", None)
+    yield from (Leftover(state, node) for node, state in states.items() if state in ("frozen", "stopped"))
+    yield from (Leftover("link-down", node) for node in states if driver.network.is_up(node) is False)
+    running = (node for node, state in states.items() if state == "running")
+    yield from (Leftover("link-detached", node) for node in running if driver.network.is_detached(node))
 
 
 def _shell_tests(*, on_host: bool, prefix: str = "") -> str:

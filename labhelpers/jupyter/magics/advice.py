@@ -89,15 +89,8 @@ def output_advice(
         )
     if has_failed and "etcdctl: command not found" in errors and not any(result.node in etcd for result in results):
         return tr("etcdctl is only on the etcd members: make %%on {node} the first line of the cell.", node=etcd[0])
-    if not has_answers and has_failed and re.search(r"Aborted!$", errors, re.M):
-        if "Please confirm the cluster name to remove" in output:  # patronictl remove has no --force
-            return tr("The command asked a question, and a cell cannot answer it: run the command in a terminal.")
-        return tr(
-            "The command asked a question, and a cell cannot answer it: run the command in a terminal, or give the "
-            "answers as options and add --force. Its --help lists the options."
-        )
-    if not has_answers and has_failed and re.search(r"\[Y/n\] Abort\.$", output, re.M):
-        return tr("apt asked for a confirmation, and a cell cannot give it: add -y to the command.")
+    if has_failed and not has_answers and (advice := _prompt_advice(output, errors)):
+        return advice
     if any(result.exited is None and result.seconds >= timeout and "psql" in result.command for result in results):
         return tr(
             "The cell reached its time limit. A statement that psql had sent may still run and commit: look for it in "
@@ -108,4 +101,18 @@ def output_advice(
             "A cell cannot open an editor: run the command in a terminal, or give the change as an option, as in: "
             "patronictl edit-config --force -s NAME=VALUE"
         )
+    return None
+
+
+def _prompt_advice(output: str, errors: str) -> str | None:
+    """Explain the failure of a command that asked a question; None if it asked none."""
+    if re.search(r"Aborted!$", errors, re.M):
+        if "Please confirm the cluster name to remove" in output:  # patronictl remove has no --force
+            return tr("The command asked a question, and a cell cannot answer it: run the command in a terminal.")
+        return tr(
+            "The command asked a question, and a cell cannot answer it: run the command in a terminal, or give the "
+            "answers as options and add --force. Its --help lists the options."
+        )
+    if re.search(r"\[Y/n\] Abort\.$", output, re.M):
+        return tr("apt asked for a confirmation, and a cell cannot give it: add -y to the command.")
     return None

@@ -234,6 +234,10 @@ class CourseMagics(WorkshopMagics):
 
             # Also in a wrong state: the kernel may have restarted during an incident.
             panel.add_beside(lab, is_open=load_chapter(number).opens_panel)
+        self._show_start(lab, number, name, canvas, has_cluster=has_cluster)
+
+    def _show_start(self, lab: Lab, number: str, name: str, canvas: NotebookCanvas, *, has_cluster: bool) -> None:
+        """Say whether the lab is in the state that the chapter starts from, and fail if the chapter cannot start."""
         step = current_step(self.shell)
         is_resumed = step is not None and step.is_resumed  # the trainee's own work has changed the lab since
         results = start_results(lab, number) if is_resumed else start_state(lab, number)
@@ -247,7 +251,7 @@ class CourseMagics(WorkshopMagics):
         colour = WARN if warning or running < total else GOOD
         body = f'<b>{escape(name)}</b> <span style="{MUTED}">· {escape(nodes)}</span> · {escape(start)}'
         plain = f"{name} · {nodes} · {start}"
-        if numbers and error is None and (note := warning or start_states.other_start(lab, number)):
+        if chapter_numbers() and error is None and (note := warning or start_states.other_start(lab, number)):
             body, plain = f"{body}<br>{escape(note)}", f"{plain}\n{note}"
         if error:
             self._stop(error, canvas, body, plain, _prepare_button(number))

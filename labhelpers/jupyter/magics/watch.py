@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from typing import Any
 
 from IPython.core.magic import line_magic, magics_class
@@ -26,7 +27,7 @@ from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.shell.host import run_on_host
 from labhelpers.jupyter.magics.shell.magic import host_name
 from labhelpers.jupyter.magics.shell.output import Block, note, wrapped
-from labhelpers.jupyter.magics.watch_conditions import find_obstacle, observe, parse_conditions
+from labhelpers.jupyter.magics.watch_conditions import Condition, find_obstacle, observe, parse_conditions
 from labhelpers.jupyter.widgets.display import WARN, Canvas, NotebookCanvas, colour_of, escape
 
 COMMAND_TIMEOUT_SECONDS = 15.0
@@ -68,7 +69,7 @@ def watch(
         UsageError: ``until`` is not a condition.
     """
     conditions = parse_conditions(until, lab.topology.postgres) if until else []
-    goal = ", ".join(condition.description for condition in conditions)
+    goal = _goal_of(conditions)
     limit_seconds = timeout * timeout_factor() if until else timeout
     only_last_run = "failed" not in str(until) and in_batch()
     started_at, started_on_clock = time.monotonic(), time.time()
@@ -99,7 +100,7 @@ def watch(
                 if observation is None:
                     _draw(canvas, command, block)
                     return
-                missing = ", ".join(condition.description for condition in unmet)
+                missing = _goal_of(unmet)
                 message = tr("Gave up after {took} of waiting until {goal}.", took=in_seconds(elapsed, 0), goal=missing)
                 _draw(canvas, command, block, f"✗ {message}", WARN)
                 last_state = tr("Last seen: {state}.", state=observation.cluster or observation.reason)
@@ -112,6 +113,10 @@ def watch(
         block.state = "interrupted"
         _draw(canvas, command, block, tr("stopped by you"), WARN)
         raise CellInterruptedError([node]) from None
+
+
+def _goal_of(conditions: Sequence[Condition]) -> str:
+    return ", ".join(condition.description for condition in conditions)
 
 
 def _frame(lab: Any, node: str, command: str, user: str | None) -> Block:

@@ -143,11 +143,7 @@ def _why_not_all_follow(
     before = _status(patroni, leader, topology)
     statuses = {node: patroni.node_status(node) or {} for node in running if node in by_node and node != leader.node}
     after = _status(patroni, leader, topology)
-    not_streaming = {
-        node: member
-        for node, member in by_node.items()
-        if not member.is_leader and (member.state != "streaming" or member.timeline != leader.timeline)
-    }
+    not_streaming = _not_streaming(by_node, leader)
     doubted = [node for node, status in statuses.items() if is_in_doubt(status, before, after)]
     # A replica reports "streaming" while it requests WAL, even in vain, and the DCS keeps that for one HA loop cycle.
     without_sender = [node for node in statuses if after and by_node[node].name not in streamed_to(after)]
@@ -164,9 +160,8 @@ def _why_not_all_follow(
         leader = replace(leader, timeline=present[0].timeline)  # the DCS may be one HA loop cycle behind
         foreign_wal_nodes = with_foreign_wal(nodes, leader.node, present[0].timeline, node_reports, statuses, topology)
         history = leader_history(nodes, leader.node, present[0].timeline, topology)
-    elif (
-        leader.role == "standby_leader"
-    ):  # it has no position of its own, and Patroni copies its history file to the DCS
+    elif leader.role == "standby_leader":
+        # It has no position of its own, and Patroni copies its history file to the DCS.
         with suppress_and_log(LabError):
             history = patroni.history(*running)
     reasons = (
@@ -199,6 +194,15 @@ def _why_not_all_follow(
 
     writable = _second_primaries(node_reports, leader, system, patroni, topology)
     return list(dict.fromkeys([*writable, *filter(is_relevant, reasons), *filter(None, missing)]))
+
+
+def _not_streaming(by_node: Mapping[str, Member], leader: Member) -> dict[str, Member]:
+    """Return the replicas that the DCS does not list as streaming on the leader's timeline."""
+    return {
+        node: member
+        for node, member in by_node.items()
+        if not member.is_leader and (member.state != "streaming" or member.timeline != leader.timeline)
+    }
 
 
 def _status(patroni: Patroni, leader: Member, topology: Topology) -> dict[str, Any]:

@@ -87,7 +87,6 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
     membership = read_membership(etcd, states, topology)
     statuses, refusals = membership.statuses, membership.refusals
     leading = [status for status in statuses.values() if status.leader_id]
-    members = tuple(membership.members.values()) if leading else ()
     running = [node for node in topology.etcd if states.get(node) == "running"]
     unreachable = [node for node in running if node not in statuses and node not in refusals]
     service_reports = _reports(nodes, unreachable, membership.cluster_id)
@@ -96,9 +95,7 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
         return problems
     problems += _cluster_problems(etcd, leading, topology)
     problems += [_refusal_problem(node if leading else None, reason, topology) for node, reason in refusals.items()]
-    for node, report in service_reports.items():
-        if report.enabled or node in membership.members or (report.installed and not members):
-            problems.append(_unreachable_problem(node, report, members, topology))
+    problems += _unreachable_problems(service_reports, membership, topology, has_leader=bool(leading))
     problems += _absent_members(membership, topology)
     if leading:
         apart = [node for node, status in statuses.items() if status.cluster_id != membership.cluster_id]
@@ -106,6 +103,18 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
     if len(membership.answering) < membership.majority:
         return [_no_majority(membership), *problems]
     return problems if refusals else [*problems, _no_leader(list(statuses), topology)]
+
+
+def _unreachable_problems(
+    reports: Mapping[str, ServiceReport], membership: Membership, topology: Topology, *, has_leader: bool
+) -> list[Problem]:
+    """Return a problem for each node whose etcd does not answer, although it is meant to run."""
+    members = tuple(membership.members.values()) if has_leader else ()
+    return [
+        _unreachable_problem(node, report, members, topology)
+        for node, report in reports.items()
+        if report.enabled or node in membership.members or (report.installed and not members)
+    ]
 
 
 def _no_majority(membership: Membership) -> Problem:

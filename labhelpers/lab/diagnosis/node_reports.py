@@ -277,17 +277,22 @@ def read(node: str, output: str, topology: Topology) -> NodeReport:
         if not entries[path] or entries[path][-1][0] is None:
             names = "log.format, log.dateformat" if is_patronis else "log_line_prefix, log_timezone"
             unreadable.append(tr("the lines of {path} have no readable time (see {names})", path=path, names=names))
-    lines = tuple(
-        LogLine(log, now - written_at, message)
-        for log, log_entries in entries.items()
-        for written_at, text in log_entries
-        if written_at is not None and written_at <= now + 1 and (message := server_message(text))
-    )
+    lines = _log_lines(entries, now)
     unreadable += _hiding_settings(settings)
     accepts_writes = settings.get("in_recovery") == "f"
     has_other_scope = settings.get("scope", topology.scope) != topology.scope
     return NodeReport(
         node, active, enabled, lines, control, started_seconds, tuple(unreadable), accepts_writes, has_other_scope
+    )
+
+
+def _log_lines(entries: Mapping[str, Sequence[Entry]], now: float) -> tuple[LogLine, ...]:
+    """Return the messages of each log with their age, without those whose time is unknown or in the future."""
+    return tuple(
+        LogLine(log, now - written_at, message)
+        for log, log_entries in entries.items()
+        for written_at, text in log_entries
+        if written_at is not None and written_at <= now + 1 and (message := server_message(text))
     )
 
 

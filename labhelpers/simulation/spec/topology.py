@@ -179,8 +179,7 @@ def choose_dcs_nodes(
     is_local = bool(configured and configured.endpoints and not hosts)
     # consul.host names an agent, which need not be a server.
     is_complete = len(hosts) > 1 and dcs.kind != "consul"
-    owners = {host: owner.name or members[0] for host in hosts if (owner := _member_at(host, deployment.members))}
-    owners = {host: owner for host, owner in owners.items() if owner in members}
+    owners = _owners(hosts, deployment, members)
     # On localhost, Consul is usually a client agent, while etcd is usually a server.
     is_shared = bool(owners) or (is_local and dcs.kind == "etcd")
     if options.dcs_placement:
@@ -194,32 +193,53 @@ def choose_dcs_nodes(
         node_count = options.dcs_nodes or (len(hosts) if is_complete else usual)
         machines = sorted(members, key=lambda name: name != leader)
         names = tuple(islice(_server_names(hosts, owners, machines, is_shared, deployment, options), node_count))
-    summary = plural("{count} {dcs} server", "{count} {dcs} servers", len(names), dcs=dcs.name)
-    if len(hosts) == 1 and not is_complete and options.dcs_nodes is None:
-        summary += tr(", although only one is configured, and the loss of a sole server stops all writes")
-    text = f"{summary}{tr(':')} {', '.join(names)}."
     shared = tuple(name for name in names if name in members)
-    placement_summary = (
-        tr("{dcs} on the machines of {names}", dcs=dcs.name, names=", ".join(shared))
-        if shared
-        else tr("{dcs} on machines of its own", dcs=dcs.name)
-    )
-    placement = f"{placement_summary}."
-    placement_option = options.dcs_nodes if isinstance(options.dcs_nodes, tuple) else options.dcs_placement
-    placement_origin = origin_of(placement_option, is_complete and len(owners) == len(members))
     assumptions = [
-        Assumption("dcs_nodes", names, origin_of(options.dcs_nodes, is_complete), "--dcs-nodes", text, summary),
-        Assumption("dcs_placement", shared, placement_origin, "--dcs-placement", placement, placement_summary),
+        _servers_assumption(dcs, names, options, host_count=len(hosts), is_complete=is_complete),
+        _placement_assumption(dcs, shared, options, is_configured=is_complete and len(owners) == len(members)),
     ]
     listed_hosts = _dcs_hosts(deployment)
     if dcs.kind == "consul" and len(listed_hosts) == 1 and (not owners or len(deployment.members) > 1):
         dcs = replace(dcs, consul_server=owners.get(listed_hosts[0], listed_hosts[0]))
-    caveats = []
+    return names, dcs, assumptions, _site_caveats(dcs, shared, owners, members, options)
+
+
+def _owners(hosts: Sequence[str], deployment: Deployment, members: Sequence[str]) -> dict[str, str]:
+    """Return the member on whose machine each of the DCS's hosts is; a host that is no member's is left out."""
+    owners = {host: owner.name or members[0] for host in hosts if (owner := _member_at(host, deployment.members))}
+    return {host: owner for host, owner in owners.items() if owner in members}
+
+
+def _servers_assumption(
+    dcs: DcsSettings, names: tuple[str, ...], options: ClusterOptions, *, host_count: int, is_complete: bool
+) -> Assumption:
+    summary = plural("{count} {dcs} server", "{count} {dcs} servers", len(names), dcs=dcs.name)
+    if host_count == 1 and options.dcs_nodes is None:
+        summary += tr(", although only one is configured, and the loss of a sole server stops all writes")
+    text = f"{summary}{tr(':')} {', '.join(names)}."
+    return Assumption("dcs_nodes", names, origin_of(options.dcs_nodes, is_complete), "--dcs-nodes", text, summary)
+
+
+def _placement_assumption(
+    dcs: DcsSettings, shared: tuple[str, ...], options: ClusterOptions, *, is_configured: bool
+) -> Assumption:
+    if shared:
+        summary = tr("{dcs} on the machines of {names}", dcs=dcs.name, names=", ".join(shared))
+    else:
+        summary = tr("{dcs} on machines of its own", dcs=dcs.name)
+    option = options.dcs_nodes if isinstance(options.dcs_nodes, tuple) else options.dcs_placement
+    origin = origin_of(option, is_configured)
+    return Assumption("dcs_placement", shared, origin, "--dcs-placement", f"{summary}.", summary)
+
+
+def _site_caveats(
+    dcs: DcsSettings, shared: Sequence[str], owners: Mapping[str, str], members: Sequence[str], options: ClusterOptions
+) -> list[Caveat]:
     is_guessed = not isinstance(options.dcs_nodes, tuple) and set(shared) - set(owners.values())
-    if options.sites and is_guessed and len(shared) < len(members):
-        text = tr("Only some members' machines have a {dcs} server. Name them with --dcs-nodes.", dcs=dcs.name)
-        caveats.append(Caveat("dcs-sites", text))
-    return names, dcs, assumptions, caveats
+    if not (options.sites and is_guessed and len(shared) < len(members)):
+        return []
+    text = tr("Only some members' machines have a {dcs} server. Name them with --dcs-nodes.", dcs=dcs.name)
+    return [Caveat("dcs-sites", text)]
 
 
 def _server_names(

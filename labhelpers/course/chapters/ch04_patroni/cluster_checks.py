@@ -13,7 +13,7 @@ from labhelpers.course.toolkit import Finding, Findings, check, check_helpers
 from labhelpers.course.toolkit.check_helpers import Facts, all_running, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
 from labhelpers.lab.clients.postgres import SqlError
-from labhelpers.lab.cluster import Cluster
+from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.lab.diagnosis import Problem, health_problems
 from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab
@@ -120,9 +120,6 @@ def _member_findings(lab: Lab, cluster: Cluster, facts: dict[str, Facts], proble
     leader = cluster.leader
     leader_node = leader.node if leader else ""
     members = {member.node: member for member in cluster.members}
-    problem_by_node = {
-        problem.node: problem for problem in problems if problem.kind != "member-name" and not problem.affects_clients
-    }
     for node, fact in facts.items():
         if leader and node != leader_node and _other_system(fact, facts.get(leader_node)):
             yield not_wiped(lab, node)
@@ -140,21 +137,36 @@ def _member_findings(lab: Lab, cluster: Cluster, facts: dict[str, Facts], proble
                 command=on_cell(node, f"journalctl -u {lab.topology.patroni_unit} -n 20 --no-pager"),
             )
     if leader is None:
-        node = lab.topology.postgres[0]
-        blockers = [problem for problem in problems if problem.prevents_leader]
-        advice = next((problem.remedy for problem in blockers if problem.remedy), "") or tr(
-            "A leader that can't read its own timeline waits forever: does the replication role exist?"
-        )
-        yield Finding(
-            "no-leader",
-            node,
-            observed="; ".join(problem.text_with_proof for problem in blockers) or tr("there is no leader"),
-            expected=tr("one leader"),
-            hint=tr("What are the members waiting for? Read their logs."),
-            remedy=advice,
-            command=on_cell("postgres", f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager"),
-        )
-        return
+        yield _no_leader(lab, problems)
+    else:
+        yield from _state_findings(lab, members, leader, facts, problems)
+
+
+def _no_leader(lab: Lab, problems: Sequence[Problem]) -> Finding:
+    node = lab.topology.postgres[0]
+    blockers = [problem for problem in problems if problem.prevents_leader]
+    advice = next((problem.remedy for problem in blockers if problem.remedy), "") or tr(
+        "A leader that can't read its own timeline waits forever: does the replication role exist?"
+    )
+    return Finding(
+        "no-leader",
+        node,
+        observed="; ".join(problem.text_with_proof for problem in blockers) or tr("there is no leader"),
+        expected=tr("one leader"),
+        hint=tr("What are the members waiting for? Read their logs."),
+        remedy=advice,
+        command=on_cell("postgres", f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager"),
+    )
+
+
+def _state_findings(
+    lab: Lab, members: dict[str, Member], leader: Member, facts: dict[str, Facts], problems: Sequence[Problem]
+) -> Findings:
+    """Yield findings for the listed members that have diverged, are in another state, or are on another timeline."""
+    leader_node = leader.node
+    problem_by_node = {
+        problem.node: problem for problem in problems if problem.kind != "member-name" and not problem.affects_clients
+    }
     for node, member in members.items():
         if node not in facts or _other_system(facts[node], facts.get(leader_node)):
             continue
