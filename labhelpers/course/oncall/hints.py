@@ -57,7 +57,8 @@ class Feedback:
         # A state must last two polls, because a node that rejoins passes through several.
         if call.noticed_at is not None and state == self._last_state and state not in self._reported_states:
             self._reported_states.append(state)
-            call.notices.append(self._notice(findings))
+            if findings or not call.answer:  # otherwise the call closes
+                call.notices.append(self._notice(findings))
         self._last_state = state
 
     def _next_hint(self, call: Call, findings: Sequence[Finding]) -> str:

@@ -87,7 +87,7 @@ def _repair(call: Call) -> str:
     if call.repaired_at is None:
         return tr("A colleague had to finish the repair. Still wrong: {missing}", missing=call.missing or "?")
     if call.is_repaired_by_heal:
-        return tr("You left this to {heal}, which earns no points.", heal=HEAL)
+        return tr("You ran {heal} first, so this earns no points.", heal=HEAL)
     if call.case == FALSE_ALERT:
         return tr("There was nothing to repair, and the cluster stayed healthy.")
     return tr("All checks passed after {time}.", time=duration(call.repaired_at - call.paged_at))

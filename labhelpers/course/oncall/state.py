@@ -105,7 +105,7 @@ class Call:
         missing: What was still wrong when the call was closed; empty after a complete repair.
         remarks: What is bad practice in the repair.
         is_named_after_heal: True if ``heal``, which diagnoses the lab, had run before the answer.
-        is_repaired_by_heal: True if the repair is the work of ``heal``, in whole or in part.
+        is_repaired_by_heal: True if ``heal``, which makes the repair or prints its command, had run before the repair.
     """
 
     page: str
@@ -144,11 +144,8 @@ class Call:
             is_false_alert: If true, any heal before the answer takes the place of the trainee's own check.
         """
         self.is_named_after_heal = any(heal.began - began < (self.named_at or math.inf) for heal in heals)
-        if is_false_alert:
-            self.is_repaired_by_heal = self.is_named_after_heal
-        else:
-            repairs = (heal for heal in heals if heal.is_repair)
-            self.is_repaired_by_heal = any(heal.began - began < (self.repaired_at or math.inf) for heal in repairs)
+        done_at = self.named_at if is_false_alert else self.repaired_at
+        self.is_repaired_by_heal = any(heal.began - began < (done_at or math.inf) for heal in heals)
 
     def score(self) -> Score:
         """Return the points by criterion. A page that was not noticed earns none, even if it was a false alert."""

@@ -96,6 +96,9 @@ def _unexplained_members(
     for node in suspects:
         if (report := node_reports.get(node)) is None:
             yield silent_node(node)
+        elif node in _stopped_in_pause(cluster):
+            text = tr("PostgreSQL is stopped, and Patroni does not start it during a pause")
+            yield why_it_fails(report, topology) or Problem("stopped-in-pause", node, text)
         elif report.is_set_up:
             text = tr("it does not work as a member of the cluster; cause unknown")
             remedy = tr("if this lasts, read its log: journalctl -u {unit} -n 20", unit=topology.patroni_unit)
@@ -103,6 +106,11 @@ def _unexplained_members(
             yield why_it_fails(report, topology) or unknown
         elif report.is_disabled_member and report.system == _system_in_dcs(lab):
             yield patroni_stopped(report, topology)
+
+
+def _stopped_in_pause(cluster: Cluster | None) -> list[str]:
+    members = cluster.members if cluster and cluster.paused else ()
+    return [member.node for member in members if member.state == "stopped"]
 
 
 def _system_in_dcs(lab: Lab) -> str | None:

@@ -126,6 +126,14 @@ def test_partial_repair_gets_one_notice_with_details_only_outside_an_exam(exam: 
     assert "not complete" in notice and ("synchronous_mode: true" in notice) != exam
 
 
+@pytest.mark.parametrize(("answer", "count"), [("", 1), ("etcd", 0)])
+def test_cause_is_asked_for_only_if_none_was_named(answer: str, count: int) -> None:
+    call, feedback = Call("?", 0, 5, 400, noticed_at=9, answer=answer), Feedback("abc", [SYNCHRONOUS], None, exam=False)
+    for _ in range(2):
+        feedback.update(call, [], None)
+    assert len(call.notices) == count
+
+
 @pytest.mark.usefixtures("english")
 def test_hints_follow_the_fault_and_a_repeated_one_is_free() -> None:
     call, feedback = Call("?", 0, 5, 400), Feedback(("look", "problem", "repair"), [SYNCHRONOUS], None, exam=False)

@@ -47,7 +47,7 @@ def test_points_depend_only_on_what_the_trainee_did(changes: dict[str, Any], poi
         pytest.param(Heal(20, 45), False, 0, id="even before the alert"),
         pytest.param(Heal(70), False, 0, id="heal still runs"),
         pytest.param(Heal(85, 95), False, 3, id="the cause was named first"),
-        pytest.param(Heal(70, 75, is_repair=False), False, 7, id="heal could not repair it"),
+        pytest.param(Heal(70, 75, is_repair=False), False, 0, id="heal printed the repair"),
         pytest.param(Heal(105, 108), False, 10, id="all was done before"),
         pytest.param(Heal(70, 75, is_repair=False), True, 0, id="heal showed that the alert is false"),
     ],

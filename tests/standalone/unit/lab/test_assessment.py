@@ -15,6 +15,7 @@ from tests.support import scripted_lab
 from tests.support.scripted_driver import HEALTHY, ScriptedContainers
 
 WITHOUT_PG_3 = replace(HEALTHY, members=HEALTHY.members[:2])
+STOPPED_PG_3 = replace(HEALTHY, members=(*HEALTHY.members[:2], replace(HEALTHY.members[2], state="stopped")))
 DISABLED_WITH_DATA = "inactive disabled\ncontrol Database system identifier:"
 NO_MAJORITY = Problem("etcd-no-majority", None, "", endangers_failover=True)
 
@@ -42,6 +43,8 @@ def assessed(cluster: Cluster | None, unit: str = "active enabled", frozen: Sequ
     [
         (HEALTHY, "active enabled", (), {}),
         (WITHOUT_PG_3, "active enabled", (), {"pg-3": "cause-unknown"}),
+        (STOPPED_PG_3, "active enabled", (), {"pg-3": "cause-unknown"}),
+        (replace(STOPPED_PG_3, paused=True), "active enabled", (), {"pg-3": "stopped-in-pause"}),
         (WITHOUT_PG_3, "inactive enabled", (), {"pg-3": "patroni-stopped"}),
         (WITHOUT_PG_3, "inactive disabled", (), {}),
         (WITHOUT_PG_3, "active enabled", ("pg-3", "e1"), {"pg-3": "frozen", "e1": "frozen"}),
