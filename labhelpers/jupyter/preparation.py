@@ -139,7 +139,8 @@ def _inspect_lab(chapter: str) -> Status | None:
             return None
     text = tr(
         "Resetting the lab puts all nodes in the start state of chapter {chapter}. Their present state is first "
-        "kept as an automatic snapshot; the last five are kept. To continue your work, keep the lab as it is.",
+        "kept as an automatic snapshot; the last five are kept. Your notebooks and recordings stay. Reset the lab to "
+        "start that chapter, or keep it to continue earlier work.",
         chapter=chapter,
     )
     buttons = {"cancel": tr("Cancel"), "keep": tr("Keep the lab as it is"), "restore": tr("Reset the lab")}

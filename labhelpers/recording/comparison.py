@@ -158,7 +158,9 @@ def _repair_times(recording: Recording, faults: Sequence[Mark], since: float) ->
 
 
 def _writers_at(recording: Recording, at: float) -> tuple[str, ...]:
-    attempts = [attempt for attempt in recording.attempts if at - RECENT_COMMIT_SECONDS <= attempt.finished <= at]
+    # A thawed node may still answer a commit that it had begun before the freeze.
+    since = at - RECENT_COMMIT_SECONDS
+    attempts = [attempt for attempt in recording.attempts if since <= attempt.at and attempt.finished <= at]
     commits = [attempt for attempt in attempts if attempt.outcome == "acknowledged" and attempt.node]
     if commits and not dual_acknowledgement(commits) and len({commit.client for commit in commits}) == 1:
         commits = [max(commits, key=lambda commit: commit.finished)]  # a client that has moved to the new leader
@@ -192,7 +194,7 @@ def _row(session: Session | PastSession, stage: Stage) -> dict[str, Any]:
         tr("writes stopped after"): _seconds(writing_seconds),
         tr("no commit for"): wait_text,
         tr("waiting for the leader key"): _seconds(detection_seconds),
-        tr("promotion time"): _seconds(promotion_seconds),
+        tr("election and promotion"): _seconds(promotion_seconds),
         "leader": _change(old_leader, new_leader),
         "timeline": _timeline_change(session.recording, outage) if outage else NOTHING,
         tr("two nodes wrote for"): _seconds(split_brain_seconds or None),

@@ -27,9 +27,9 @@ from tests.support import executed_course, scenes
 from tests.support.scenes import predict
 
 COLUMNS = {
-    "en": "incident, recording, no commit for, waiting for the leader key, promotion time, leader, timeline, "
+    "en": "incident, recording, no commit for, waiting for the leader key, election and promotion, leader, timeline, "
     "two nodes wrote for, commits lost",
-    "fr": "incident, nom, sans commit pendant, attente de la clé de leader, durée de la promotion, leader, timeline, "
+    "fr": "incident, nom, sans commit pendant, attente de la clé de leader, élection et promotion, leader, timeline, "
     "deux nœuds ont écrit pendant, commits perdus",
 }
 ROW = (

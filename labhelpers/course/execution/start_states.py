@@ -167,12 +167,11 @@ def other_start(lab: Lab, chapter: str) -> str | None:
         return None
     if not in_batch() and not is_unchanged(lab):
         return None
-    last, numbers = chain[-1].number, [entry.number for entry in omitted]
+    numbers = [entry.number for entry in omitted]
     numbers_text = tr(" and ").join(filter(None, (", ".join(numbers[:-1]), numbers[-1])))
     return tr(
-        "The lab is as chapter {last} left it. It does not have the changes made in {listed}, and its timeline number "
-        "may be lower.",
-        last=last,
+        "This chapter does not need the changes made in {listed}, so the lab starts without them. Its timeline number "
+        "may be lower than before.",
         listed=numbers_text,
     )
 

@@ -309,6 +309,7 @@ class TaskCard:
                     f'<div class="jp-RenderedHTMLCommon" style="line-height:1.5">{view.solution}'
                     f'<div style="{MUTED}">{escape(self._offer())}</div></div>'
                 )
+            (self.widget.add_class if is_done else self.widget.remove_class)("workshop-done")
             is_open = self._step is not None and not is_done
             for widget, is_visible in (
                 (self._field, self._is_question and not is_done),

@@ -331,10 +331,10 @@ class Outage:
 
 def _time_verdict(prediction: Prediction, measured: float) -> str:
     if prediction.contains(measured):
-        return tr("That is within the simulator's prediction of {interval}.", interval=prediction.interval)
+        return tr("That is within the simulated range of {interval}.", interval=prediction.interval)
     if measured < prediction.low_seconds:
-        return tr("That is less than the simulator's prediction of {interval}.", interval=prediction.interval)
-    return tr("That is more than the simulator's prediction of {interval}.", interval=prediction.interval)
+        return tr("That is below the simulated range of {interval}.", interval=prediction.interval)
+    return tr("That is above the simulated range of {interval}.", interval=prediction.interval)
 
 
 @dataclass(frozen=True, slots=True)

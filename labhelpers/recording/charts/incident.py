@@ -63,7 +63,7 @@ def incident_figure(
 
     Args:
         recording: The recording to draw.
-        outage: The measured outage, for the headline and the time of the promotion.
+        outage: The measured outage, for the headline.
         accounts: The commit audits, whose lost commits are highlighted.
         title: The headline; by default a summary of what happened.
         begin: The start of the period shown, in seconds since the recording began; by default just before the first
@@ -78,13 +78,11 @@ def incident_figure(
     chart_data = chart_data_of(recording.records, accounts)
     axis = final_axis(chart_data, *(None if at is None else recording.begin + at for at in (begin, end)))
     headline = final_headline(chart_data, outage, accounts) if title is None else Headline((title,) if title else ())
-    figure = figure_of(chart_data, axis, headline, STATIC_SIZE, outage)
+    figure = figure_of(chart_data, axis, headline, STATIC_SIZE)
     return Chart(data=figure["data"], layout={"template": "none", **figure["layout"]})
 
 
-def figure_of(
-    chart_data: ChartData, axis: TimeAxis, headline: Headline, size: Size, outage: Outage | None = None
-) -> dict[str, Any]:
+def figure_of(chart_data: ChartData, axis: TimeAxis, headline: Headline, size: Size) -> dict[str, Any]:
     """Lay out a live or a static figure.
 
     Args:
@@ -92,7 +90,6 @@ def figure_of(
         axis: The time axis.
         headline: The sentences above the plot.
         size: The room for the figure.
-        outage: The measured outage, which provides the time of the promotion.
 
     Returns:
         A JSON-compatible dictionary with Plotly's ``data`` and ``layout``.
@@ -101,7 +98,7 @@ def figure_of(
     left = round(max(text_width(lane) for band in bands for lane in band.lanes)) + 2 * PADDING
     pixels = max(size.width - left - RIGHT_MARGIN, 2 * MARKER_PIXELS)
     label_pixels = pixels + max(size.usual_width - size.width, 0)
-    markers, legend = _legend(chart_data, axis, outage, min(int(pixels // MARKER_PIXELS), MOST_MARKERS))
+    markers, legend = _legend(chart_data, axis, min(int(pixels // MARKER_PIXELS), MOST_MARKERS))
     frame, gap = Frame.wrapped(headline, legend, size.width), round(HEADING.least) + MARKERS_PIXELS
     room = None if size.height is None else size.height - frame.top - gap - frame.bottom
     axes, plot_height = vertical_axes(bands, room)
@@ -144,9 +141,9 @@ def _headings(bands: Sequence[Band], left: int) -> list[dict[str, Any]]:
     return headings
 
 
-def _legend(chart_data: ChartData, axis: TimeAxis, outage: Outage | None, most: int) -> tuple[list[Marker], list[str]]:
+def _legend(chart_data: ChartData, axis: TimeAxis, most: int) -> tuple[list[Marker], list[str]]:
     """Return the markers for which there is room, which are the first and the latest ones, and the legend's entries."""
-    markers = [marker for marker in markers_of(chart_data, outage) if axis.begin <= marker.at <= axis.end]
+    markers = [marker for marker in markers_of(chart_data) if axis.begin <= marker.at <= axis.end]
     omitted = max(len(markers) - most, 0)
     del markers[1 : 1 + omitted]
     entries = [

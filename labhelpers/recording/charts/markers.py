@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import in_seconds, plural, tr
-from labhelpers.recording.analysis.outage import MAX_ACTION_SECONDS, Outage
+from labhelpers.recording.analysis.outage import MAX_ACTION_SECONDS
 from labhelpers.recording.charts.axes import CONSEQUENCE_SECONDS
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.records import Mark
@@ -68,11 +68,8 @@ def _incident(mark: Mark) -> IncidentSpec | None:
     return CATALOGUE.get(mark.what)
 
 
-def markers_of(chart_data: ChartData, outage: Outage | None = None) -> list[Marker]:
+def markers_of(chart_data: ChartData) -> list[Marker]:
     """List the events of a recording. A change of the leader key also gives its delay after the incident.
-
-    Args:
-        outage: The measured outage, which has a more exact time of the promotion than the samples.
 
     Returns:
         The markers, in time order.
@@ -80,7 +77,7 @@ def markers_of(chart_data: ChartData, outage: Outage | None = None) -> list[Mark
     marks = chart_data.shown_marks()
     markers = [Marker(mark.at, mark_words(mark)) for mark in marks]
     markers += [marker for mark in marks if (marker := _end_marker(mark, chart_data))]
-    for marker in _leader_changes(chart_data, outage):
+    for marker in _leader_changes(chart_data):
         if (cause := _cause(marks, marker.at)) and not chart_data.seen_late(marker.at):
             delay = in_seconds(marker.at - cause.at)
             marker = Marker(marker.at, tr("{event} after {delay}", event=marker.text, delay=delay))
@@ -115,15 +112,13 @@ def _end_marker(mark: Mark, chart_data: ChartData) -> Marker | None:
     return Marker(at, plural("{nodes} thawed", "{nodes} thawed", len(mark.nodes), nodes=nodes))
 
 
-def _leader_changes(chart_data: ChartData, outage: Outage | None) -> Iterator[Marker]:
+def _leader_changes(chart_data: ChartData) -> Iterator[Marker]:
     for stretch in list(chart_data.key.stretches)[1:]:
         if stretch.what == "absent":
             yield Marker(stretch.begin, tr("leader key gone"))
     for at, holder in chart_data.key.changes:
         lane = chart_data.lanes[holder].stretches if holder in chart_data.lanes else ()
         times = [stretch.begin for stretch in lane if stretch.what == "leader"]
-        if outage is not None and outage.new_leader == holder and outage.promoted_at is not None:
-            times.insert(0, outage.promoted_at)
         promoted_at = next((time for time in times if at - 1 <= time <= at + PROMOTION_SECONDS), None)
         if promoted_at is None:
             yield Marker(at, tr("{holder} took the leader key", holder=holder))

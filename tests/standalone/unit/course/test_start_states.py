@@ -38,7 +38,7 @@ def position_before(chapter: str) -> Position:
 def test_notice_names_the_chapters_that_a_start_state_skips(lab: Any) -> None:
     notice = other_start(lab, "08")
     assert notice is not None
-    assert notice.startswith("The lab is as chapter 04 left it. It does not have the changes made in 05, 06 and 07")
+    assert notice.startswith("This chapter does not need the changes made in 05, 06 and 07")
 
 
 def test_no_notice_when_a_chapter_builds_on_the_previous_one(lab: Any) -> None:

@@ -70,7 +70,7 @@ def test_comparison_has_one_row_per_recording_and_no_empty_column() -> None:
         "recording",
         "no commit for",
         "waiting for the leader key",
-        "promotion time",
+        "election and promotion",
         "leader",
         "timeline",
     ]
@@ -201,6 +201,11 @@ def test_nodes_that_accept_writes_during_an_ongoing_fault_are_reported() -> None
     assert writers(session(PARTITION, *commits("pg-1", 0, 20), *commits("pg-2", 35, 40))) == ("pg-2",)
     assert writers(session(PARTITION, *commits("pg-1", 0, 39), *commits("pg-2", 39, 40))) == ("pg-2",)
     assert writers(session(PARTITION, *commits("pg-1", 0, 40), *commits("pg-2", 35, 40))) == ("pg-1", "pg-2")
+
+
+def test_late_answer_of_a_thawed_node_does_not_make_it_a_writer() -> None:
+    late_answer = Attempt(Z + 10, Z + 39.5, "pinned", 1, 1, "acknowledged", "pg-1", 1)
+    assert writers(session(PARTITION, late_answer, *commits("pg-2", 35, 40))) == ("pg-2",)
 
 
 def test_comparison_keeps_the_arrow_with_the_old_leader_and_emphasizes_only_losses() -> None:

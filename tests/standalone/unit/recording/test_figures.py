@@ -222,8 +222,8 @@ def test_leader_key_expiry_is_not_timed_from_an_old_or_ended_incident(thawed_at:
 def test_events_are_numbered_markers_with_a_legend(recording: Recording, outage: Outage) -> None:
     figure = incident_figure(recording, outage)
     numbers = [(note.text, note.x) for note in figure.layout.annotations if note.showarrow]
-    assert numbers == [("1", 0), ("2", 28.5), ("3", 31.8), ("4", 55)]
-    events = ("pg-1 frozen", "leader key gone after 28.5 s", "pg-2 promoted after 31.8 s", "pg-1 thawed")
+    assert numbers == [("1", 0), ("2", 28.5), ("3", 32.0), ("4", 55)]
+    events = ("pg-1 frozen", "leader key gone after 28.5 s", "pg-2 promoted after 32.0 s", "pg-1 thawed")
     for number, event in enumerate(events, start=1):
         assert f"<b>{number}</b> {event}" in texts_of(figure)
 
@@ -305,7 +305,7 @@ def test_french_figure_is_translated(recording: Recording, outage: Outage, monke
     figure = incident_figure(recording, outage)
     assert "Écritures interrompues pendant 32,2 s" in figure.layout.meta
     assert "secondaire · TL 3" in lanes(figure)["text"]
-    assert "pg-2 promu après 31,8 s" in texts_of(figure)
+    assert "pg-2 promu après 32,0 s" in texts_of(figure)
 
 
 def test_phases_chart_shows_the_phases_above_the_prediction(outage: Outage) -> None:

@@ -191,15 +191,13 @@ def test_outage_summary_reports_a_wrong_prediction() -> None:
     assert replace(RESTART, prediction=Prediction("unknown")).sentence() == RESTART.sentence()
 
 
-@pytest.mark.parametrize(
-    ("low", "high", "comparison"), [(20, 40, "within"), (20, 25, "more than"), (35, 40, "less than")]
-)
+@pytest.mark.parametrize(("low", "high", "comparison"), [(20, 40, "within"), (20, 25, "above"), (35, 40, "below")])
 def test_outage_summary_compares_with_the_prediction_without_repeating_the_duration(
     low: float, high: float, comparison: str
 ) -> None:
     outage = replace(FAILOVER, last_commit_at=FAILOVER.fault_at - 0.1)
     predicted = replace(outage, prediction=replace(EXPECT_FAILOVER, low_seconds=low, high_seconds=high))
-    verdict = f"That is {comparison} the simulator's prediction of {low}–{high} s."
+    verdict = f"That is {comparison} the simulated range of {low}–{high} s."
     assert predicted.sentence() == f"{outage.sentence()} {verdict}"
 
 
