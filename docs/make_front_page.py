@@ -15,6 +15,7 @@ import time
 from bisect import bisect_right
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from html import escape
 from pathlib import Path
 from typing import Any
 
@@ -38,7 +39,9 @@ from tests.support.trainee import Trainee
 
 CHAPTER = clone_root() / "notebooks/en/07_failover.ipynb"
 ANIMATION = clone_root() / "notebooks/pictures/failover.gif"
-EXAMPLE = clone_root() / "docs/examples" / CHAPTER.name
+CHAPTER_FOLDER = "../../notebooks/en/"
+EXAMPLE = clone_root() / "docs/examples" / f"{CHAPTER.stem}.md"
+PICTURES = EXAMPLE.with_suffix("")
 FRAMES = clone_root() / "build/front-page/frames"
 """The screenshots, each named after its time in milliseconds."""
 EXECUTED = clone_root() / "build/front-page/executed" / CHAPTER.name
@@ -60,6 +63,13 @@ TERMINAL_SHOWS = """text => {
 NOTICE = """\
 > This is a copy of [chapter 07]({chapter}), executed on a real lab on {date}, with the solution of each task. In
 > JupyterLab, the charts are live, and the tasks and predictions are interactive."""
+LEFT_OUT = {"setup", "injected-parameters", "task", "exercise", "navigation"}
+"""The tags of the cells that only operate the course, or wait for a trainee's answer."""
+NOTHING_TO_SHOW = re.compile(r"((host|pg-\d)\s*)+|The task is not done yet.*|The recording's chart appears below.*")
+"""The names of nodes that printed nothing, and the notices that only a batch prints."""
+TERMINAL_OUTPUT = re.compile(r"\A(host|pg-\d) (?!is |\(timeline)|\S  ")
+"""An output that begins with its node, unless it is a sentence about that node, or that has columns."""
+EMBEDDED_FIGURE = re.compile(r"data:image/svg\+xml;base64,([\w+/=]+)")
 RELATIVE_LINK = re.compile(r'(?:(?<=\]\()|(?<=href="))(?=[\w./-]+\.(?:ipynb|md))')
 
 
@@ -213,39 +223,60 @@ def record_chapter(lab: Lab) -> None:
 
 
 def convert_chapter() -> None:
-    """Write the executed chapter with outputs that every forge shows: text, and charts as PNG."""
+    """Write the executed chapter as Markdown with pictures, which every forge shows, without its hidden code."""
     notebook = nbformat.read(EXECUTED, as_version=4)
-    run = notebook.metadata.pop("papermill")
+    run = notebook.metadata.papermill
     if run["exception"] or not run["end_time"]:
         raise SystemExit(f"{EXECUTED} did not run to its end.")
-    folder = f"../../{CHAPTER.parent.relative_to(clone_root())}/"
+    shutil.rmtree(PICTURES, ignore_errors=True)
+    PICTURES.mkdir(parents=True)
+    blocks = [NOTICE.format(chapter=CHAPTER_FOLDER + CHAPTER.name, date=run["end_time"][:10])]
     with _browser_page() as page:
         page.set_content('<!doctype html><div id="chart" style="display: inline-block"></div>')
         page.add_script_tag(content=get_plotlyjs())
         for cell in notebook.cells:
-            cell.metadata = {}
-            if cell.cell_type == "code":
-                cell.outputs = [_static(output, page) for output in cell.outputs]
-            else:
-                cell.source = RELATIVE_LINK.sub(folder, cell.source)
-    notice = NOTICE.format(chapter=folder + CHAPTER.name, date=run["end_time"][:10])
-    notebook.cells.insert(0, nbformat.v4.new_markdown_cell(notice, id="notice"))
-    EXAMPLE.parent.mkdir(exist_ok=True)
-    nbformat.write(notebook, EXAMPLE)
-    print(f"{EXAMPLE}: {EXAMPLE.stat().st_size / 1e6:.2f} MB")
+            if not LEFT_OUT.intersection(cell.metadata.get("tags", ())):
+                blocks += _code_blocks(cell, page) if cell.cell_type == "code" else [_prose(cell.source)]
+    EXAMPLE.write_text("\n\n".join(blocks) + "\n", encoding="utf-8")
+    print(EXAMPLE)
 
 
-def _static(output: Any, page: Page) -> Any:
-    """Return an output without its HTML, whose styles a forge removes."""
-    if output.output_type == "stream":
-        return output
-    data, metadata = {"text/plain": output.data["text/plain"]}, {}
-    if figure := output.data.get(PLOTLY_MIME):
-        sized = {"data": figure["data"], "layout": {**figure["layout"], "width": CHART_WIDTH}}
-        page.evaluate("async figure => { await Plotly.newPlot('chart', figure) }", sized)
-        data["image/png"] = base64.b64encode(page.locator("#chart").screenshot()).decode()
-        metadata["image/png"] = {"width": CHART_WIDTH}
-    return nbformat.v4.new_output("display_data", data, metadata=metadata)
+def _prose(source: str) -> str:
+    """Return a cell's Markdown with its figures in files, because a forge shows no embedded picture."""
+    source = EMBEDDED_FIGURE.sub(lambda figure: _save_picture(base64.b64decode(figure[1]), ".svg"), source)
+    return RELATIVE_LINK.sub(CHAPTER_FOLDER, source)
+
+
+def _code_blocks(cell: Any, page: Page) -> Iterator[str]:
+    """Yield a cell's command, if a trainee sees it, and its outputs as text and pictures."""
+    if "solution" in cell.metadata.get("tags", ()):
+        yield _fenced(cell.source.partition("\n")[2], "shell")
+    elif not cell.metadata.get("jupyter", {}).get("source_hidden"):
+        yield _fenced(cell.source, "shell")
+    for output in cell.outputs:
+        text = output.text if output.output_type == "stream" else output.data["text/plain"]
+        if figure := output.get("data", {}).get(PLOTLY_MIME):
+            sized = {"data": figure["data"], "layout": {**figure["layout"], "width": CHART_WIDTH}}
+            page.evaluate("async figure => { await Plotly.newPlot('chart', figure) }", sized)
+            address = _save_picture(page.locator("#chart").screenshot(), ".png")
+            yield f'<img alt="{escape(" ".join(text.split()))}" src="{address}" width="{CHART_WIDTH}">'
+        elif NOTHING_TO_SHOW.fullmatch(text.strip()):
+            continue
+        elif TERMINAL_OUTPUT.search(text):
+            yield _fenced(text, "text")
+        else:  # sentences, which a forge wraps only outside a code block
+            yield "  \n".join(f"> {escape(line.strip(), quote=False)}" for line in text.strip().splitlines())
+
+
+def _fenced(text: str, language: str) -> str:
+    return f"```{language}\n{text.rstrip()}\n```"
+
+
+def _save_picture(content: bytes, suffix: str) -> str:
+    """Write the next picture, and return its address from the example."""
+    path = PICTURES / f"{len(list(PICTURES.iterdir())) + 1:02}{suffix}"
+    path.write_bytes(content)
+    return path.relative_to(EXAMPLE.parent).as_posix()
 
 
 PARTS = {"animation": (record_animation, encode_animation), "chapter": (record_chapter, convert_chapter)}
