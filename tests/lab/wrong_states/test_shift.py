@@ -33,10 +33,12 @@ def workshop(lab: Lab, name: str, *words: str, typed: str = "", fails: bool = Fa
 @pytest.fixture(scope="module", autouse=True)
 def without_an_archive(lab: Lab) -> Iterator[None]:
     """With one, the colleague does not get the cluster back within minutes after the bad repair."""
-    before = operations.keep_to_return(lab)
+    snapshot = "before-the-shifts"  # named, because the shifts take more automatic snapshots than are kept
+    operations.take(lab, snapshot, replace=True)
     start_states.goto(lab, "11", keep=False)
     yield
-    operations.goto(lab, before.id, keep=False)
+    operations.goto(lab, snapshot, keep=False)
+    operations.delete(lab.name, snapshot)
 
 
 @pytest.fixture(autouse=True)
