@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import base64
+import mimetypes
+import re
+from pathlib import Path
 from typing import Any
 
 from jupyter_server.base.handlers import APIHandler, JupyterHandler
@@ -19,7 +23,7 @@ from labhelpers.lifecycle.requirements import MissingRequirement
 MISSING_REQUIREMENT = "workshop_missing_requirement"
 """The key of the ``MissingRequirement`` in the settings of the server's application."""
 SIMULATOR_CELL = "#cell-id=simulated-cluster"
-EXAMPLE = "docs/examples/07_failover.ipynb"
+EXAMPLE = "docs/examples/07_failover.md"
 
 
 class NoLabHandler(APIHandler):
@@ -72,10 +76,23 @@ class ExampleHandler(JupyterHandler):
     @web.authenticated
     async def get(self) -> None:
         """Answer with the executed chapter 07 as a page, in which no cell can be run and lose its output."""
-        from nbconvert.exporters import get_exporter  # only here, because it loads slowly
-
         file = clone_root() / EXAMPLE
         if not file.exists():  # only a clone has it
             raise web.HTTPError(404)
-        page, _ = await asyncio.to_thread(get_exporter("workshop", config=self.config)().from_filename, str(file))
-        self.finish(page)
+        self.finish(await asyncio.to_thread(example_page, file))
+
+
+def example_page(file: Path) -> str:
+    """Return a Markdown file as a page in the book's style, with its pictures and without its links to other files."""
+    from nbconvert.exporters import get_exporter  # only here, because it loads slowly
+    from nbformat.v4 import new_markdown_cell, new_notebook
+
+    def embedded(source: re.Match[str]) -> str:
+        picture = file.parent / source[1]
+        return f'src="data:{mimetypes.guess_type(picture)[0]};base64,{base64.b64encode(picture.read_bytes()).decode()}"'
+
+    cell = new_markdown_cell(re.sub(r'src="([^"]+)"', embedded, file.read_text(encoding="utf-8")))
+    page, _ = get_exporter("workshop")().from_notebook_node(
+        new_notebook(cells=[cell]), {"metadata": {"name": file.stem}}
+    )
+    return re.sub(r' href="\.\./[^"]*"', "", page)
