@@ -47,7 +47,7 @@ def show(page: Page, name: str) -> None:
 def next_links(page: Page) -> Locator:
     page.locator(FRONT).get_by_label("Show all cells").check()
     page.evaluate(f"async () => {{ const n = ({NOTEBOOK}).content; await n.scrollToItem(n.widgets.length - 1) }}")
-    return page.locator(f"{FRONT} .workshop-next:visible a")
+    return page.locator(f"{FRONT} .workshop-next:visible", has_text="Next").get_by_role("link")
 
 
 def test_lab_is_kept_if_the_trainee_declines_the_reset(page: Page, lab: Lab) -> None:

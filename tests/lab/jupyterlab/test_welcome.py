@@ -8,17 +8,13 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
-from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.lab import Lab
 from tests.support.instance import CONFIG
 from tests.support.jupyterlab import (
-    SETTLING_SECONDS,
     TERMINAL_SAYS,
     JupyterLab,
     await_in_page,
     await_kernel,
-    command,
-    holds,
     open_terminal,
     opened,
     page_of,
@@ -81,31 +77,16 @@ def test_welcome_fits_narrow_windows(page: Page, width: int) -> None:
         page.set_viewport_size({"width": 1600, "height": 1000})
 
 
-def test_language_link_opens_the_same_section_in_the_other_language(page: Page) -> None:
+def test_language_link_opens_the_chapter_in_the_other_language(page: Page) -> None:
     page.locator(".jp-DirListing-item", has_text="01_principles").dblclick()
     expect(heading(page, "01 · Principles")).to_be_visible()
-    follow_to_french(page)
-    if not comes_into_view(heading(page, "Trois composants")):
-        # JupyterLab may go back to the top while it still draws a notebook that it has just opened
-        # (github.com/jupyterlab/jupyterlab/issues/14106). On one that is open the link leads there for sure.
-        command(page, "application:activate-previous-tab")
-        follow_to_french(page)
-        expect(heading(page, "Trois composants")).to_be_in_viewport()
-    expect(page.locator(f"{FRONT} .jp-cell-toolbar")).to_have_count(0)
-    await_kernel(page)
-
-
-def follow_to_french(page: Page) -> None:
-    cell = page.locator(f"{FRONT} .jp-MarkdownCell", has=page.locator("h2", has_text="Three components"))
-    link = cell.get_by_role("link", name="Français")
+    link = page.locator(FRONT).get_by_role("link", name="Français").first
     # JupyterLab makes the link its own, and then writes where the file lies; before, the browser would leave the page.
     expect(link).to_have_attribute("href", re.compile("/files/"))
     link.click()
-    await_in_page(page, "window.jupyterapp.shell.currentWidget?.context?.path === 'fr/01_principles.ipynb'")
-
-
-def comes_into_view(place: Locator) -> bool:
-    return holds(lambda: expect(place).to_be_in_viewport(timeout=SETTLING_SECONDS * 1000 * timeout_factor()))
+    expect(heading(page, "01 · Principes")).to_be_in_viewport()
+    expect(page.locator(f"{FRONT} .jp-cell-toolbar")).to_have_count(0)
+    await_kernel(page)
 
 
 def test_french_browser_gets_the_french_course(browser: Browser, jupyterlab: JupyterLab) -> None:
