@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -236,12 +237,11 @@ def test_interrupt_ends_a_host_command(notebook: Notebook) -> None:
     assert notebook.run("%%host --expect-failure\npgrep -fx 'sleep 27[45]'").error is None
 
 
-def test_watch_keeps_only_its_last_frame_and_the_elapsed_time(notebook: Notebook) -> None:
+def test_watch_keeps_only_its_last_frame(notebook: Notebook) -> None:
     output = notebook.run("%watch pg-1 --until healthy --timeout 30 -- hostname; date +%s%N")
     assert output.error is None
     assert len(output.outputs) == 1
-    assert output.text.startswith("$ hostname; date +%s%N\n")
-    assert ": the cluster is healthy" in output.text
+    assert re.fullmatch(r"\$ hostname; date \+%s%N\npg-1 pg-1\n +\d+", output.text)
 
 
 def test_watch_timeout_reports_the_last_state(notebook: Notebook) -> None:
