@@ -59,7 +59,7 @@ def test_etcd_member_with_another_cluster_id_is_shown_and_healed(lab: Lab) -> No
     lab.nodes["e3"].run(
         f"systemctl stop etcd; rm -r {DATA}; cp -a {FILE} {FILE}.kept\n"
         f"printf 'ETCD_INITIAL_CLUSTER_TOKEN=other\\nETCD_INITIAL_CLUSTER_STATE=new\\n' >>{FILE}\n"
-        "systemctl start --no-block etcd"
+        "journalctl --rotate --vacuum-time=1s; systemctl start --no-block etcd"
     )
     try:
         assert "local-member-cluster-id" in first_output(lab, "e3", "An etcd member cannot join")
