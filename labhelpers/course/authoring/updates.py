@@ -120,7 +120,7 @@ def _effect(cell: Json) -> object:
         return first_line
     if text.startswith("%%predict"):
         return [first_line, *ANSWER_CONDITION.findall(text)]  # a saved answer is a position in that list
-    return first_line if text.startswith(TEXT_MAGICS) else text
+    return first_line if text.startswith(TEXT_MAGICS) else text.removeprefix("\n")  # a batch has no captions
 
 
 def _is_same_step(old: Json, new: Json) -> bool:

@@ -7,7 +7,9 @@ from pathlib import Path
 import nbformat
 import pytest
 
+from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.errors import InvalidSourcesError
+from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.trainer.predictions import Predictions
 from labhelpers.trainer.selection import Selection, Translation, collect
 from tests.support import executed_course
@@ -52,6 +54,17 @@ def test_run_on_another_version_of_postgresql_is_not_used(course: Path) -> None:
     notebook.metadata.workshop["edition"] = "another"
     nbformat.write(notebook, path)
     assert chosen(course).state == "unexecuted"
+
+
+def test_run_of_the_trainees_notebook_with_plain_papermill_is_current(course: Path) -> None:
+    [chapter] = [entry for entry in read_course(course) if entry.number == "05"]
+    notebook = nbformat.reads(notebook_json(chapter, "en", [chapter]), as_version=4)
+    for cell in notebook.cells:
+        if cell.cell_type == "code":
+            cell.execution_count = 1
+    notebook.metadata.papermill = {"end_time": "2026-11-25"}
+    nbformat.write(notebook, course / "runs" / "first" / "05_switchover.ipynb")
+    assert (chosen(course).executed_at, chosen(course).is_outdated) == ("2026-11-25", False)
 
 
 def test_run_is_shown_with_the_current_prose_and_answers(course: Path) -> None:
