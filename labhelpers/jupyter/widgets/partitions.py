@@ -215,7 +215,7 @@ def in_roles(topology: Topology, leader: str | None, groups: Sequence[Group], *,
         if replicas:
             parts.append(plural("{count} replica", "{count} replicas", replicas))
         parts += ["etcd"] if len(etcd_members) == len(topology.etcd) else etcd_members
-        return " + ".join(parts or others)
+        return "\u00a0+\u00a0".join(parts or others)  # a table breaks the line at " + ", between two faults
 
     return (" → " if one_way else " | ").join(words(group) for group in groups)
 

@@ -79,8 +79,8 @@ def test_each_partition_is_an_incident_of_the_catalogue() -> None:
 
 def test_a_partition_is_described_by_roles() -> None:
     trapped_sides = (("pg-1", "pg-2"), ("e1", "e2", "e3", "pg-3", "backup"))
-    assert in_roles(TOPOLOGY, "pg-2", trapped_sides) == "leader + 1 replica | 1 replica + etcd"
-    assert in_roles(TOPOLOGY, "pg-2", (("pg-2",), ("e1", "e2")), one_way=True) == "leader → e1 + e2"
+    assert in_roles(TOPOLOGY, "pg-2", trapped_sides) == "leader\xa0+\xa01 replica | 1 replica\xa0+\xa0etcd"
+    assert in_roles(TOPOLOGY, "pg-2", (("pg-2",), ("e1", "e2")), one_way=True) == "leader → e1\xa0+\xa0e2"
 
 
 @pytest.mark.parametrize(
