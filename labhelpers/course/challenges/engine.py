@@ -10,7 +10,15 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from labhelpers.common.errors import BusyError, LabError, LabNotFoundError, UsageError, WaitTimeoutError, did_you_mean
+from labhelpers.common.errors import (
+    BusyError,
+    CommandFailedError,
+    LabError,
+    LabNotFoundError,
+    UsageError,
+    WaitTimeoutError,
+    did_you_mean,
+)
 from labhelpers.common.i18n import plural, tr
 from labhelpers.common.locks import held, is_locked, take
 from labhelpers.common.logs import suppress_and_log
@@ -163,6 +171,15 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
         mark(lab, record)
         run_scripts(lab, challenge.injection, record.values)
         _await_effect(lab, challenge)
+    except (CommandFailedError, WaitTimeoutError) as error:
+        give_up(lab, progress=progress)
+        message = tr(
+            "The challenge {name!r} did not take effect, perhaps because of an earlier change to the lab. The lab was "
+            "restored. Try another challenge, or first reset the lab: {reset}",
+            name=name,
+            reset=command_hint(f"goto {challenge.chapter}", lab.name),
+        )
+        raise LabError(message) from error
     except LabError:
         give_up(lab, progress=progress)
         raise
@@ -238,18 +255,12 @@ def _persistent_failure(lab: Lab, challenge: Challenge, final_keys: Collection[s
 
 
 def _await_effect(lab: Lab, challenge: Challenge) -> None:
-    try:
-        wait_until(
-            lambda: first_failure(lab, challenge) and not count_repaired(lab, challenge),
-            goal=challenge.name,
-            timeout=EFFECT_TIMEOUT_SECONDS,
-            every=1.0,
-        )
-    except WaitTimeoutError:
-        message = tr(
-            "The challenge {name!r} did not take effect; the lab was restored. Try another one.", name=challenge.name
-        )
-        raise LabError(message) from None
+    wait_until(
+        lambda: first_failure(lab, challenge) and not count_repaired(lab, challenge),
+        goal=challenge.name,
+        timeout=EFFECT_TIMEOUT_SECONDS,
+        every=1.0,
+    )
 
 
 # --- while it lasts ---------------------------------------------------------------------------------------------------
@@ -508,6 +519,7 @@ def _solved_at(lab: Lab, record: ChallengeRecord, say: Say, meter: Meter) -> flo
     most_repaired = 0
     while _latest(lab, record):
         if first_failure(lab, challenge):
+            meter.has_seen_fault = True
             repaired = count_repaired(lab, challenge)
             if repaired > most_repaired and (notice := _partial_repair(repaired, challenge)):
                 most_repaired = repaired
@@ -566,15 +578,17 @@ class Meter:
 
     Attributes:
         until: The monotonic time in seconds after which nothing counts; None to count until now.
+        has_seen_fault: False if the repair was made before the measurement began, as after ``--no-wait``.
     """
 
     def __init__(self, session: Session | None) -> None:
         self._session = session
         self.until: float | None = None
+        self.has_seen_fault = False
 
     def cost(self) -> Cost:
-        """Return the cost, after ending the recording. Without a recording, the cost is unknown."""
-        if self._session is None:
+        """Return the cost, after ending the recording. Without a recording of the repair, the cost is unknown."""
+        if self._session is None or not self.has_seen_fault:
             return Cost(None, None)
         until = self.until or time.monotonic()
         self._session.stop()

@@ -100,7 +100,8 @@ def _safety(call: Call) -> str:
             harm=describe_harm(call.by_repair),
         )
     return tr(
-        "Cost of your actions: {harm}. A complete repair is safe if it loses no commit and costs {limit} at most.",
+        "Cost of your actions: {harm}. A complete repair is safe if it is not bad practice, loses no commit and costs "
+        "{limit} at most.",
         harm=describe_harm(call.by_repair),
         limit=duration(HARMLESS_SECONDS),
     )

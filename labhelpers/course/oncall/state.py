@@ -30,7 +30,7 @@ class Score(NamedTuple):
     Attributes:
         diagnosis: For naming the cause.
         repair: For a complete repair.
-        safety: For a repair that loses no commit, and stops writes for ``HARMLESS_SECONDS`` at most.
+        safety: For a repair without a remark that loses no commit, and stops writes for ``HARMLESS_SECONDS`` at most.
     """
 
     diagnosis: int = 0
@@ -157,7 +157,7 @@ class Call:
         return Score(
             FULL_SCORE.diagnosis if is_diagnosed else 0,
             FULL_SCORE.repair if is_repaired else 0,
-            FULL_SCORE.safety if is_harmless else 0,
+            FULL_SCORE.safety if is_harmless and not self.remarks else 0,
         )
 
     def earned(self) -> int:

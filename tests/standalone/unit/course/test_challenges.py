@@ -10,11 +10,12 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import cast
+from unittest.mock import Mock
 
 import pytest
 
 from labhelpers.cli.main import main
-from labhelpers.common.errors import BusyError, LabError, UsageError
+from labhelpers.common.errors import BusyError, CommandFailedError, LabError, UsageError
 from labhelpers.common.i18n import LANGUAGES, speaking
 from labhelpers.common.locks import held
 from labhelpers.course.authoring.catalogue import read_course
@@ -174,7 +175,10 @@ def test_unmeasured_outage_and_lost_commits_are_unknown_instead_of_zero() -> Non
     uncounted = SimpleNamespace(
         stop=Recording, recording=Recording(), clients=[SimpleNamespace(name="app")], accounts=[]
     )
-    assert Meter(cast(Session, uncounted)).cost() == Cost(0.0, None)
+    meter = Meter(cast(Session, uncounted))
+    assert meter.cost() == Cost(None, None)  # the repair came first
+    meter.has_seen_fault = True
+    assert meter.cost() == Cost(0.0, None)
 
 
 def test_outage_and_lost_commits_of_a_challenge_are_summarized_in_one_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -319,3 +323,19 @@ def test_lab_that_a_challenge_replaces_is_not_restarted_first(lab: Lab, monkeypa
     monkeypatch.setattr(engine, "_goto_start", lambda *_: SimpleNamespace(automatic=SNAPSHOT))
     monkeypatch.setattr(operations, "keep_to_return", lambda *_, **__: pytest.fail("it restarts the nodes"))
     assert engine._keep_and_prepare(lab, CHALLENGES["silent-replica"], no_progress) == SNAPSHOT
+
+
+def test_fault_that_cannot_be_injected_restores_the_lab_and_says_what_to_do(
+    lab: Lab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    restored = []
+    monkeypatch.setattr(type(lab.paths), "exists", True)
+    monkeypatch.setattr(engine, "_keep_and_prepare", lambda *_: SNAPSHOT)
+    monkeypatch.setattr(engine, "mark", lambda *_: None)
+    monkeypatch.setattr(engine, "give_up", lambda lab, **_: restored.append(lab))
+    monkeypatch.setattr(engine, "run_scripts", Mock(side_effect=CommandFailedError([])))
+    monkeypatch.setattr(lab.patroni, "known_leader", lambda: None)
+    monkeypatch.setattr(lab.containers, "states", dict)
+    with pytest.raises(LabError, match=r"did not take effect.*goto 04"):
+        engine.begin(lab, "locked-out")
+    assert restored == [lab]

@@ -33,6 +33,7 @@ def shift_with(*calls: Call) -> ShiftState:
         pytest.param({"answer": "", "repaired_at": None}, 0, id="only noticed"),
         pytest.param({"by_repair": Harm(15, 0)}, 10, id="the repair needed a switchover"),
         pytest.param({"by_repair": Harm(0, 1)}, 8, id="the repair lost a commit"),
+        pytest.param({"remarks": ["Line 9 has the method trust."]}, 8, id="the repair is bad practice"),
         pytest.param({"by_fault": Harm(200, 50)}, 10, id="the fault did the harm"),
     ],
 )
