@@ -23,7 +23,7 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents import actions, watchdog_device
-from labhelpers.incidents.catalogue import CATALOGUE, label_of
+from labhelpers.incidents.catalogue import BY_HAND, CATALOGUE, label_of
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncompleteError, LabBusyError
@@ -386,8 +386,9 @@ def heal(
     for _ in range(UNDO_ATTEMPTS):
         stuck = _undo_all(engine, report, progress)
         latest = _repair_all(engine, repairs, progress, stuck, deadline, end_if_busy)
-        if not stuck:
-            break  # otherwise the obstacle may be repaired by now
+        # An obstacle may be repaired by now. A node that was frozen by hand may have been adopted meanwhile.
+        if not stuck and all(entry.kind != BY_HAND for entry in engine.active()):
+            break
 
     def new_incidents() -> list[str]:
         return [label_of(entry) for entry in engine.active() if entry.id not in stuck]

@@ -117,6 +117,22 @@ def test_waiting_heal_releases_the_journal_and_ignores_new_incidents(engine: Eng
     assert "(pg-1) began during the healing" in note and "workshop heal" in note
 
 
+def test_node_frozen_by_hand_is_thawed_even_if_adopted_during_the_healing(
+    engine: Engine, driver: ScriptedDriver
+) -> None:
+    driver.containers["e2"] = "frozen"
+    kernel = Owner.of()
+    assert kernel is not None
+
+    def adopted_meanwhile() -> bool:
+        engine.adopt("e2", kernel)
+        return False
+
+    driver.client_network.is_left_behind = adopted_meanwhile  # type: ignore[method-assign]
+    report = heal(engine)
+    assert driver.containers.states()["e2"] == "running" and report.ok and not report.notes
+
+
 def test_an_incident_that_is_being_injected_is_awaited_and_undone(engine: Engine, driver: ScriptedDriver) -> None:
     """The injection has the lock, but looks at the lab before it writes to the journal."""
     check_event = threading.Event()
