@@ -30,6 +30,7 @@ NOISE = re.compile(
     r"""(var/log|var/lib/etcd|var/lib/systemd|var/lib/private|var/lib/dbus|var/cache/ldconfig|run)/
       |(var/)?tmp/systemd-private
       |(etc|var)/\.updated$ | etc/\.pwd\.lock$ | etc/ld\.so\.cache$
+      |etc/(mtab|vconsole\.conf)$ | var/(lib|cache)/private$  # at the first boot of an image that Docker has built
       |var/lib/postgresql/[^/]+/[^/]+/(base|global|pg_\w+|postmaster\.\w+|current_logfiles|log)(/|$)
       |var/lib/postgresql/[^/]+/[^/]+/(postgresql\.conf\.backup|pg_hba\.conf\.backup|patroni\.dynamic\.json)$
       |etc/postgresql/[^/]+/[^/]+/\w+\.conf\.backup$""",

@@ -66,3 +66,12 @@ def test_backup_server_stops_after_the_leader_has_archived_its_last_wal() -> Non
         topology=load_topology("test-unit"), patroni=SimpleNamespace(known_leader=lambda: "pg-2")
     )
     assert _stop_order(lab) == [["pg-1", "pg-3"], ["pg-2"], ["e1", "e2", "e3", "backup"]]
+
+
+def test_what_systemd_creates_at_the_first_boot_is_no_change(tmp_path: Path) -> None:
+    in_use(tmp_path, "/image/root")
+    (etc := disk(tmp_path, "pg-1") / "etc").mkdir(parents=True)
+    (etc / "mtab").symlink_to("../proc/self/mounts")
+    (etc / "vconsole.conf").symlink_to("default/keyboard")
+    (etc / "motd").write_text("mine")
+    assert scan({"lab_dir": str(tmp_path), "nodes": ["pg-1"]})["pg-1"]["names"] == ["etc/motd"]
