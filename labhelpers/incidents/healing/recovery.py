@@ -133,17 +133,16 @@ class _Wait:
             outcome.healthy = None  # there is no healthy state to wait for
             return True
         outcome.cluster = cluster = self._driver.cluster.look()
-        if cluster is not None and health(cluster, self._expected).ok:
-            healthy = self._driver.cluster.is_healthy(self._expected)
-            self._problems = _problems_of(self._driver.cluster.problems) if healthy else []
+        if cluster and health(cluster, self._expected).ok and self._driver.cluster.is_healthy(self._expected):
+            self._problems = _problems_of(self._driver.cluster.problems)
             if not any(problem.diverged for problem in self._problems):
                 self._rebuilder.observe(None, ())
                 dangers = [problem for problem in self._problems if problem.endangers_failover]
                 if any(problem.affects_clients for problem in self._problems):
                     outcome.healthy = False
                     return self._is_hopeless(time.monotonic(), HA_LOOP_SECONDS)  # no lease has to expire
-                outcome.healthy = healthy and not dangers
-                return healthy and all(problem.is_permanent for problem in dangers)
+                outcome.healthy = not dangers
+                return all(problem.is_permanent for problem in dangers)
         now = time.monotonic()
         if cluster is not None:
             self._help_onto_the_timeline(cluster, now)

@@ -6,7 +6,7 @@ gone.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, TypeVar
@@ -137,7 +137,13 @@ class Patroni:
         Returns:
             True if each member that is listed as running or streaming confirms its state, role and timeline.
         """
-        return all(self._confirms(member) for member in cluster.members if member.state in ("running", "streaming"))
+        return not any(self._unconfirmed(cluster))
+
+    def _unconfirmed(self, cluster: Cluster) -> Iterator[str]:
+        """Yield the name of each member that is listed as running or streaming, and does not confirm it."""
+        for member in cluster.members:
+            if member.state in ("running", "streaming") and not self._confirms(member):
+                yield member.name
 
     def _confirms(self, member: Member) -> bool:
         status = (self.node_status(member.node) if member.node in self._topology.names else None) or {}
@@ -397,19 +403,27 @@ class Patroni:
 
     def _wait_for(self, condition: Callable[[Cluster], T | None], description: str, timeout: float) -> T:
         """Return the first result of ``condition`` for the cluster. A timeout reports its last state or error."""
-        last_state = ""
+        last_seen: Cluster | str = ""
 
         def poll() -> T | None:
-            nonlocal last_state
+            nonlocal last_seen
             try:
-                cluster = self.cluster()
+                last_seen = self.cluster()
             except PatroniUnreachableError as error:
-                last_state = str(error)
+                last_seen = str(error)
                 return None
-            last_state = str(cluster)
-            return condition(cluster)
+            return condition(last_seen)
 
-        return wait_until(poll, goal=description, timeout=timeout, every=0.1, last_state=lambda: last_state)
+        def last_state() -> str:
+            if isinstance(last_seen, Cluster) and (names := ", ".join(self._unconfirmed(last_seen))):
+                return tr(
+                    "{cluster}. Patroni on {names} does not confirm its state, role or timeline: read its log",
+                    cluster=last_seen,
+                    names=names,
+                )
+            return str(last_seen)
+
+        return wait_until(poll, goal=description, timeout=timeout, every=0.1, last_state=last_state)
 
     def _get_any(self, path: str, via: tuple[str, ...], read: Callable[[Any], T]) -> T:
         """Return the answer to a GET request, from a node that is up to date.

@@ -8,6 +8,7 @@ leader.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.suggested_commands import command_hint
@@ -17,7 +18,7 @@ from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.diagnosis.cluster import diagnose
 from labhelpers.lab.diagnosis.commit_failures import ServerState, client_problem, read_server_state
 from labhelpers.lab.diagnosis.leader_commit import try_commit
-from labhelpers.lab.diagnosis.log_messages import patroni_stopped
+from labhelpers.lab.diagnosis.log_messages import LOG_PATTERNS, known_problem, patroni_stopped
 from labhelpers.lab.diagnosis.network import network_problems
 from labhelpers.lab.diagnosis.node_reports import reports
 from labhelpers.lab.diagnosis.problem import Problem
@@ -63,7 +64,8 @@ def _examine(lab: Lab, cluster: Cluster | None, nodes: Nodes, states: Mapping[st
         for member in cluster.members
         if states.get(member.node) == "running" and member.node not in explained
     ]
-    silent = [node for node in unexplained if lab.patroni.node_status(node, TIMEOUT * timeout_factor()) is None]
+    statuses = {node: lab.patroni.node_status(node, TIMEOUT * timeout_factor()) for node in unexplained}
+    silent = [node for node, status in statuses.items() if status is None]
     problems += _silent_patronis(lab, silent, nodes)
     leader = cluster.leader
     if leader is None or leader.node not in states:
@@ -78,6 +80,8 @@ def _examine(lab: Lab, cluster: Cluster | None, nodes: Nodes, states: Mapping[st
         for member in cluster.replicas
         if member.works and member.node in unexplained and member.node not in silent
     ]
+    without_timeline = [node for node in replicas if not (statuses[node] or {}).get("timeline")]
+    problems += _refused_own_logins(lab, without_timeline, nodes)
     return problems + _client_problems(lab, leader.node, replicas, nodes, cluster.is_standby)
 
 
@@ -92,6 +96,27 @@ def _client_problems(lab: Lab, leader: str, replicas: Sequence[str], nodes: Node
     return result.problems + [
         why_replay_is_behind(node, xlog, position, read_server_state(nodes[node], lab.topology) or ServerState())
         for node, xlog in await_replay(read_xlog, replicas, position).items()
+    ]
+
+
+def _refused_own_logins(lab: Lab, replicas: Sequence[str], nodes: Nodes) -> list[Problem]:
+    """Return a problem for each of these replicas whose PostgreSQL refuses the login that reads its timeline.
+
+    The DCS does not show this while the replica streams: it has the WAL receiver's timeline (``touch_member``, ha.py).
+    """
+    other_kinds = {pattern.kind for pattern in LOG_PATTERNS} - {"own-login", "password"}
+    causes = (
+        known_problem(report, lab.topology, other_kinds) for report in reports(nodes, replicas, lab.topology).values()
+    )
+    return [
+        replace(
+            cause,
+            kind="timeline-unknown",
+            text=tr("it streams, but its Patroni can't read its timeline: {cause}", cause=cause.text),
+            endangers_failover=True,
+        )
+        for cause in causes
+        if cause
     ]
 
 

@@ -251,7 +251,9 @@ _TRUST_EVERYBODY = (
     'patronictl show-config | sed "/pg_hba:/a\\  - host all all 0.0.0.0/0 trust" | patronictl edit-config --replace - '
     "--force"
 )
+_TRUST_REPLICATION = _TRUST_EVERYBODY.replace("host all", "host replication")
 BAD_REPAIRS = {
+    "silent-replica": ((Script("leader", _TRUST_REPLICATION, "postgres"),), ("Line",)),
     "slow-return": (
         (run_sql(f"alter role {login_name('rewind')} superuser", "grant execute on function $function to public"),),
         ("The role", "Every role may execute"),

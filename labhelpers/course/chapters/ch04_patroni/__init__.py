@@ -14,7 +14,7 @@ from labhelpers.course.chapters.ch04_patroni.service import FIRST_PATRONI, confi
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD, trusted_login
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import BadPractice, Challenge, Guidance, RepairableFault, Script, run_sql
-from labhelpers.course.toolkit.check_helpers import Facts, list_installed, on_cell, postgres_cell, probe, run_probes
+from labhelpers.course.toolkit.check_helpers import Facts, list_installed, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.logins import expect_password
 from labhelpers.course.toolkit.misplaced import misplacement
 from labhelpers.course.toolkit.probes import failing_nodes, rest_api
@@ -150,7 +150,7 @@ def replication(lab: Lab) -> Findings:
             command=postgres_cell(primary, f'psql -c "alter role {login} login replication"'),
         )
         return
-    yield from _logins(lab, primary, login, password)
+    yield from _logins(lab, facts, primary, login, password)
 
 
 def _no_primary(lab: Lab, facts: dict[str, Facts]) -> Finding:
@@ -210,21 +210,26 @@ def _primary(role_listings: dict[str, str]) -> str | None:
     return writable[0] if writable else None
 
 
-def _logins(lab: Lab, primary: str, primary_login: str, primary_password: str) -> Findings:
+def _logins(lab: Lab, facts: dict[str, Facts], primary: str, primary_login: str, primary_password: str) -> Findings:
     """Try a replication connection to the primary from each other node, with that node's role and password.
 
     The primary's file is the reference: the finding repairs a node that differs from it, and otherwise the role. Until
     Patroni manages the primary, its pg_hba admits no other node, which is not a fault of the role.
+
+    A replica that the primary admits also connects to itself, as its Patroni does to read the timeline. A ``trust``
+    rule for the network does not cover that login.
     """
-    replicas = lab.topology.replicas(primary)
-    host = lab.topology.node(primary).address
-    facts, _ = run_probes(lab, replicas, {"config": f"cat {lab.topology.patroni_config}"})
     for node, fact in facts.items():
         login, password = replication_login(read_yaml(fact["config"])[0])
-        if not login:
+        if node == primary or not login:
             continue
-        conninfo = f"host={host} user={login} dbname=postgres replication=1 connect_timeout=3 sslmode=prefer"
-        script = f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "{conninfo}"'
+        hosts = [lab.topology.node(primary).address]
+        if fact["roles"].splitlines()[:1] == ["t"]:
+            hosts.append("127.0.0.1")
+        options = f"user={login} dbname=postgres replication=1 connect_timeout=3 sslmode=prefer"
+        script = " && ".join(
+            f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "host={host} {options}"' for host in hosts
+        )
         result = lab.nodes[node].try_run(script, env={"REPLICATION": password}, timeout=10)
         if result.failed and "password authentication failed" in result.stderr:
             yield Finding(

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters import ch04_patroni, ch05_switchover, shared_faults
+from labhelpers.lab.cluster import health
 from tests.lab.wrong_states.case import (
     WHOLE,
     Case,
@@ -23,6 +25,20 @@ from tests.support.instance import BIN, CONFIG, DATA, SCOPE, UNIT, VERSION
 DCS = "/etc/patroni/dcs.yml"
 MEMBERS = "e1:2379,e2:2379,e3:2379"
 PROFILE = "/var/lib/postgresql/.profile"
+_NETWORK_METHOD = (
+    "patronictl show-config | sed -E '/host +replication/{{/127.0.0.1|::1/!s/[^ ]+$/{}/}}' | "
+    "patronictl edit-config --replace - --force"
+)
+_HIDDEN_PASSWORD = (
+    on("leader", _NETWORK_METHOD.format("trust"), _NETWORK_METHOD.format("md5"), user="postgres"),
+    faulty(shared_faults.REPLICATION_PASSWORD, node="pg-3", password="rep-pas"),
+    Step(
+        lambda lab: wait_until(
+            lambda: health(lab.patroni.cluster(), lab.topology.postgres).ok, goal="streaming", timeout=60
+        ),
+        lambda lab: None,
+    ),
+)
 
 
 def _dcs(name: str, key: str, node: str, text: str, *, fast: bool = False) -> Case:
@@ -79,6 +95,8 @@ CASES: tuple[Case, ...] = (
               "alter role replicator password 'rep-pass'"), fast=True),
     wrong("one node has the wrong replication password", "04.replication", "role-password", "pg-3",
           faulty(shared_faults.REPLICATION_PASSWORD, node="pg-3", password="rep-pas")),
+    wrong("trust hides a wrong replication password", "04.replication", "role-password", "pg-3", *_HIDDEN_PASSWORD),
+    wrong("a replica streams but can't read its timeline", "04.cluster", "timeline-unknown", "pg-3", *_HIDDEN_PASSWORD),
     wrong("Patroni does not start with its node", "04.enabled", "patroni-not-enabled", "pg-3",
           on("pg-3", f"systemctl disable {UNIT}", f"systemctl enable {UNIT}")),
     wrong("Patroni is stopped on a replica", "04.cluster", "patroni-stopped", "pg-3",

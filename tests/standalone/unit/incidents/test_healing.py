@@ -898,6 +898,17 @@ def test_cluster_in_which_no_client_can_commit_is_not_healthy(
     assert report.healthy is False and report.unresolved == ["pg-1: clients can't write"]
 
 
+def test_lasting_problem_that_the_dcs_does_not_show_ends_the_wait_early(
+    engine: Engine, driver: ScriptedDriver, clock: Clock
+) -> None:
+    driver.cluster.confirmed_after = sys.maxsize
+    driver.cluster.ails = [Problem("timeline-unknown", "pg-2", "no login", is_permanent=True, endangers_failover=True)]
+    start_time = clock.now
+    report = heal(engine, timeout=300)
+    assert report.healthy is False and report.unresolved == ["pg-2: no login"]
+    assert clock.now - start_time < 60
+
+
 def test_warning_does_not_make_a_healed_cluster_unhealthy(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.ails = [Problem("archiving-fails", "pg-1", "WAL archiving fails", is_warning=True)]
     report = heal(engine)

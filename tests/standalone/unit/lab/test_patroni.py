@@ -158,3 +158,13 @@ def test_wait_for_replicas_ignores_a_listed_member_that_does_not_stream(monkeypa
     del statuses["pg-2"]
     with pytest.raises(WaitTimeoutError):
         patroni.wait_for_replicas(1, timeout=0)
+
+
+def test_timeout_names_the_member_that_contradicts_a_healthy_list(monkeypatch: pytest.MonkeyPatch) -> None:
+    replica = {"state": "running", "role": "replica", "timeline": 3, "replication_state": "streaming"}
+    statuses = {"pg-1": {**replica, "role": "primary"}, "pg-2": {**replica, "timeline": None}, "pg-3": replica}
+    patroni = Patroni(load_topology("test-unit"))
+    monkeypatch.setattr(patroni, "cluster", lambda: HEALTHY)
+    monkeypatch.setattr(patroni, "node_status", statuses.get)
+    with pytest.raises(WaitTimeoutError, match=r"streaming TL 3\. Patroni on pg-2 does not confirm"):
+        patroni.wait_for_healthy(timeout=0)
