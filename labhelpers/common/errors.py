@@ -209,19 +209,19 @@ class ServiceUnreachableError(LabError):
 
     Attributes:
         service: The service's name, set by each subclass.
+        has_answered: Whether the service did answer, with an error.
     """
 
     service = ""
+    has_answered = False
 
     def __init__(self, node: str, reason: str, lab: str | None = None) -> None:
         self.node, self.reason = node, reason
-        message = tr(
-            "{service} does not answer on {node} ({reason}). See what runs: {status}",
-            service=self.service,
-            node=node,
-            reason=reason,
-            status=command_hint("status", lab),
-        )
+        values = {"service": self.service, "node": node, "reason": reason, "status": command_hint("status", lab)}
+        if self.has_answered:
+            message = tr("{service} on {node} answers with an error ({reason}). Look for the cause: {status}", **values)
+        else:
+            message = tr("{service} does not answer on {node} ({reason}). See what runs: {status}", **values)
         super().__init__(message)
 
 
@@ -234,6 +234,8 @@ class EtcdUnreachableError(ServiceUnreachableError):
 class EtcdRefusedError(EtcdUnreachableError):
     """An etcd member answers, but refuses the request; ``reason`` says why."""
 
+    has_answered = True
+
 
 class PatroniUnreachableError(ServiceUnreachableError):
     """Patroni's REST API gives no usable answer.
@@ -245,8 +247,8 @@ class PatroniUnreachableError(ServiceUnreachableError):
     service = "Patroni"
 
     def __init__(self, node: str, reason: str, lab: str | None = None, status: int | None = None) -> None:
+        self.status, self.has_answered = status, status is not None
         super().__init__(node, reason, lab)
-        self.status = status
 
 
 class PatroniRefusedError(PatroniUnreachableError):

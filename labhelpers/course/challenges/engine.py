@@ -39,7 +39,6 @@ from labhelpers.course.checks import run_check
 from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, run_scripts
 from labhelpers.course.toolkit.check import CheckResult
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import exam
 from labhelpers.lab import progress as lab_progress
 from labhelpers.lab.lab import Lab
@@ -56,8 +55,8 @@ Say = Callable[[str], None]
 LOCK = "challenge.lock"
 TEST_LOCK = "challenge-test.lock"
 """Held while a repair is tested. The checks fail now and then during that test, through no fault of the trainee."""
-OTHER_LEADER = ("leader-elsewhere", "not-home")
-"""The findings that a switchover to the first node repairs."""
+OTHER_LEADER = "leader-elsewhere"
+"""The finding that a switchover to the first node repairs."""
 HEALTHY_TIMEOUT_SECONDS = 20.0
 """Seconds that a healthy lab may need until all checks pass."""
 EFFECT_TIMEOUT_SECONDS = 60.0
@@ -193,7 +192,7 @@ def _keep_and_prepare(lab: Lab, challenge: Challenge, progress: ProgressCallback
     failure = _obstacle(lab, challenge, progress)
     if failure is None:
         return operations.keep_to_return(lab, progress=progress)
-    if failure.findings[0].key in OTHER_LEADER:
+    if failure.findings[0].key == OTHER_LEADER:
         snapshot = operations.keep_to_return(lab, progress=progress)
         with naming_kept_snapshot(lab.paths, snapshot):
             with suppress_and_log(LabError):  # the start state is tried next
@@ -237,7 +236,7 @@ def _complete_chapter(lab: Lab, challenge: Challenge, progress: ProgressCallback
 def _obstacle(lab: Lab, challenge: Challenge, progress: ProgressCallback) -> CheckResult | None:
     """Return the failed check that keeps a challenge from beginning, or None."""
     progress(tr("Checking the lab"), lab.containers.states())
-    return _persistent_failure(lab, challenge, final_keys=(*NODE_AWAY, *OTHER_LEADER))
+    return _persistent_failure(lab, challenge, final_keys=(*NODE_AWAY, OTHER_LEADER))
 
 
 def _persistent_failure(lab: Lab, challenge: Challenge, final_keys: Collection[str] = NODE_AWAY) -> CheckResult | None:
@@ -307,7 +306,7 @@ def hint(lab: Lab) -> str:
     """Return the next hint for the first problem that the checks find now, and count it.
 
     Returns:
-        Where to look; at the next call, what to do; then what to type.
+        Where to look; at the next call, what to do; then what to type, which is repeated without being counted.
 
     Raises:
         LabError: No challenge is in the lab, or it was interrupted before it began.
@@ -321,22 +320,10 @@ def hint(lab: Lab) -> str:
     if result is None:
         return tr("All checks pass now. Next, the challenge tests whether the repair holds.")
     finding = result.findings[0]
-    hint_count = record.hints.get(finding.key, 0)
-    write_challenge(lab.paths, replace(record, hints={**record.hints, finding.key: hint_count + 1}))
-    return next_hint(finding, hint_count)
-
-
-def next_hint(finding: Finding, hint_count: int) -> str:
-    """Return the next of a finding's three hints. The last one is repeated.
-
-    Args:
-        hint_count: The number of hints already given for it.
-
-    Returns:
-        The hint, after the name of the node.
-    """
     steps = (finding.hint, finding.remedy, f"{finding.observed}\n{finding.command}")
-    return f"{finding.node}: {steps[min(hint_count, len(steps) - 1)]}"
+    hint_count = min(record.hints.get(finding.key, 0) + 1, len(steps))
+    write_challenge(lab.paths, replace(record, hints={**record.hints, finding.key: hint_count}))
+    return f"{finding.node}: {steps[hint_count - 1]}"
 
 
 def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreResult:
@@ -526,6 +513,7 @@ def _solved_at(lab: Lab, record: ChallengeRecord, say: Say, meter: Meter) -> flo
                 say(notice)
         else:
             repaired_at, meter.until = time.time(), time.monotonic()
+            most_repaired = len(challenge.faults)  # a check that fails from now on is not one of the faults
             title = challenge.repair_test.title
             say(tr("All checks pass. Now the repair has to pass a test: {proof}.", proof=title))
             with held(lab.paths.root / TEST_LOCK, "challenge", timeout=POLL_SECONDS):

@@ -237,7 +237,7 @@ CHAPTER = ChapterSpec(
                 "from another node: restart, reload, rebuild."
             ),
             (PROTECTED_API,),
-            ("05.leader", "04.cluster"),
+            ("05.timelines",),
             guidance=Guidance(
                 hint=LazyText("Compare the section restapi of $patroni_config on {node} and on another node."),
                 problem=LazyText("The REST API on {node} requires a password that the other nodes do not have."),

@@ -450,7 +450,7 @@ CHAPTER = ChapterSpec(
                 "morning the application works, and nobody would bet that it survives the next failure."
             ),
             (REPLICATION_PASSWORD, PAUSED, FROZEN_ETCD_MEMBER),
-            ("06.etcd", "04.replication", "07.home", "07.cluster"),
+            ("06.etcd", "04.enabled", "04.replication", "07.cluster"),
             needs=("04", "06"),
         ),
     ),

@@ -702,7 +702,7 @@ CHAPTER = ChapterSpec(
                 "cluster last week, and since then it has not survived a single failure of its leader."
             ),
             (NO_ARCHIVE, ANOTHER_SCOPE, PAUSED),
-            ("07.home", "09.config", "09.archiving", "09.leader-script", "04.cluster"),
+            ("09.config", "09.archiving", "09.leader-script", "04.cluster"),
             ARCHIVE,
             needs=("06",),
         ),

@@ -506,7 +506,7 @@ CHAPTER = ChapterSpec(
                 "not finish."
             ),
             (RECOVERY_TARGET, ANOTHER_SCOPE, PAUSED, FROZEN_ETCD_MEMBER),
-            ("06.etcd", "07.home", "09.leader-script", "10.config-kept", "10.cluster"),
+            ("06.etcd", "09.leader-script", "10.config-kept", "10.cluster"),
             needs=("06", "09"),
         ),
     ),

@@ -77,7 +77,7 @@ def trusted_login(role: str) -> BadPractice:
         ),
         LazyText(
             "Line {found} of pg_hba.conf has the method trust, which lets other machines log in without a password. "
-            "Use scram-sha-256, after correcting any wrong password that trust hides."
+            "Change it to scram-sha-256 with patronictl edit-config."
         ),
     )
 

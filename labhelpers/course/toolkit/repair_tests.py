@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from labhelpers.common.i18n import LazyText
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.lab import Lab
 
 HEALTHY_TIMEOUT_SECONDS = 90.0
@@ -25,7 +27,7 @@ class RepairTest:
 
 
 def switch_over_to_each_node(lab: Lab, then: Callable[[str], object] = lambda node: None) -> None:
-    """Switch over to each replica, then back to the present leader.
+    """Switch over to each replica, then back to the present leader, also after a failure.
 
     Args:
         lab: A lab with a healthy cluster.
@@ -38,9 +40,19 @@ def switch_over_to_each_node(lab: Lab, then: Callable[[str], object] = lambda no
     assert leader is not None
     first_leader = leader.node
     for node in (*lab.topology.replicas(first_leader), first_leader):
-        lab.patroni.switchover(node)
-        lab.patroni.wait_for_healthy(timeout=HEALTHY_TIMEOUT_SECONDS)
-        then(node)
+        try:
+            lab.patroni.switchover(node)
+            lab.patroni.wait_for_healthy(timeout=HEALTHY_TIMEOUT_SECONDS)
+            then(node)
+        except LabError as error:
+            with suppress_and_log(LabError):  # the first error is the one to repair
+                lab.patroni.switchover(first_leader)
+            message = tr(
+                "The test failed for {node} (see its state and tags in patronictl list). {error}",
+                node=node,
+                error=error,
+            )
+            raise LabError(message) from error
 
 
 SWITCHOVERS = RepairTest(LazyText("a switchover to each node"), switch_over_to_each_node)

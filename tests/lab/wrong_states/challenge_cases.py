@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labhelpers.course.chapters.shared_faults import login_name
+from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD, login_name
 from labhelpers.course.toolkit.challenge import Challenge, Script, run_sql
 from tests.support.instance import CONFIG, DATA, SCOPE, UNIT
 
@@ -253,7 +253,7 @@ _TRUST_EVERYBODY = (
 )
 _TRUST_REPLICATION = _TRUST_EVERYBODY.replace("host all", "host replication")
 BAD_REPAIRS = {
-    "silent-replica": ((Script("leader", _TRUST_REPLICATION, "postgres"),), ("Line",)),
+    "silent-replica": ((Script("leader", _TRUST_REPLICATION, "postgres"), *REPLICATION_PASSWORD.repair), ("Line",)),
     "slow-return": (
         (run_sql(f"alter role {login_name('rewind')} superuser", "grant execute on function $function to public"),),
         ("The role", "Every role may execute"),

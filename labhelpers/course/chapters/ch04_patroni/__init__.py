@@ -6,6 +6,7 @@ The checks of Patroni's files and service are in ``service``, and those of the r
 from __future__ import annotations
 
 import shlex
+from collections import Counter
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import APP_RULE, client, cluster_findings, profile
@@ -124,7 +125,8 @@ def replication(lab: Lab) -> Findings:
             yield _no_primary(lab, facts)
         return
     roles = dict(line.split("|", 1) for line in facts[primary]["roles"].splitlines()[1:] if "|" in line)
-    login, password = replication_login(read_yaml(facts[primary]["config"])[0])
+    logins = {node: replication_login(read_yaml(fact["config"])[0]) for node, fact in facts.items()}
+    login, password = logins[primary]
     login = login or "replicator"
     expected = f"create user {login} replication password '…'"
     if login not in roles:
@@ -150,7 +152,8 @@ def replication(lab: Lab) -> Findings:
             command=postgres_cell(primary, f'psql -c "alter role {login} login replication"'),
         )
         return
-    yield from _logins(lab, facts, primary, login, password)
+    logins[primary] = login, password
+    yield from list(_logins(lab, logins, primary)) or _other_password(lab, logins)
 
 
 def _no_primary(lab: Lab, facts: dict[str, Facts]) -> Finding:
@@ -210,26 +213,18 @@ def _primary(role_listings: dict[str, str]) -> str | None:
     return writable[0] if writable else None
 
 
-def _logins(lab: Lab, facts: dict[str, Facts], primary: str, primary_login: str, primary_password: str) -> Findings:
+def _logins(lab: Lab, logins: dict[str, tuple[str, str]], primary: str) -> Findings:
     """Try a replication connection to the primary from each other node, with that node's role and password.
 
     The primary's file is the reference: the finding repairs a node that differs from it, and otherwise the role. Until
     Patroni manages the primary, its pg_hba admits no other node, which is not a fault of the role.
-
-    A replica that the primary admits also connects to itself, as its Patroni does to read the timeline. A ``trust``
-    rule for the network does not cover that login.
     """
-    for node, fact in facts.items():
-        login, password = replication_login(read_yaml(fact["config"])[0])
+    host = lab.topology.node(primary).address
+    for node, (login, password) in logins.items():
         if node == primary or not login:
             continue
-        hosts = [lab.topology.node(primary).address]
-        if fact["roles"].splitlines()[:1] == ["t"]:
-            hosts.append("127.0.0.1")
-        options = f"user={login} dbname=postgres replication=1 connect_timeout=3 sslmode=prefer"
-        script = " && ".join(
-            f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "host={host} {options}"' for host in hosts
-        )
+        conninfo = f"host={host} user={login} dbname=postgres replication=1 connect_timeout=3 sslmode=prefer"
+        script = f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "{conninfo}"'
         result = lab.nodes[node].try_run(script, env={"REPLICATION": password}, timeout=10)
         if result.failed and "password authentication failed" in result.stderr:
             yield Finding(
@@ -244,15 +239,43 @@ def _logins(lab: Lab, facts: dict[str, Facts], primary: str, primary_login: str,
                 ),
                 command=(
                     postgres_cell(primary, f"psql -c \"alter role {login} password '{password}'\"")
-                    if (login, password) == (primary_login, primary_password)
-                    else on_cell(
-                        node,
-                        f'sed -i \'/^    replication:/,/password:/{{s/username:.*/username: "{primary_login}"/;'
-                        f's/password:.*/password: "{primary_password}"/}}\' {lab.topology.patroni_config}\n'
-                        f"systemctl reload {lab.topology.patroni_unit}",
-                    )
+                    if logins[node] == logins[primary]
+                    else _set_login(lab, node, *logins[primary])
                 ),
             )
+
+
+def _other_password(lab: Lab, logins: dict[str, tuple[str, str]]) -> Findings:
+    """Yield a finding for a node whose password for the role differs from the one that most nodes have.
+
+    A connection does not show this if a ``trust`` rule admits the node, or if the node is the primary.
+    """
+    (login, password), count = Counter(logins.values()).most_common(1)[0]
+    for node, (own_login, own_password) in logins.items():
+        if count > 1 and own_login == login and own_password != password:
+            yield Finding(
+                "role-password",
+                node,
+                observed=tr("its password for {login} differs from that of the other nodes", login=login),
+                expected=tr("one password, in the role and in the three configurations"),
+                hint=tr(
+                    "A wrong password goes unnoticed until PostgreSQL asks for it. Do all nodes have the same one?"
+                ),
+                remedy=tr(
+                    "Copy the replication password from another node's {file}.", file=lab.topology.patroni_config
+                ),
+                command=_set_login(lab, node, login, password),
+            )
+
+
+def _set_login(lab: Lab, node: str, login: str, password: str) -> str:
+    """Return the cell that sets the replication role and its password in a node's file."""
+    return on_cell(
+        node,
+        f'sed -i \'/^    replication:/,/password:/{{s/username:.*/username: "{login}"/;'
+        f's/password:.*/password: "{password}"/}}\' {lab.topology.patroni_config}\n'
+        f"systemctl reload {lab.topology.patroni_unit}",
+    )
 
 
 _NO_WIDER_RULE = """\

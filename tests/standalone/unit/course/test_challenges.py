@@ -15,7 +15,7 @@ from unittest.mock import Mock
 import pytest
 
 from labhelpers.cli.main import main
-from labhelpers.common.errors import BusyError, CommandFailedError, LabError, UsageError
+from labhelpers.common.errors import BusyError, CommandFailedError, LabError, PatroniUnreachableError, UsageError
 from labhelpers.common.i18n import LANGUAGES, speaking
 from labhelpers.common.locks import held
 from labhelpers.course.authoring.catalogue import read_course
@@ -31,8 +31,10 @@ from labhelpers.course.challenges.state import (
     write_challenge,
 )
 from labhelpers.course.chapters import loader, shared_faults
+from labhelpers.course.chapters.ch05_switchover import LEADER_ELSEWHERE
 from labhelpers.course.checks import chapters, find_check
 from labhelpers.course.toolkit.challenge import Challenge, RepairableFault
+from labhelpers.course.toolkit.repair_tests import switch_over_to_each_node
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.chapter import CourseMagics
 from labhelpers.lab.lab import Lab
@@ -44,6 +46,7 @@ from labhelpers.recording.records import Attempt, AttemptOutcome
 from labhelpers.recording.session import Session
 from labhelpers.recording.storage import Recording
 from tests.standalone.unit.lifecycle.test_records import SNAPSHOT
+from tests.support.scripted_driver import HEALTHY
 from tests.support.scripted_lab import ScriptedNodes
 
 LAB = "test-x"
@@ -235,8 +238,8 @@ def test_hints_go_from_where_to_look_to_what_to_type_and_are_counted(lab: Lab) -
     assert len(set(hints)) == 3 and hints[2] == hints[3]
     assert "workshop up" not in hints[0] + hints[1] and "workshop up" in hints[2]
     record = read_challenge(lab.paths)
-    assert record and record.hints == {"node-absent": 4}
-    assert "4 hints" in engine.status(lab) and "etcd member" in engine.status(lab)
+    assert record and record.hints == {"node-absent": 3}
+    assert "3 hints" in engine.status(lab) and "etcd member" in engine.status(lab)
 
 
 def test_hint_during_the_test_of_the_repair_is_not_counted(lab: Lab) -> None:
@@ -264,6 +267,24 @@ def test_status_reports_a_partial_repair(
     monkeypatch.setattr(engine, "run_check", lambda _, name: SimpleNamespace(passed=name in repaired))
     monkeypatch.setattr(lab.patroni, "cluster", lambda: SimpleNamespace(paused=True))
     assert engine.status(lab).endswith(last_line)
+
+
+def test_failed_test_of_a_repair_names_the_node_and_returns_to_the_first_leader(
+    lab: Lab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    refusal = PatroniUnreachableError("pg-2", "412 no good candidates have been found", status=412)
+    switchover = Mock(side_effect=[None, refusal, None])
+    monkeypatch.setattr(lab.patroni, "switchover", switchover)
+    monkeypatch.setattr(lab.patroni, "wait_for_healthy", lambda timeout: HEALTHY)
+    with pytest.raises(LabError, match=r"failed for pg-3 .* Patroni on pg-2 answers with an error \(412"):
+        switch_over_to_each_node(lab)
+    assert [call.args[0] for call in switchover.call_args_list] == ["pg-2", "pg-3", "pg-1"]
+
+
+@each_challenge
+def test_challenge_needs_a_certain_leader_only_if_its_fault_moves_the_leader(challenge: Challenge) -> None:
+    needs_first_node = not {"05.leader", "07.home"}.isdisjoint(challenge.checks)
+    assert needs_first_node == (LEADER_ELSEWHERE in challenge.faults)
 
 
 def test_status_reminds_of_the_running_challenge(lab: Lab) -> None:
