@@ -31,6 +31,7 @@ _NETWORK_METHOD = (
 )
 _HIDDEN_PASSWORD = (
     on("leader", _NETWORK_METHOD.format("trust"), _NETWORK_METHOD.format("md5"), user="postgres"),
+    WHOLE,  # Patroni does not apply a change of pg_hba that arrives while it starts PostgreSQL
     faulty(shared_faults.REPLICATION_PASSWORD, node="pg-3", password="rep-pas"),
     Step(
         lambda lab: wait_until(
