@@ -113,10 +113,12 @@ def _is_repaired(lab: Lab, fault: RepairableFault) -> bool:
 
 
 def _partial_repair(repaired: int, challenge: Challenge) -> str:
-    """Return how many faults are repaired and left; empty unless there are some of each."""
+    """Return how many faults are repaired and left; empty if none is repaired."""
     left = len(challenge.faults) - repaired
-    if not repaired or not left:
+    if not repaired:
         return ""
+    if not left:
+        return tr("No fault is left, but the challenge ends only when the whole lab is healthy.")
     return " ".join(
         (
             plural("{count} fault is repaired.", "{count} faults are repaired.", repaired),
@@ -318,7 +320,7 @@ def hint(lab: Lab) -> str:
     if notice := _test_notice(lab):  # the test has begun meanwhile
         return notice
     if result is None:
-        return tr("All checks pass now. Next, the challenge tests whether the repair holds.")
+        return tr("All checks pass now. Whether the repair holds is tested and reported where the challenge runs.")
     finding = result.findings[0]
     steps = (finding.hint, finding.remedy, f"{finding.observed}\n{finding.command}")
     hint_count = min(record.hints.get(finding.key, 0) + 1, len(steps))

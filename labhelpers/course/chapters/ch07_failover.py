@@ -8,6 +8,7 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch04_patroni import PASSWORDS_IN_USE
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings, divergence_remedy
 from labhelpers.course.chapters.shared_faults import (
     FROZEN_ETCD_MEMBER,
@@ -450,7 +451,8 @@ CHAPTER = ChapterSpec(
                 "morning the application works, and nobody would bet that it survives the next failure."
             ),
             (REPLICATION_PASSWORD, PAUSED, FROZEN_ETCD_MEMBER),
-            ("06.etcd", "04.enabled", "04.replication", "07.cluster"),
+            ("06.etcd", "03.enabled", "04.enabled", "04.replication", "07.cluster"),
+            PASSWORDS_IN_USE,
             needs=("04", "06"),
         ),
     ),

@@ -72,11 +72,11 @@ def trusted_login(role: str) -> BadPractice:
     """Build the bad practice of a ``trust`` rule that admits a role from other machines. The shell expands its name."""
     return BadPractice(
         run_sql(
-            "select line_number from pg_hba_file_rules where auth_method = 'trust' "
+            "select string_agg(line_number::text, ', ') from pg_hba_file_rules where auth_method = 'trust' "
             f"and address not in ('127.0.0.1', '::1', 'localhost') and user_name && array['all', '{role}']"
         ),
         LazyText(
-            "Line {found} of pg_hba.conf has the method trust, which lets other machines log in without a password. "
+            "The method trust in pg_hba.conf (line {found}) lets other machines log in without a password. "
             "Change it to scram-sha-256 with patronictl edit-config."
         ),
     )

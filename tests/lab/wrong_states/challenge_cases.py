@@ -251,14 +251,17 @@ _TRUST_EVERYBODY = (
     'patronictl show-config | sed "/pg_hba:/a\\  - host all all 0.0.0.0/0 trust" | patronictl edit-config --replace - '
     "--force"
 )
-_TRUST_REPLICATION = _TRUST_EVERYBODY.replace("host all", "host replication")
+TRUST_REPLICATION = Script("leader", _TRUST_EVERYBODY.replace("host all", "host replication"), "postgres")
 BAD_REPAIRS = {
-    "silent-replica": ((Script("leader", _TRUST_REPLICATION, "postgres"), *REPLICATION_PASSWORD.repair), ("Line",)),
+    "silent-replica": (
+        (TRUST_REPLICATION, *REPLICATION_PASSWORD.repair),
+        ("The method trust",),
+    ),
     "slow-return": (
         (run_sql(f"alter role {login_name('rewind')} superuser", "grant execute on function $function to public"),),
         ("The role", "Every role may execute"),
     ),
-    "locked-out": ((Script("leader", _TRUST_EVERYBODY, "postgres"),), ("Line", "Line")),
+    "locked-out": ((Script("leader", _TRUST_EVERYBODY, "postgres"),), ("The method trust", "Line")),
     "endless-checkout": (
         (run_sql("alter system set synchronous_standby_names = ''", "select pg_reload_conf()"),),
         ("ALTER SYSTEM still sets",),

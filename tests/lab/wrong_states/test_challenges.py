@@ -5,6 +5,7 @@ from __future__ import annotations
 import pexpect
 import pytest
 
+from labhelpers.common.errors import LabError
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
@@ -12,7 +13,7 @@ from labhelpers.course.toolkit.challenge import run_scripts
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
 from tests.lab.wrong_states.cases.shared import REWIND
-from tests.lab.wrong_states.challenge_cases import BAD_REPAIRS, CASES
+from tests.lab.wrong_states.challenge_cases import BAD_REPAIRS, CASES, TRUST_REPLICATION
 from tests.lab.wrong_states.terminal import terminal, type_scripts
 
 START_TIMEOUT_SECONDS = 180
@@ -76,3 +77,22 @@ def test_bad_repair_passes_the_checks_with_a_remark(lab: Lab, name: str) -> None
         engine.give_up(lab)
         for step in prerequisites:
             step.undo(lab)
+
+
+@pytest.mark.long
+def test_password_that_is_corrected_behind_a_trust_rule_counts_after_a_reload(lab: Lab) -> None:
+    challenge = engine.find("silent-replica")
+    record = engine.begin(lab, challenge.name, seed=1)
+    try:
+        node, correct_file = record.values["node"], challenge.solution[0]
+        wait_until(
+            lambda: (lab.patroni.node_status(node) or {}).get("state") == "running", goal="PostgreSQL", timeout=60
+        )  # Patroni ignores a change of pg_hba until then
+        run_scripts(lab, (TRUST_REPLICATION, correct_file), record.values)
+        wait_until(lambda: not engine.first_failure(lab, challenge), goal="the checks", timeout=60, every=1.0)
+        with pytest.raises(LabError, match=f"Patroni on {node} still uses an earlier password"):
+            challenge.repair_test.run(lab)
+        lab.nodes[node].run(f"systemctl reload {lab.topology.patroni_unit}")
+        challenge.repair_test.run(lab)
+    finally:
+        engine.give_up(lab)

@@ -5,9 +5,12 @@ The checks of Patroni's files and service are in ``service``, and those of the r
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections import Counter
+from dataclasses import replace
 
+from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import APP_RULE, client, cluster_findings, profile
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml, replication_login
@@ -15,11 +18,12 @@ from labhelpers.course.chapters.ch04_patroni.service import FIRST_PATRONI, confi
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD, trusted_login
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import BadPractice, Challenge, Guidance, RepairableFault, Script, run_sql
-from labhelpers.course.toolkit.check_helpers import Facts, list_installed, on_cell, postgres_cell, probe
+from labhelpers.course.toolkit.check_helpers import Facts, list_installed, on_cell, postgres_cell, probe, run_probes
 from labhelpers.course.toolkit.logins import expect_password
 from labhelpers.course.toolkit.misplaced import misplacement
 from labhelpers.course.toolkit.probes import failing_nodes, rest_api
 from labhelpers.course.toolkit.questions import LookupTask, question
+from labhelpers.course.toolkit.repair_tests import SWITCHOVERS, switch_over_to_each_node
 from labhelpers.course.toolkit.tasks import END, NotDoneError, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.allowlist import section
@@ -278,6 +282,28 @@ def _set_login(lab: Lab, node: str, login: str, password: str) -> str:
     )
 
 
+def _switch_over_and_compare_passwords(lab: Lab) -> None:
+    """Test also that no Patroni still has an earlier password than its file, which a ``trust`` rule would hide.
+
+    A replica's password file shows this only after a switchover: while the replica streams, Patroni does not update it
+    (``_check_primary_conninfo`` in Patroni's postgresql/config.py).
+    """
+    switch_over_to_each_node(lab)
+    passfile = _psql("show primary_conninfo") + r" | grep -oP 'passfile=\K\S+' | xargs -r head -n 1"
+    probes = {"config": f"cat {lab.topology.patroni_config}", "passfile": passfile}
+    facts, _ = run_probes(lab, lab.topology.postgres, probes)
+    for node, fact in facts.items():
+        login, password = replication_login(read_yaml(fact["config"])[0])
+        _, has_entry, escaped_password = fact["passfile"].partition(f":*:{login}:")
+        if has_entry and password and re.sub(r"\\(.)", r"\1", escaped_password) != password:
+            message = tr(
+                "Patroni on {node} still uses an earlier password for {login}. Reload it.", node=node, login=login
+            )
+            raise LabError(message)
+
+
+PASSWORDS_IN_USE = replace(SWITCHOVERS, run=_switch_over_and_compare_passwords)
+
 _NO_WIDER_RULE = """\
 holds "select count(*) = 0 from pg_hba_file_rules
   where database && '{app,all}' and user_name && '{app,all}'
@@ -394,6 +420,7 @@ CHAPTER = ChapterSpec(
             ),
             (REPLICATION_PASSWORD,),
             ("04.replication", "04.cluster"),
+            PASSWORDS_IN_USE,
             guidance=Guidance(
                 hint=LazyText("Read the last lines of PostgreSQL's log on {node}, in /var/log/postgresql."),
                 problem=LazyText("Patroni's file on {node} has a wrong password for the replication role."),

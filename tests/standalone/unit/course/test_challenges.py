@@ -269,6 +269,12 @@ def test_status_reports_a_partial_repair(
     assert engine.status(lab).endswith(last_line)
 
 
+def test_status_says_why_a_challenge_without_faults_continues(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    write_challenge(lab.paths, replace(RECORD, name="after-the-storm"))
+    monkeypatch.setattr(engine, "_is_repaired", lambda *_: True)
+    assert "No fault is left" in engine.status(lab)
+
+
 def test_failed_test_of_a_repair_names_the_node_and_returns_to_the_first_leader(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
