@@ -118,7 +118,7 @@ def _partial_repair(repaired: int, challenge: Challenge) -> str:
     if not repaired:
         return ""
     if not left:
-        return tr("No fault is left, but the challenge ends only when the whole lab is healthy.")
+        return tr("The challenge ends when the whole lab is healthy and passes a test. If it does not, ask for a hint.")
     return " ".join(
         (
             plural("{count} fault is repaired.", "{count} faults are repaired.", repaired),

@@ -77,7 +77,7 @@ def trusted_login(role: str) -> BadPractice:
         ),
         LazyText(
             "The method trust in pg_hba.conf (line {found}) lets other machines log in without a password. "
-            "Change it to scram-sha-256 with patronictl edit-config."
+            "Change it to scram-sha-256 with patronictl edit-config; every client then needs the right password."
         ),
     )
 

@@ -1,9 +1,16 @@
-"""The conditions on ``pg_hba``. They try a login without a password, which PostgreSQL refuses or asks a password for.
+"""The conditions on logins.
 
+Those on ``pg_hba`` try a login without a password, which PostgreSQL refuses or asks a password for.
 ``clients`` and ``servers`` are names of nodes, separated by spaces; ``clients`` may also be groups.
 """
 
 from __future__ import annotations
+
+import base64
+import hashlib
+import hmac
+import re
+import unicodedata
 
 from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import tr
@@ -43,3 +50,16 @@ def expect_valid_rules(lab: Lab, nodes: str) -> None:
     """Expect that PostgreSQL can load the ``pg_hba.conf`` of these nodes."""
     for reason in filter(None, script_outputs(lab, nodes, "sql 'select min(error) from pg_hba_file_rules'").values()):
         raise NotDoneError(tr("PostgreSQL cannot load pg_hba.conf: {reason}", reason=reason))
+
+
+def is_password_of(role: str, password: str, verifier: str) -> bool:
+    """Return whether a password matches ``pg_authid.rolpassword``. No login can test that under a ``trust`` rule.
+
+    The formats are in https://www.postgresql.org/docs/current/catalog-pg-authid.html, and StoredKey in RFC 5802.
+    """
+    scram = re.fullmatch(r"SCRAM-SHA-256\$(\d+):(.+)\$(.+):.+", verifier)
+    if scram is None:
+        return verifier == "md5" + hashlib.md5((password + role).encode(), usedforsecurity=False).hexdigest()
+    normalized = unicodedata.normalize("NFKC", password).encode()  # the part of SASLprep that affects letters
+    salted = hashlib.pbkdf2_hmac("sha256", normalized, base64.b64decode(scram[2]), int(scram[1]))
+    return hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest() == base64.b64decode(scram[3])

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from http import HTTPStatus
 
-from labhelpers.common.errors import LabError
+from labhelpers.common.errors import LabError, PatroniUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.lab import Lab
@@ -39,20 +40,29 @@ def switch_over_to_each_node(lab: Lab, then: Callable[[str], object] = lambda no
     leader = lab.patroni.wait_for_healthy(timeout=HEALTHY_TIMEOUT_SECONDS).leader
     assert leader is not None
     first_leader = leader.node
-    for node in (*lab.topology.replicas(first_leader), first_leader):
-        try:
-            lab.patroni.switchover(node)
+    try:
+        for node in (*lab.topology.replicas(first_leader), first_leader):
+            _switch_over(lab, node)
             lab.patroni.wait_for_healthy(timeout=HEALTHY_TIMEOUT_SECONDS)
             then(node)
-        except LabError as error:
-            with suppress_and_log(LabError):  # the first error is the one to repair
-                lab.patroni.switchover(first_leader)
-            message = tr(
-                "The test failed for {node} (see its state and tags in patronictl list). {error}",
-                node=node,
-                error=error,
-            )
-            raise LabError(message) from error
+    except LabError:
+        with suppress_and_log(LabError):  # the first error is the one to repair
+            lab.patroni.switchover(first_leader)
+        raise
+
+
+def _switch_over(lab: Lab, node: str) -> None:
+    try:
+        lab.patroni.switchover(node)
+    except PatroniUnreachableError as error:
+        if error.status != HTTPStatus.PRECONDITION_FAILED:
+            raise
+        message = tr(
+            "Patroni refuses a switchover to {node} ({reason}). See its state and tags: patronictl list",
+            node=node,
+            reason=error.reason,
+        )
+        raise LabError(message) from error
 
 
 SWITCHOVERS = RepairTest(LazyText("a switchover to each node"), switch_over_to_each_node)

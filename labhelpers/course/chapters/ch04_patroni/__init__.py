@@ -7,10 +7,9 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections import Counter
 from dataclasses import replace
 
-from labhelpers.common.errors import LabError
+from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import APP_RULE, client, cluster_findings, profile
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml, replication_login
@@ -19,7 +18,7 @@ from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD, trust
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import BadPractice, Challenge, Guidance, RepairableFault, Script, run_sql
 from labhelpers.course.toolkit.check_helpers import Facts, list_installed, on_cell, postgres_cell, probe, run_probes
-from labhelpers.course.toolkit.logins import expect_password
+from labhelpers.course.toolkit.logins import expect_password, is_password_of
 from labhelpers.course.toolkit.misplaced import misplacement
 from labhelpers.course.toolkit.probes import failing_nodes, rest_api
 from labhelpers.course.toolkit.questions import LookupTask, question
@@ -120,6 +119,7 @@ def replication(lab: Lab) -> Findings:
         lab.topology.postgres,
         config=f"cat {lab.topology.patroni_config}",
         roles=_psql(_ROLES),
+        verifiers=_psql("select rolname, rolpassword from pg_authid where rolreplication or rolsuper"),
         socket="ls /run/postgresql/.s.PGSQL.*",
     )
     primary = _primary({node: fact["roles"] for node, fact in facts.items()})
@@ -157,7 +157,9 @@ def replication(lab: Lab) -> Findings:
         )
         return
     logins[primary] = login, password
-    yield from list(_logins(lab, logins, primary)) or _other_password(lab, logins)
+    yield from list(_logins(lab, logins, primary)) or _hidden_passwords(
+        lab, logins, primary, facts[primary]["verifiers"]
+    )
 
 
 def _no_primary(lab: Lab, facts: dict[str, Facts]) -> Finding:
@@ -237,39 +239,46 @@ def _logins(lab: Lab, logins: dict[str, tuple[str, str]], primary: str) -> Findi
                 observed=tr("{node} logs in as {login}, and its password is refused", node=node, login=login),
                 expected=tr("one password, in the role and in the three configurations"),
                 hint=tr("Where does each side get the password from?"),
-                remedy=tr(
-                    "The role has the password that create user was given; the nodes use the one in {file}.",
-                    file=lab.topology.patroni_config,
-                ),
+                remedy=_password_remedy(lab),
                 command=(
-                    postgres_cell(primary, f"psql -c \"alter role {login} password '{password}'\"")
+                    _alter_role(primary, login, password)
                     if logins[node] == logins[primary]
                     else _set_login(lab, node, *logins[primary])
                 ),
             )
 
 
-def _other_password(lab: Lab, logins: dict[str, tuple[str, str]]) -> Findings:
-    """Yield a finding for a node whose password for the role differs from the one that most nodes have.
+def _hidden_passwords(lab: Lab, logins: dict[str, tuple[str, str]], primary: str, verifiers: str) -> Findings:
+    """Yield a finding for a wrong password that no connection shows: a ``trust`` rule admits its node, or it leads.
 
-    A connection does not show this if a ``trust`` rule admits the node, or if the node is the primary.
+    Args:
+        verifiers: The primary's rows of ``pg_authid``, as lines of ``rolname|rolpassword``.
     """
-    (login, password), count = Counter(logins.values()).most_common(1)[0]
-    for node, (own_login, own_password) in logins.items():
-        if count > 1 and own_login == login and own_password != password:
-            yield Finding(
-                "role-password",
-                node,
-                observed=tr("its password for {login} differs from that of the other nodes", login=login),
-                expected=tr("one password, in the role and in the three configurations"),
-                hint=tr(
-                    "A wrong password goes unnoticed until PostgreSQL asks for it. Do all nodes have the same one?"
-                ),
-                remedy=tr(
-                    "Copy the replication password from another node's {file}.", file=lab.topology.patroni_config
-                ),
-                command=_set_login(lab, node, login, password),
-            )
+    by_role = dict(line.split("|", 1) for line in verifiers.splitlines() if "|" in line)
+    known = {node: login for node, login in logins.items() if all(login) and login[0] in by_role}
+    wrong = {node: login for node, login in known.items() if not is_password_of(*login, by_role[login[0]])}
+    correct = next((login for node, login in known.items() if node not in wrong), None)
+    for node, (login, password) in wrong.items():
+        yield Finding(
+            "role-password",
+            node,
+            observed=tr("{node} has a password for {login} that is not the role's", node=node, login=login),
+            expected=tr("one password, in the role and in the three configurations"),
+            hint=tr("A wrong password goes unnoticed until PostgreSQL asks for it. Is this node's the right one?"),
+            remedy=_password_remedy(lab),
+            command=_set_login(lab, node, *correct) if correct else _alter_role(primary, login, password),
+        )
+
+
+def _password_remedy(lab: Lab) -> str:
+    return tr(
+        "The role has the password that create user was given; the nodes use the one in {file}.",
+        file=lab.topology.patroni_config,
+    )
+
+
+def _alter_role(primary: str, login: str, password: str) -> str:
+    return postgres_cell(primary, f"psql -c \"alter role {login} password '{password}'\"")
 
 
 def _set_login(lab: Lab, node: str, login: str, password: str) -> str:
@@ -283,12 +292,20 @@ def _set_login(lab: Lab, node: str, login: str, password: str) -> str:
 
 
 def _switch_over_and_compare_passwords(lab: Lab) -> None:
-    """Test also that no Patroni still has an earlier password than its file, which a ``trust`` rule would hide.
+    try:
+        switch_over_to_each_node(lab)
+    except WaitTimeoutError:  # a replica that can't log in does not follow the new leader
+        _expect_current_passwords(lab)
+        raise
+    _expect_current_passwords(lab)
+
+
+def _expect_current_passwords(lab: Lab) -> None:
+    """Expect that no Patroni still has an earlier password than its file.
 
     A replica's password file shows this only after a switchover: while the replica streams, Patroni does not update it
     (``_check_primary_conninfo`` in Patroni's postgresql/config.py).
     """
-    switch_over_to_each_node(lab)
     passfile = _psql("show primary_conninfo") + r" | grep -oP 'passfile=\K\S+' | xargs -r head -n 1"
     probes = {"config": f"cat {lab.topology.patroni_config}", "passfile": passfile}
     facts, _ = run_probes(lab, lab.topology.postgres, probes)

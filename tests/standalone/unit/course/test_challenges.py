@@ -272,7 +272,7 @@ def test_status_reports_a_partial_repair(
 def test_status_says_why_a_challenge_without_faults_continues(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     write_challenge(lab.paths, replace(RECORD, name="after-the-storm"))
     monkeypatch.setattr(engine, "_is_repaired", lambda *_: True)
-    assert "No fault is left" in engine.status(lab)
+    assert "when the whole lab is healthy" in engine.status(lab)
 
 
 def test_failed_test_of_a_repair_names_the_node_and_returns_to_the_first_leader(
@@ -282,8 +282,9 @@ def test_failed_test_of_a_repair_names_the_node_and_returns_to_the_first_leader(
     switchover = Mock(side_effect=[None, refusal, None])
     monkeypatch.setattr(lab.patroni, "switchover", switchover)
     monkeypatch.setattr(lab.patroni, "wait_for_healthy", lambda timeout: HEALTHY)
-    with pytest.raises(LabError, match=r"failed for pg-3 .* Patroni on pg-2 answers with an error \(412"):
+    with pytest.raises(LabError, match=r"refuses a switchover to pg-3 \(412"):
         switch_over_to_each_node(lab)
+    assert "answers with an error" in str(refusal)
     assert [call.args[0] for call in switchover.call_args_list] == ["pg-2", "pg-3", "pg-1"]
 
 
