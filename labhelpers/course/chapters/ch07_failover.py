@@ -8,8 +8,8 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04_patroni import PASSWORDS_IN_USE
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings, divergence_remedy
+from labhelpers.course.chapters.ch04_patroni.replication import PASSWORDS_IN_USE
 from labhelpers.course.chapters.shared_faults import (
     FROZEN_ETCD_MEMBER,
     PAUSED,

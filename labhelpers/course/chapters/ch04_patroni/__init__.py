@@ -1,28 +1,23 @@
 """Declares chapter 04, on PostgreSQL and Patroni: Patroni is installed and manages three PostgreSQL instances.
 
-The checks of Patroni's files and service are in ``service``, and those of the running cluster in ``cluster_checks``.
+The checks of Patroni's files and service are in ``service``, that of the replication role in ``replication``, and those
+of the running cluster in ``cluster_checks``.
 """
 
 from __future__ import annotations
 
-import re
-import shlex
-from dataclasses import replace
-
-from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import APP_RULE, client, cluster_findings, profile
-from labhelpers.course.chapters.ch04_patroni.config import read_yaml, replication_login
+from labhelpers.course.chapters.ch04_patroni.replication import PASSWORDS_IN_USE, replication_role
 from labhelpers.course.chapters.ch04_patroni.service import FIRST_PATRONI, config, dcs, enabled
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD, trusted_login
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import BadPractice, Challenge, Guidance, RepairableFault, Script, run_sql
-from labhelpers.course.toolkit.check_helpers import Facts, list_installed, on_cell, postgres_cell, probe, run_probes
-from labhelpers.course.toolkit.logins import expect_password, is_password_of
+from labhelpers.course.toolkit.check_helpers import list_installed, on_cell, postgres_cell, probe
+from labhelpers.course.toolkit.logins import expect_password
 from labhelpers.course.toolkit.misplaced import misplacement
 from labhelpers.course.toolkit.probes import failing_nodes, rest_api
 from labhelpers.course.toolkit.questions import LookupTask, question
-from labhelpers.course.toolkit.repair_tests import SWITCHOVERS, switch_over_to_each_node
 from labhelpers.course.toolkit.tasks import END, NotDoneError, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.allowlist import section
@@ -110,216 +105,6 @@ def disabled(lab: Lab) -> Findings:
                 command=postgres_cell(node, f"pg_ctlcluster {version} main stop"),
             )
 
-
-@check("04.replication", title=LazyText("The role for replication can replicate"))
-def replication(lab: Lab) -> Findings:
-    """Check that the replication role exists, may replicate, and accepts the password of every other node."""
-    facts = yield from probe(
-        lab,
-        lab.topology.postgres,
-        config=f"cat {lab.topology.patroni_config}",
-        roles=_psql(_ROLES),
-        verifiers=_psql("select rolname, rolpassword from pg_authid where rolreplication or rolsuper"),
-        socket="ls /run/postgresql/.s.PGSQL.*",
-    )
-    primary = _primary({node: fact["roles"] for node, fact in facts.items()})
-    if primary is None:
-        _require_roles(facts)
-        if len(facts) == len(lab.topology.postgres):  # otherwise the primary may be a node that did not answer
-            yield _no_primary(lab, facts)
-        return
-    roles = dict(line.split("|", 1) for line in facts[primary]["roles"].splitlines()[1:] if "|" in line)
-    logins = {node: replication_login(read_yaml(fact["config"])[0]) for node, fact in facts.items()}
-    login, password = logins[primary]
-    login = login or "replicator"
-    expected = f"create user {login} replication password '…'"
-    if login not in roles:
-        _require_roles(facts)
-        yield Finding(
-            "role-missing",
-            primary,
-            observed=tr("there is no role {login}", login=login),
-            expected=expected,
-            hint=tr("Which role do the replicas log in with?"),
-            remedy=tr("Its name and password are in {file}, under authentication.", file=lab.topology.patroni_config),
-            command=postgres_cell(primary, f"psql -c \"create user {login} replication password '{password}'\""),
-        )
-        return
-    if roles[login] != "t|t":
-        yield Finding(
-            "role-not-replication",
-            primary,
-            observed=tr("{login} lacks the right to replicate or to log in", login=login),
-            expected="LOGIN REPLICATION",
-            hint=tr("What does \\du say about it?"),
-            remedy=tr("A role needs the attributes LOGIN and REPLICATION for this."),
-            command=postgres_cell(primary, f'psql -c "alter role {login} login replication"'),
-        )
-        return
-    logins[primary] = login, password
-    yield from list(_logins(lab, logins, primary)) or _hidden_passwords(
-        lab, logins, primary, facts[primary]["verifiers"]
-    )
-
-
-def _no_primary(lab: Lab, facts: dict[str, Facts]) -> Finding:
-    """Return why no node accepts writes. Without a replication role, Patroni never promotes the first instance."""
-    node, unit = lab.topology.postgres[0], lab.topology.patroni_unit
-    fact = facts.get(node)
-    login, password = replication_login(read_yaml(fact["config"])[0]) if fact else ("", "")
-    if not fact or not fact["roles"] or not login or f"{login}|t|t" in fact["roles"].splitlines():
-        observed, expected = tr("no PostgreSQL accepts writes"), tr("a primary")
-        return Finding(
-            "no-primary",
-            node,
-            observed=observed,
-            expected=expected,
-            hint=tr("Once you have stopped Debian's instance, only Patroni starts PostgreSQL. Does Patroni run here?"),
-            remedy=tr("Start Patroni, or read in its log why it does not promote the instance."),
-            command=on_cell(node, f"systemctl is-active {unit}; journalctl -u {unit} -n 20 --no-pager"),
-        )
-    control = f"sudo -iu postgres pg_ctlcluster {lab.topology.postgres_version} main"
-    statements = f"-c 'create user {login}' -c \"alter user {login} login replication password '{password}'\""
-    return Finding(
-        "role-missing",
-        node,
-        observed=tr("no role {login} may replicate, so Patroni keeps PostgreSQL read-only", login=login),
-        expected=f"create user {login} replication",
-        hint=tr("Patroni needs this role before it can promote the instance. Was it created on this node?"),
-        remedy=tr("Stop Patroni, start PostgreSQL as a primary, create the role, stop PostgreSQL, and start Patroni."),
-        command=on_cell(
-            node,
-            f"systemctl stop {unit}\nrm -f {lab.topology.data_directory}/standby.signal\n{control} start\n"
-            f"sudo -iu postgres psql {statements}\n{control} stop\nsystemctl start {unit}",
-        ),
-    )
-
-
-_ROLES = "select pg_is_in_recovery(); select rolname, rolreplication, rolcanlogin from pg_roles where rolname !~ '^pg_'"
-
-
-def _require_roles(facts: dict[str, Facts]) -> None:
-    """Raise if a PostgreSQL that has a socket could not be queried: it may be the primary, and have the role."""
-    for fact in facts.values():
-        if fact["socket"] or fact["roles"]:
-            fact.require("roles")
-
-
-def _psql(sql: str) -> str:
-    statements = " ".join(f"-c {shlex.quote(part)}" for part in sql.split("; "))
-    return f"cd /; su postgres -c {shlex.quote('psql -XAt ' + statements)}"
-
-
-def _primary(role_listings: dict[str, str]) -> str | None:
-    """Return the node that accepts writes. Among several (before Patroni), prefer one with a replication role."""
-    writable = [node for node, text in role_listings.items() if text.splitlines()[:1] == ["f"]]
-    for node in writable:
-        if any("|t|t" in line and not line.startswith("postgres|") for line in role_listings[node].splitlines()[1:]):
-            return node
-    return writable[0] if writable else None
-
-
-def _logins(lab: Lab, logins: dict[str, tuple[str, str]], primary: str) -> Findings:
-    """Try a replication connection to the primary from each other node, with that node's role and password.
-
-    The primary's file is the reference: the finding repairs a node that differs from it, and otherwise the role. Until
-    Patroni manages the primary, its pg_hba admits no other node, which is not a fault of the role.
-    """
-    host = lab.topology.node(primary).address
-    for node, (login, password) in logins.items():
-        if node == primary or not login:
-            continue
-        conninfo = f"host={host} user={login} dbname=postgres replication=1 connect_timeout=3 sslmode=prefer"
-        script = f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "{conninfo}"'
-        result = lab.nodes[node].try_run(script, env={"REPLICATION": password}, timeout=10)
-        if result.failed and "password authentication failed" in result.stderr:
-            yield Finding(
-                "role-password",
-                node,
-                observed=tr("{node} logs in as {login}, and its password is refused", node=node, login=login),
-                expected=tr("one password, in the role and in the three configurations"),
-                hint=tr("Where does each side get the password from?"),
-                remedy=_password_remedy(lab),
-                command=(
-                    _alter_role(primary, login, password)
-                    if logins[node] == logins[primary]
-                    else _set_login(lab, node, *logins[primary])
-                ),
-            )
-
-
-def _hidden_passwords(lab: Lab, logins: dict[str, tuple[str, str]], primary: str, verifiers: str) -> Findings:
-    """Yield a finding for a wrong password that no connection shows: a ``trust`` rule admits its node, or it leads.
-
-    Args:
-        verifiers: The primary's rows of ``pg_authid``, as lines of ``rolname|rolpassword``.
-    """
-    by_role = dict(line.split("|", 1) for line in verifiers.splitlines() if "|" in line)
-    known = {node: login for node, login in logins.items() if all(login) and login[0] in by_role}
-    wrong = {node: login for node, login in known.items() if not is_password_of(*login, by_role[login[0]])}
-    correct = next((login for node, login in known.items() if node not in wrong), None)
-    for node, (login, password) in wrong.items():
-        yield Finding(
-            "role-password",
-            node,
-            observed=tr("{node} has a password for {login} that is not the role's", node=node, login=login),
-            expected=tr("one password, in the role and in the three configurations"),
-            hint=tr("A wrong password goes unnoticed until PostgreSQL asks for it. Is this node's the right one?"),
-            remedy=_password_remedy(lab),
-            command=_set_login(lab, node, *correct) if correct else _alter_role(primary, login, password),
-        )
-
-
-def _password_remedy(lab: Lab) -> str:
-    return tr(
-        "The role has the password that create user was given; the nodes use the one in {file}.",
-        file=lab.topology.patroni_config,
-    )
-
-
-def _alter_role(primary: str, login: str, password: str) -> str:
-    return postgres_cell(primary, f"psql -c \"alter role {login} password '{password}'\"")
-
-
-def _set_login(lab: Lab, node: str, login: str, password: str) -> str:
-    """Return the cell that sets the replication role and its password in a node's file."""
-    return on_cell(
-        node,
-        f'sed -i \'/^    replication:/,/password:/{{s/username:.*/username: "{login}"/;'
-        f's/password:.*/password: "{password}"/}}\' {lab.topology.patroni_config}\n'
-        f"systemctl reload {lab.topology.patroni_unit}",
-    )
-
-
-def _switch_over_and_compare_passwords(lab: Lab) -> None:
-    try:
-        switch_over_to_each_node(lab)
-    except WaitTimeoutError:  # a replica that can't log in does not follow the new leader
-        _expect_current_passwords(lab)
-        raise
-    _expect_current_passwords(lab)
-
-
-def _expect_current_passwords(lab: Lab) -> None:
-    """Expect that no Patroni still has an earlier password than its file.
-
-    A replica's password file shows this only after a switchover: while the replica streams, Patroni does not update it
-    (``_check_primary_conninfo`` in Patroni's postgresql/config.py).
-    """
-    passfile = _psql("show primary_conninfo") + r" | grep -oP 'passfile=\K\S+' | xargs -r head -n 1"
-    probes = {"config": f"cat {lab.topology.patroni_config}", "passfile": passfile}
-    facts, _ = run_probes(lab, lab.topology.postgres, probes)
-    for node, fact in facts.items():
-        login, password = replication_login(read_yaml(fact["config"])[0])
-        _, has_entry, escaped_password = fact["passfile"].partition(f":*:{login}:")
-        if has_entry and password and re.sub(r"\\(.)", r"\1", escaped_password) != password:
-            message = tr(
-                "Patroni on {node} still uses an earlier password for {login}. Reload it.", node=node, login=login
-            )
-            raise LabError(message)
-
-
-PASSWORDS_IN_USE = replace(SWITCHOVERS, run=_switch_over_and_compare_passwords)
 
 _NO_WIDER_RULE = """\
 holds "select count(*) = 0 from pg_hba_file_rules
@@ -415,7 +200,7 @@ def _other_unit(lab: Lab, answer: str) -> str | None:
 CHAPTER = ChapterSpec(
     "04",
     requires=("start.nodes", "start.no-patroni", "start.etcd"),
-    checks=(packages, disabled, dcs, config, replication, enabled, cluster_findings, client, profile),
+    checks=(packages, disabled, dcs, config, replication_role, enabled, cluster_findings, client, profile),
     tasks=(
         FIRST_PATRONI,
         question(
