@@ -12,6 +12,8 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.lab import Lab
 
 HEALTHY_TIMEOUT_SECONDS = 90.0
+REJOIN_SECONDS = 20.0
+"""Two HA loop cycles, in which a former leader rejoins. Until then, a hint would be about that node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +50,7 @@ def switch_over_to_each_node(lab: Lab, then: Callable[[str], object] = lambda no
     except LabError:
         with suppress_and_log(LabError):  # the first error is the one to repair
             lab.patroni.switchover(first_leader)
+            lab.patroni.wait_for_healthy(timeout=REJOIN_SECONDS)
         raise
 
 

@@ -228,7 +228,7 @@ CHAPTER = ChapterSpec(
                 problem=LazyText("Patroni's file on {node} has a wrong password for the replication role."),
                 repair=LazyText(
                     "On {node}, copy the replication password from another node into $patroni_config, then "
-                    "restart Patroni."
+                    "reload Patroni."
                 ),
             ),
         ),

@@ -61,8 +61,7 @@ def replication_role(lab: Lab) -> Findings:
             command=postgres_cell(primary, f'psql -c "alter role {login} login replication"'),
         )
         return
-    logins[primary] = login, password
-    refused = list(_logins(lab, logins, primary))
+    refused = list(_logins(lab, {**logins, primary: (login, password)}, primary))
     yield from refused or _hidden_passwords(lab, logins, primary, facts[primary]["verifiers"])
 
 
@@ -153,24 +152,28 @@ def _logins(lab: Lab, logins: dict[str, tuple[str, str]], primary: str) -> Findi
 
 
 def _hidden_passwords(lab: Lab, logins: dict[str, tuple[str, str]], primary: str, verifiers: str) -> Findings:
-    """Yield a finding for a wrong password that no connection shows: a ``trust`` rule admits its node, or it leads.
+    """Yield a finding for a wrong or missing password that no login shows: ``trust`` admits its node, or it leads.
 
     Args:
         verifiers: The primary's rows of ``pg_authid``, as lines of ``rolname|rolpassword``.
     """
     by_role = dict(line.split("|", 1) for line in verifiers.splitlines() if "|" in line)
-    known = {node: login for node, login in logins.items() if all(login) and login[0] in by_role}
+    known = {node: login for node, login in logins.items() if login[0] in by_role}
     wrong = {node: login for node, login in known.items() if not is_password_of(*login, by_role[login[0]])}
     correct = next((login for node, login in known.items() if node not in wrong), None)
     for node, (login, password) in wrong.items():
+        if not password:  # there is no line to replace
+            command = on_cell(node, f"grep -A3 '^    replication:' {lab.topology.patroni_config}")
+        else:
+            command = _set_login(lab, node, *correct) if correct else _alter_role(primary, login, password)
         yield Finding(
             "role-password",
             node,
-            observed=tr("{node} has a password for {login} that is not the role's", node=node, login=login),
+            observed=tr("{node} does not have the password of the role {login}", node=node, login=login),
             expected=tr("one password, in the role and in the three configurations"),
             hint=tr("A wrong password goes unnoticed until PostgreSQL asks for it. Is this node's the right one?"),
             remedy=_password_remedy(lab),
-            command=_set_login(lab, node, *correct) if correct else _alter_role(primary, login, password),
+            command=command,
         )
 
 

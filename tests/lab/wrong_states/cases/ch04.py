@@ -100,6 +100,8 @@ CASES: tuple[Case, ...] = (
     wrong("trust hides that no node has the role's password", "04.replication", "role-password", None,
           _HIDDEN_PASSWORD[0], WHOLE, psql("alter role replicator password 'something-else'",
                                            "alter role replicator password 'rep-pass'")),
+    wrong("trust hides a missing replication password", "04.replication", "role-password", "pg-3",
+          _HIDDEN_PASSWORD[0], edited(CONFIG, "pg-3", "sed -i /rep-pass/d $f")),
     wrong("a replica streams but can't read its timeline", "04.cluster", "timeline-unknown", "pg-3", *_HIDDEN_PASSWORD),
     wrong("Patroni does not start with its node", "04.enabled", "patroni-not-enabled", "pg-3",
           on("pg-3", f"systemctl disable {UNIT}", f"systemctl enable {UNIT}")),
