@@ -80,7 +80,7 @@ def _examine(lab: Lab, cluster: Cluster | None, nodes: Nodes, states: Mapping[st
         for member in cluster.replicas
         if member.works and member.node in unexplained and member.node not in silent
     ]
-    without_timeline = [node for node in replicas if not (statuses[node] or {}).get("timeline")]
+    without_timeline = [node for node in replicas if _streams_without_timeline(statuses[node] or {})]
     problems += _refused_own_logins(lab, without_timeline, nodes)
     return problems + _client_problems(lab, leader.node, replicas, nodes, cluster.is_standby)
 
@@ -97,6 +97,11 @@ def _client_problems(lab: Lab, leader: str, replicas: Sequence[str], nodes: Node
         why_replay_is_behind(node, xlog, position, read_server_state(nodes[node], lab.topology) or ServerState())
         for node, xlog in await_replay(read_xlog, replicas, position).items()
     ]
+
+
+def _streams_without_timeline(status: Mapping[str, object]) -> bool:
+    """Judge by the member's own status: after a restart, the DCS may still list it as streaming."""
+    return status.get("replication_state") == "streaming" and not status.get("timeline")
 
 
 def _refused_own_logins(lab: Lab, replicas: Sequence[str], nodes: Nodes) -> list[Problem]:
