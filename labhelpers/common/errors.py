@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Sequence
 from unicodedata import category
 
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.output_buffer import CommandResult, shortened
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.tls_errors import tls_remedy
@@ -217,11 +217,12 @@ class ServiceUnreachableError(LabError):
 
     def __init__(self, node: str, reason: str, lab: str | None = None) -> None:
         self.node, self.reason = node, reason
-        values = {"service": self.service, "node": node, "reason": reason, "status": command_hint("status", lab)}
-        if self.has_answered:
-            message = tr("{service} on {node} answers with an error ({reason}). Look for the cause: {status}", **values)
-        else:
-            message = tr("{service} does not answer on {node} ({reason}). See what runs: {status}", **values)
+        template = (
+            LazyText("{service} on {node} answers with an error ({reason}). Look for the cause: {status}")
+            if self.has_answered
+            else LazyText("{service} does not answer on {node} ({reason}). See what runs: {status}")
+        )
+        message = template.translate(service=self.service, node=node, reason=reason, status=command_hint("status", lab))
         super().__init__(message)
 
 
