@@ -48,9 +48,8 @@ def cluster_findings(lab: Lab) -> Findings:
     yield from _cluster_wide_findings(lab, problems)
     yield from _member_findings(lab, cluster, facts, problems)
     for problem in problems:
-        if (
-            problem.affects_clients or problem.kind in ("patroni-silent", "timeline-unknown")
-        ) and problem.node in facts:
+        looks_healthy = problem.affects_clients or problem.kind in ("patroni-silent", "timeline-unknown")
+        if looks_healthy and problem.node in facts:
             yield _service_finding(lab, problem)
 
 

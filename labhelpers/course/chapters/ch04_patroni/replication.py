@@ -136,13 +136,11 @@ def _logins(lab: Lab, logins: dict[str, tuple[str, str]], primary: str) -> Findi
         script = f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "{conninfo}"'
         result = lab.nodes[node].try_run(script, env={"REPLICATION": password}, timeout=10)
         if result.failed and "password authentication failed" in result.stderr:
-            yield Finding(
-                "role-password",
+            yield _wrong_password(
+                lab,
                 node,
                 observed=tr("{node} logs in as {login}, and its password is refused", node=node, login=login),
-                expected=tr("one password, in the role and in the three configurations"),
                 hint=tr("Where does each side get the password from?"),
-                remedy=_password_remedy(lab),
                 command=(
                     _alter_role(primary, login, password)
                     if logins[node] == logins[primary]
@@ -166,21 +164,27 @@ def _hidden_passwords(lab: Lab, logins: dict[str, tuple[str, str]], primary: str
             command = on_cell(node, f"grep -A3 '^    replication:' {lab.topology.patroni_config}")
         else:
             command = _set_login(lab, node, *correct) if correct else _alter_role(primary, login, password)
-        yield Finding(
-            "role-password",
+        yield _wrong_password(
+            lab,
             node,
             observed=tr("{node} does not have the password of the role {login}", node=node, login=login),
-            expected=tr("one password, in the role and in the three configurations"),
             hint=tr("A wrong password goes unnoticed until PostgreSQL asks for it. Is this node's the right one?"),
-            remedy=_password_remedy(lab),
             command=command,
         )
 
 
-def _password_remedy(lab: Lab) -> str:
-    return tr(
-        "The role has the password that create user was given; the nodes use the one in {file}.",
-        file=lab.topology.patroni_config,
+def _wrong_password(lab: Lab, node: str, *, observed: str, hint: str, command: str) -> Finding:
+    return Finding(
+        "role-password",
+        node,
+        observed=observed,
+        expected=tr("one password, in the role and in the three configurations"),
+        hint=hint,
+        remedy=tr(
+            "The role has the password that create user was given; the nodes use the one in {file}.",
+            file=lab.topology.patroni_config,
+        ),
+        command=command,
     )
 
 
