@@ -197,12 +197,13 @@ def method(lab: Lab) -> Findings:
             "The WAL comes from the leader as long as the leader has it, then from the archive: give the replicas a "
             "restore_command."
         )
-        setting = 'postgresql.recovery_conf.restore_command=pgbackrest --stanza=main archive-get %f "%p"'
+        command = 'timeout 5 pgbackrest --stanza=main archive-get %f "%p"'
+        setting = f"postgresql.recovery_conf.restore_command={command}"
         yield Finding(
             "method-no-archive",
             node,
             observed=problems[0].observed,
-            expected='restore_command: pgbackrest --stanza=main archive-get %f "%p"',
+            expected=f"restore_command: {command}",
             hint=tr("The backup is a few hours old. Where does the WAL written since then come from?"),
             remedy=remedy,
             command=postgres_cell("leader", f"patronictl edit-config -s '{setting}'", "--input y"),
@@ -432,7 +433,7 @@ def late_orders_back(lab: Lab) -> None:
     "restore-command",
     LazyText("All members have a restore_command that works"),
     LazyText("The command needs the stanza's name, archive-get, and then the segment's name and path."),
-    "patronictl edit-config --force -s 'postgresql.recovery_conf.restore_command=pgbackrest …'",
+    "patronictl edit-config --force -s 'postgresql.recovery_conf.restore_command=timeout 5 pgbackrest …'",
     holds_until=END,
 )
 def restore_command(lab: Lab) -> None:

@@ -181,6 +181,17 @@ task.restore-command:
       patronictl edit-config --force \
         -s 'postgresql.recovery_conf.restore_command=pgbackrest --stanza=main archive-get %f %p && echo %f >> /var/log/wal'
     shows: Permission denied
+  - name: no time limit
+    solved: true
+    do: |
+      %%on pg-1 --user postgres
+      patronictl edit-config --force \
+        -s 'postgresql.recovery_conf.restore_command=pgbackrest --stanza=main archive-get %f "%p"'
+    shows: null
+    undo: |
+      %%on pg-1 --user postgres
+      patronictl edit-config --force \
+        -s 'postgresql.recovery_conf.restore_command=timeout 5 pgbackrest --stanza=main archive-get %f "%p"'
   - name: one member does not know the repository
     solved: true
     do: |

@@ -7,7 +7,7 @@ from tests.lab.wrong_states.case import Case, container, edited, faulty, on, par
 from tests.lab.wrong_states.cases.shared import EMPTY_STANZA, LIBRARY
 from tests.support.instance import CONFIG
 
-GET = 'pgbackrest --stanza=main archive-get %f "%p"'
+GET = 'timeout 5 pgbackrest --stanza=main archive-get %f "%p"'
 _FULL = "pgbackrest info --output=json | jq -r '.[0].backup[] | select(.type == \"full\").label'"
 _FORGET_NEW = f"set -e; pgbackrest --stanza main expire --set=$({_FULL} | tail -n 1); {_FULL} | grep ."
 """The full backup of after the restore goes; the one of before it must be there still."""
