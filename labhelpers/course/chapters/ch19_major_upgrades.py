@@ -57,7 +57,7 @@ def statistics(lab: Lab) -> Findings:
             expected=tr("rows in pg_stats"),
             hint=tr("Compare the estimated rows with the real ones: EXPLAIN ANALYZE."),
             remedy=tr("Collect the statistics."),
-            command=postgres_cell(node, "vacuumdb --all --analyze-only"),
+            command=postgres_cell(node, "psql -d app -c analyze"),
         )
 
 
@@ -177,7 +177,7 @@ def shop_upgraded(lab: Lab) -> None:
         "Work in the database app. Rebuild the indexes that use the collation fr, then record the "
         "collation's new version."
     ),
-    "update_extensions.sql; reindexdb; ALTER COLLATION; vacuumdb",
+    "update_extensions.sql; reindexdb; ALTER COLLATION; ANALYZE",
 )
 def shop_tuned(lab: Lab) -> None:
     installed, _, available = shop_query(lab, "pg-1", _AMCHECK_VERSIONS).partition("|")
@@ -223,7 +223,7 @@ CHAPTER = ChapterSpec(
             guidance=Guidance(
                 hint=LazyText("In the database app, look for the table articles in pg_stats."),
                 problem=LazyText("The table articles has no planner statistics, and autovacuum is off for it."),
-                repair=LazyText("On the leader, collect the statistics: vacuumdb --all --analyze-only"),
+                repair=LazyText("On the leader, collect the statistics: psql -d app -c analyze"),
             ),
         ),
     ),
