@@ -36,7 +36,8 @@ namespace: /postgresql-common/
 name: pg-1  # this member
 
 # Whoever can write to etcd or to the REST API can run commands on every member. The etcd user needs the permission
-# readwrite on the namespace, and no other (chapter 22).
+# readwrite on the prefix /postgresql-common/17-main/, and no other: the whole namespace would include the other
+# clusters in it (chapter 22). A major upgrade changes the scope, and needs the same permission on the new one.
 etcd3:
   hosts: e1:2379,e2:2379,e3:2379
   protocol: https
@@ -83,14 +84,17 @@ bootstrap:
     retry_timeout: 10
 
     # The leader continues without etcd while every other member answers it. This does not help if etcd shares the
-    # members' machines, or if a member takes two seconds to answer (chapter 14).
+    # members' machines, or if a member takes two seconds to answer. Without etcd, a synchronous standby that fails is
+    # not replaced, and commits wait (chapter 14).
     failsafe_mode: true
 
     # An automatic failover loses no acknowledged commit; each commit waits for a round trip (chapter 11). With no standby
     # left, the primary commits alone, so alert on that (chapter 23). Strict mode stops writes instead, unless another
-    # replication client, such as a logical consumer, confirms them (chapter 15).
+    # replication client, such as a logical consumer or a diverged member, confirms them (chapter 15).
     synchronous_mode: true
     synchronous_mode_strict: false
+
+    # Without this, a member on an old timeline can be promoted, and the commits of the newer one are lost (chapter 07).
     check_timeline: true
 
     # 1 TB, in effect no limit. During a bulk load, the synchronous standby has every acknowledged commit but can lag by
@@ -109,7 +113,8 @@ bootstrap:
         wal_log_hints: "on"
         # How long commits wait for a standby that the network has cut off. The default is 60 s.
         wal_sender_timeout: 30s
-        # A slot must not fill the disk: keep this well below the free space for pg_wal (chapter 16).
+        # A slot must not fill the disk: keep this well below the free space for pg_wal (chapter 16). The price: a
+        # logical slot that exceeds it is lost, and its consumer needs a new full copy.
         max_slot_wal_keep_size: 20GB
         archive_mode: "on"
         archive_command: pgbackrest --stanza=main archive-push %p
@@ -121,7 +126,8 @@ bootstrap:
       # A promotion calls this command about five times, and once for each WAL file not yet replayed, while "patronictl
       # list" already shows a running leader. Without the time limit, a lost backup host delays it by ten minutes or more;
       # with it, by about 30 s, plus five minutes for each GB not yet replayed. The price: a file that takes longer to
-      # fetch counts as missing. Time archive-get on your repository, and adapt the limit.
+      # fetch counts as missing. Time archive-get on your repository, and adapt the limit. Never use it to restore a
+      # backup, where a missing file can end the recovery too early.
       recovery_conf:
         restore_command: timeout 5 pgbackrest --stanza=main archive-get %f "%p"
       # Applications should connect with sslmode=verify-full. Chapter 23's probe needs a line too.
