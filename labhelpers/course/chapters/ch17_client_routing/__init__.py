@@ -193,7 +193,7 @@ def quick(lab: Lab) -> Findings:
                 observed=tr("HAProxy has not read its file since it was changed"),
                 expected=tr("the file is in use"),
                 hint=tr("When does HAProxy read its configuration file?"),
-                remedy=tr("Reload HAProxy. It keeps the open connections."),
+                remedy=tr("Reload HAProxy. A restart would close the open connections at once."),
                 command=on_cell(node, "systemctl reload haproxy"),
             )
 
