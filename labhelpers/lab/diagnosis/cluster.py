@@ -158,7 +158,7 @@ def _why_not_all_follow(
     present, foreign_wal_nodes = present_end(leader_status), set[str]()
     if present:
         leader = replace(leader, timeline=present[0].timeline)  # the DCS may be one HA loop cycle behind
-        foreign_wal_nodes = with_foreign_wal(nodes, leader.node, present[0].timeline, node_reports, statuses, topology)
+        foreign_wal_nodes = with_foreign_wal(nodes, leader.node, present[0].timeline, node_reports, topology)
         history = leader_history(nodes, leader.node, present[0].timeline, topology)
     elif leader.role == "standby_leader":
         # It has no position of its own, and Patroni copies its history file to the DCS.
@@ -175,6 +175,7 @@ def _why_not_all_follow(
             topology,
             system,
             has_foreign_wal=node in foreign_wal_nodes,
+            receives_wal=member.name in streamed_to(leader_status),
         )
         for node, member in suspects.items()
     )
@@ -186,14 +187,32 @@ def _why_not_all_follow(
     )
 
     def is_relevant(reason: Problem) -> bool:
-        lacks_wal = reason.node in without_sender and reason.kind == "wal-removed"
-        # The DCS lists a member as it last was, until its key expires.
-        has_exited = reason.node in node_reports and not node_reports[reason.node].patroni_runs
-        has_exited = has_exited and not statuses.get(reason.node or "")  # Patroni may run outside its unit
-        return reason.node in not_streaming or (reason.node in doubted and reason.diverged) or lacks_wal or has_exited
+        node = reason.node or ""
+        report = node_reports.get(node)
+        lacks_wal = node in without_sender and reason.kind == "wal-removed"
+        # The DCS lists a member as it last was, until its key expires. Patroni may run outside its unit.
+        has_exited = report is not None and not report.patroni_runs and not statuses.get(node)
+        is_behind = node in not_streaming and not _has_followed(by_node[node], report, leader_status)
+        return reason.diverged or is_behind or lacks_wal or has_exited
 
     writable = _second_primaries(node_reports, leader, system, patroni, topology)
-    return list(dict.fromkeys([*writable, *filter(is_relevant, reasons), *filter(None, missing)]))
+    problems = list(dict.fromkeys([*writable, *filter(is_relevant, reasons), *filter(None, missing)]))
+    # After a failover during these reads, the new leader and its replicas look diverged from the former one.
+    if (writable or any(problem.diverged for problem in problems)) and patroni.known_leader() != leader.node:
+        text = tr("it is no longer confirmed as the leader, so the others can't be compared with it: try again")
+        return [Problem("leader-unconfirmed", leader.node, text, endangers_failover=True)]
+    return problems
+
+
+def _has_followed(member: Member, report: NodeReport | None, leader_status: Mapping[str, Any]) -> bool:
+    """Return whether a replica streams on the leader's timeline. After a promotion, the DCS is one cycle behind."""
+    if report is None or report.replayed is None:
+        return False
+    return (
+        member.works
+        and member.name in streamed_to(leader_status)
+        and report.replayed[0] == leader_status.get("timeline")
+    )
 
 
 def _not_streaming(by_node: Mapping[str, Member], leader: Member) -> dict[str, Member]:

@@ -67,7 +67,7 @@ def is_in_doubt(replica: Mapping[str, Any], before: Mapping[str, Any], after: Ma
     replayed = integer(_xlog(replica).get("replayed_location"))
     if replayed is None:
         return False
-    ahead = any(line.timeline == replica.get("timeline") and replayed > line.lsn for line in present_end(after))
+    ahead = any(replayed > line.lsn for line in present_end(after))
     return ahead or any(replayed < line.lsn for line in present_end(before))
 
 
@@ -109,28 +109,18 @@ class ReplayedPosition:
 
 
 def with_foreign_wal(
-    nodes: Runs,
-    leader: str,
-    timeline: int,
-    reports: Mapping[str, NodeReport],
-    statuses: Mapping[str, Mapping[str, Any]],
-    topology: Topology,
+    nodes: Runs, leader: str, timeline: int, reports: Mapping[str, NodeReport], topology: Topology
 ) -> set[str]:
     """Find the nodes that have replayed WAL which the leader does not have.
 
     Args:
         nodes: Runs ``pg_waldump`` on the leader.
         reports: The reports of the nodes to check, by name.
-        statuses: Their answers to ``GET /patroni``, by name.
 
     Returns:
         The names of those nodes; empty if the leader does not answer.
     """
-    positions = [
-        position
-        for node, report in reports.items()
-        for position in _replayed_positions(node, report, statuses.get(node, {}))
-    ]
+    positions = [position for node, report in reports.items() for position in _replayed_positions(node, report)]
     if not positions:
         return set()
     [result] = nodes.try_run([leader], _script(positions, timeline, topology), timeout=TIMEOUT_SECONDS)
@@ -138,7 +128,7 @@ def with_foreign_wal(
     return {position.node for position, text in zip(positions, dumps, strict=False) if position.is_missing(text)}
 
 
-def _replayed_positions(node: str, report: NodeReport, status: Mapping[str, Any]) -> Iterable[ReplayedPosition]:
+def _replayed_positions(node: str, report: NodeReport) -> Iterable[ReplayedPosition]:
     size = report.control.get("Bytes per WAL segment", "")
     if not size.isdigit() or not int(size):
         return
@@ -148,8 +138,8 @@ def _replayed_positions(node: str, report: NodeReport, status: Mapping[str, Any]
     )
     if checkpoint and redo:
         yield ReplayedPosition(node, checkpoint, int(size), redo)
-    if replayed := integer(_xlog(status).get("replayed_location")):
-        yield ReplayedPosition(node, replayed, int(size))
+    if report.replayed:
+        yield ReplayedPosition(node, report.replayed[1], int(size))
 
 
 _MARK = "=====wal\n"

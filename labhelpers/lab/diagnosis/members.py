@@ -16,10 +16,10 @@ from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.tls_errors import tls_remedy
-from labhelpers.lab.clients.patroni_responses import HistoryLine, integer
+from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.cluster import WRITABLE_ROLES, Member
 from labhelpers.lab.diagnosis.log_messages import known_problem, patroni_stopped, with_unreadable_logs
-from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
+from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport, Position
 from labhelpers.lab.diagnosis.problem import Problem, lsn_text
 from labhelpers.lab.diagnosis.remedies import connection_remedy
 from labhelpers.lab.nodes.topology import Topology
@@ -94,6 +94,7 @@ def why_not_following(
     system: str = "",
     *,
     has_foreign_wal: bool = False,
+    receives_wal: bool = False,
 ) -> Problem:
     """Return the first provable reason why a member does not stream from the leader.
 
@@ -103,6 +104,7 @@ def why_not_following(
         history: The leader's timelines, including the present one with its end so far.
         system: The system identifier of the leader's data; empty if unknown.
         has_foreign_wal: Whether the member has replayed WAL that the leader does not have.
+        receives_wal: Whether the leader streamed to the member after the report. Its failed attempts are then over.
 
     Returns:
         The problem. Its kind is ``not-following`` if no more specific reason can be proved.
@@ -114,7 +116,7 @@ def why_not_following(
     if not report.patroni_runs:
         return patroni_stopped(report, topology)
     is_writable = status.get("role") in WRITABLE_ROLES and status.get("state") == "running"
-    positions = _positions(report, status)
+    positions = _positions(report, leader.timeline)
     outside = [place for place in positions if not is_writable and _is_outside(*place, history, leader.timeline)]
     timelines = _timelines(member, leader, next(iter(outside or positions), None), history, has_foreign_wal)
     if outside or has_foreign_wal:
@@ -134,7 +136,7 @@ def why_not_following(
         return replace(_problem("diverged", node, text, line, remedy), diverged=True)
     if is_writable:
         return second_primary(node, leader, status, topology)
-    if problem := _why_not_streaming(member, leader, report, timelines, topology):
+    if not receives_wal and (problem := _why_not_streaming(member, leader, report, timelines, topology)):
         return problem
     if member.state in BUSY:
         return with_unreadable_logs(Problem("busy", node, str(BUSY[member.state])), report)
@@ -304,15 +306,15 @@ def _other_system(node: str, line: LogLine | None) -> Problem:
     return _permanent("other-system", node, text, line, remedy)
 
 
-def _positions(report: NodeReport, status: Mapping[str, Any]) -> list[tuple[int, int]]:
-    """Return the timelines and positions that a node's PostgreSQL and its control file report, latest first."""
-    xlog = status.get("xlog")
-    timeline, replayed = (
-        integer(status.get("timeline")),
-        integer(xlog.get("replayed_location")) if isinstance(xlog, Mapping) else None,
-    )
-    running = [(timeline, replayed)] if timeline and replayed is not None else []
-    return running + sorted(report.control_positions, reverse=True)
+def _positions(report: NodeReport, leader_timeline: int | None) -> list[Position]:
+    """Return the positions that a node's PostgreSQL and its control file report, latest first.
+
+    A minimum recovery point on the leader's timeline is left out: ``pg_rewind`` sets it to the leader's insert
+    position, which may be beyond the WAL that the leader has written out.
+    """
+    minimum = report.minimum_recovery_point
+    in_control = [report.checkpoint, None if minimum and minimum[0] == leader_timeline else minimum]
+    return sorted(filter(None, [report.replayed, *in_control]), reverse=True)
 
 
 def _is_outside(timeline: int, position: int, history: Sequence[HistoryLine], leader_timeline: int | None) -> bool:
@@ -325,7 +327,7 @@ def _is_outside(timeline: int, position: int, history: Sequence[HistoryLine], le
 
 
 def _timelines(
-    member: Member, leader: Member, place: tuple[int, int] | None, history: Sequence[HistoryLine], has_foreign_wal: bool
+    member: Member, leader: Member, place: Position | None, history: Sequence[HistoryLine], has_foreign_wal: bool
 ) -> str:
     """Return a comparison of the member's timeline and position (``place``) with the leader's, in words.
 

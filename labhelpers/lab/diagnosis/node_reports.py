@@ -30,6 +30,11 @@ MAX_LINE_AGE_SECONDS = 25.0
 
 UNIT_LISTENS = 'ss -Hltnp | grep -qF "pid=$(systemctl show -P MainPID "$unit"),"'
 """A shell test that succeeds if the main process of ``$unit`` listens on a TCP port."""
+IS_NOT_CLONING = "! pgrep -x pg_clonecluster >/dev/null"
+"""A shell test to run after reading a control file. Debian's replica method first creates an instance of its own."""
+
+Position = tuple[int, int]
+"""A timeline, and a WAL position on it in bytes."""
 
 
 class Runs(Protocol):
@@ -79,6 +84,7 @@ class NodeReport:
         unreadable: The reasons why messages may be missing from ``lines``, in the user's language.
         accepts_writes: Whether its PostgreSQL has answered that it is not in recovery.
         has_other_scope: Whether Patroni's unit is not enabled, and its file names another cluster.
+        replayed: The position up to which its PostgreSQL has replayed; None if it does not answer as a standby.
     """
 
     node: str
@@ -90,6 +96,7 @@ class NodeReport:
     unreadable: tuple[str, ...] = ()
     accepts_writes: bool = False
     has_other_scope: bool = False
+    replayed: Position | None = None
 
     def find(self, pattern: re.Pattern[str], max_age_seconds: float) -> LogLine | None:
         """Search the log lines.
@@ -135,19 +142,18 @@ class NodeReport:
         return self.control.get("Database system identifier", "")
 
     @property
-    def control_positions(self) -> list[tuple[int, int]]:
-        """The timelines and WAL positions (bytes) of the latest checkpoint and of the minimum recovery point.
+    def checkpoint(self) -> Position | None:
+        """The position of the latest checkpoint."""
+        return self._position("Latest checkpoint's TimeLineID", "Latest checkpoint location")
 
-        The data has certainly reached both. After a failover they may be on different timelines.
-        """
-        labels = {
-            "Latest checkpoint's TimeLineID": "Latest checkpoint location",
-            "Min recovery ending loc's timeline": "Minimum recovery ending location",
-        }
-        pairs = (
-            (self.control.get(timeline, ""), lsn(self.control.get(place, ""))) for timeline, place in labels.items()
-        )
-        return [(int(timeline), position) for timeline, position in pairs if timeline.isdigit() and position]
+    @property
+    def minimum_recovery_point(self) -> Position | None:
+        """The position that the data needs to be consistent. It may be on a later timeline than the checkpoint."""
+        return self._position("Min recovery ending loc's timeline", "Minimum recovery ending location")
+
+    def _position(self, timeline_label: str, location_label: str) -> Position | None:
+        timeline, location = self.control.get(timeline_label, ""), lsn(self.control.get(location_label, ""))
+        return (int(timeline), location) if timeline.isdigit() and location else None
 
 
 def lsn(text: str) -> int | None:
@@ -172,7 +178,7 @@ _SCRIPT = """\
 export LC_ALL=C
 echo "unit $(systemctl is-active $unit) $(systemctl is-enabled $unit 2>/dev/null)"
 echo "started $(systemctl show --timestamp=unix -P ExecMainStartTimestamp $unit)"
-timeout 5 $bin/pg_controldata -D $data 2>/dev/null | sed 's/^/control /'
+control=$(timeout 5 $bin/pg_controldata -D $data 2>/dev/null) && is_not_cloning && sed 's/^/control /' <<<"$control"
 journalctl -qu $unit -n $lines -o short-unix | sed 's/^/journal /'
 setting() { timeout 2 $bin/postgres -C $1 -D $data --config-file=$configuration 2>/dev/null; }
 file() { echo "file $1 $2"; if [ -f "$2" ]; then tail -n $lines "$2" | sed 's/^/log /'; echo; else echo missing; fi; }
@@ -201,13 +207,22 @@ from_environment=$(sed -n 's/^PATRONI_LOG_DIR=//p' /etc/patroni/env.conf 2>/dev/
 directory=${from_environment:-$directory}
 echo "setting log.level $level"
 [ -z "$directory" ] || file patroni "$directory/patroni.log"
-if [ ! -e $data/standby.signal ] && port=$(sed -n 4p $data/postmaster.pid 2>/dev/null); then
-  echo "setting in_recovery $(runuser -u postgres -- timeout 2 psql -wXAtp "$port" -c 'select pg_is_in_recovery()')"
+if port=$(sed -n 4p $data/postmaster.pid 2>/dev/null); then
+  ask() { runuser -u postgres -- timeout 2 psql -wXAtp "$port" "$@"; }
+  if [ -e $data/standby.signal ]; then
+    echo setting replayed $(ask -d replication=database -c 'select pg_last_wal_replay_lsn()' -c IDENTIFY_SYSTEM)
+  else
+    echo "setting in_recovery $(ask -c 'select pg_is_in_recovery()')"
+  fi
 fi
 date '+now %s.%N %z'
 exit 0
 """
-"""``current_logfiles`` names the files of the logging collector. Without the collector, the journal has the lines."""
+"""``current_logfiles`` names the files of the logging collector. Without the collector, the journal has the lines.
+
+A standby tells its position, and then its timeline, in one session. Both only grow, so it has reached that position
+on that timeline. Patroni's ``/patroni`` pairs a current position with a cached timeline, which may have ended before.
+"""
 
 
 def script(topology: Topology) -> str:
@@ -220,6 +235,7 @@ def script(topology: Topology) -> str:
     return (
         f"unit={topology.patroni_unit} patroni_file={topology.patroni_config} data={topology.data_directory}\n"
         f"bin=/usr/lib/postgresql/{version}/bin default_log={log_path(topology)} lines={LINES}\n"
+        f"is_not_cloning() {{ {IS_NOT_CLONING}; }}\n"
         f"configuration=/etc/postgresql/{version}/{topology.instance_name}/postgresql.conf\n{_SCRIPT}"
     )
 
@@ -228,6 +244,8 @@ _NOW = re.compile(r"^now (\d+\.\d+) (\S+)", re.MULTILINE)
 _STARTED = re.compile(r"@(\d+)")
 _JOURNAL = re.compile(r"(\d+\.\d+) \S+ \S+: (?:\[\d+(?:-1)?\] )?(.*)")
 """A line of the journal. Through syslog, PostgreSQL numbers its messages."""
+_REPLAYED = re.compile(r"(\S+) \d+\|(\d+)\|.*")
+"""The replay position, and the answer to IDENTIFY_SYSTEM: the system identifier, the timeline, and more."""
 _ENGLISH = re.compile(r"(C|POSIX|en(_\w+)?)?([.@].*)?")
 
 
@@ -279,11 +297,23 @@ def read(node: str, output: str, topology: Topology) -> NodeReport:
             unreadable.append(tr("the lines of {path} have no readable time (see {names})", path=path, names=names))
     lines = _log_lines(entries, now)
     unreadable += _hiding_settings(settings)
-    accepts_writes = settings.get("in_recovery") == "f"
-    has_other_scope = settings.get("scope", topology.scope) != topology.scope
     return NodeReport(
-        node, active, enabled, lines, control, started_seconds, tuple(unreadable), accepts_writes, has_other_scope
+        node,
+        active,
+        enabled,
+        lines,
+        control,
+        started_seconds,
+        tuple(unreadable),
+        accepts_writes=settings.get("in_recovery") == "f",
+        has_other_scope=settings.get("scope", topology.scope) != topology.scope,
+        replayed=_replayed(settings.get("replayed", "")),
     )
+
+
+def _replayed(answer: str) -> Position | None:
+    match = _REPLAYED.fullmatch(answer)
+    return (int(match[2]), position) if match and (position := lsn(match[1])) else None
 
 
 def _log_lines(entries: Mapping[str, Sequence[Entry]], now: float) -> tuple[LogLine, ...]:

@@ -23,6 +23,7 @@ from labhelpers.incidents.actions import POWEROFF_SECONDS
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab.lab import Lab
+from tests.lab.random_incidents.judge import complaints_of_status, kept_copies, needless_rebuilds
 from tests.support.cluster_lab import left_behind
 
 Blow = Literal["kernel SIGKILL", "Ctrl-C", "SSH closed", "auto-undo killed", "heal at once"]
@@ -112,8 +113,11 @@ def run_trial(lab: Lab, number: int, dice: random.Random) -> Outcome:
     held = dice.random() < HELD_SHARE
     blow: Blow = dice.choice(BLOWS)
     outcome = Outcome(number, kind, blow, dice.uniform(0, LONGEST_MOMENT_SECONDS))
+    earlier_copies = kept_copies(lab)
     try:
         _carry_out(lab, outcome, held)
+        incidents.heal(lab)  # the automatic undo may still wait for the DCS to list the members as they are
+        outcome.problem = "; ".join([*needless_rebuilds(lab, earlier_copies), *complaints_of_status(lab)])
     except (LabError, OSError, subprocess.SubprocessError) as problem:
         outcome.problem = f"{type(problem).__name__}: {problem}"
     if outcome.problem:

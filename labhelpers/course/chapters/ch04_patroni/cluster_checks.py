@@ -15,7 +15,7 @@ from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.lab.diagnosis import Problem, health_problems
-from labhelpers.lab.diagnosis.node_reports import log_path
+from labhelpers.lab.diagnosis.node_reports import IS_NOT_CLONING, log_path
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.allowlist import section
 
@@ -32,7 +32,8 @@ def cluster_findings(lab: Lab) -> Findings:
     probes = {
         "active": f"systemctl is-active {unit}",
         "enabled": f"systemctl is-enabled {unit}",
-        "system": controldata + " | sed -n 's/^Database system identifier: *//p'",
+        "system": f"control=$({controldata}) && {IS_NOT_CLONING} && "
+        "sed -n 's/^Database system identifier: *//p' <<<$control",
         "log": f"journalctl -qu {unit} -n 25 -o cat",
     }
     facts = yield from probe(lab, [node for node in lab.topology.postgres if node not in down], **probes)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any, cast
 
@@ -28,15 +29,23 @@ STREAMING = Cluster(
 
 
 class Nodes:
-    def __init__(self) -> None:
+    def __init__(self, replayed: str = "") -> None:
         self.asked: list[str] = []
+        self.report = f"unit active enabled\nsetting replayed {replayed}\n"
 
     def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[CommandResult]:
         self.asked += names
-        return [CommandResult(name, command, 0, "unit active enabled\n", "", 0.1) for name in names]
+        return [CommandResult(name, command, 0, self.report, "", 0.1) for name in names]
 
 
-def examined(replayed: int, nodes: Nodes, fed: Sequence[str] = ("pg-2", "pg-3"), silent: str = "") -> list[Problem]:
+def examined(
+    replayed: int,
+    nodes: Nodes,
+    fed: Sequence[str] = ("pg-2", "pg-3"),
+    silent: str = "",
+    cluster: Cluster = STREAMING,
+    last_leader: str | None = "pg-1",
+) -> list[Problem]:
     """Return the problems for this replay position of ``pg-3``; the leader is at 200 and streams to ``fed``."""
     xlog = {"pg-1": {"location": 200}, "pg-2": {"replayed_location": 200}, "pg-3": {"replayed_location": replayed}}
 
@@ -46,17 +55,34 @@ def examined(replayed: int, nodes: Nodes, fed: Sequence[str] = ("pg-2", "pg-3"),
             return {}
         return {"state": "running", "timeline": 3, "xlog": xlog[node], "replication": senders}
 
-    patroni = SimpleNamespace(node_status=status, refusal=lambda *_: None, config=lambda *_: {}, history=lambda *_: [])
+    patroni = SimpleNamespace(
+        node_status=status, refusal=lambda *_: None, config=lambda *_: {}, known_leader=lambda: last_leader
+    )
     states = dict.fromkeys(TOPOLOGY.postgres, "running")
     etcd = SimpleNamespace(alarms=list)
-    problems = diagnose(STREAMING, cast(Patroni, patroni), cast(Etcd, etcd), nodes, states, TOPOLOGY)
+    problems = diagnose(cluster, cast(Patroni, patroni), cast(Etcd, etcd), nodes, states, TOPOLOGY)
     return [problem for problem in problems if problem.node]
 
 
 def test_streaming_replica_that_is_ahead_of_its_leader_has_diverged() -> None:
-    [problem] = examined(300, Nodes())
+    [problem] = examined(300, Nodes("0/12C 7|3|0/12C|postgres"))
     assert problem.diverged and problem.node == "pg-3"
     assert "timeline 3 at 0/12C; pg-1 leads on timeline 3 too, at 0/C8" in problem.text
+
+
+@pytest.mark.parametrize("last_leader", ["pg-2", None])
+def test_replica_is_not_compared_with_a_leader_that_has_lost_the_key_meanwhile(last_leader: str | None) -> None:
+    [problem] = examined(300, Nodes("0/12C 7|3|0/12C|postgres"), last_leader=last_leader)
+    assert (problem.kind, problem.node, problem.remedy) == ("leader-unconfirmed", "pg-1", "")
+
+
+@pytest.mark.parametrize(("timeline", "kinds"), [(3, []), (2, ["not-following"])])
+def test_former_timeline_in_the_dcs_is_no_problem_once_the_replica_has_followed(
+    timeline: int, kinds: list[str]
+) -> None:
+    cluster = replace(STREAMING, members=(*STREAMING.members[:2], Member("pg-3", "replica", "streaming", 2, 0)))
+    problems = examined(200, Nodes(f"0/C8 7|{timeline}|0/C8|postgres"), cluster=cluster)
+    assert [problem.kind for problem in problems] == kinds
 
 
 @pytest.mark.parametrize(("replayed", "asked"), [(200, []), (100, ["pg-3", "pg-1"])], ids=["has all", "lags"])
@@ -123,6 +149,7 @@ def test_patroni_that_has_exited_says_why_while_the_dcs_still_lists_it_as_stream
 
 def why(cluster: Cluster | None, printed: str, etcd: Etcd | None = None) -> list[Problem]:
     patroni = SimpleNamespace(node_status=lambda _: None, refusal=lambda *_: None, config=lambda *_: {})
+    patroni.known_leader = lambda: "pg-1"
     states = dict.fromkeys(TOPOLOGY.names, "running")
     return diagnose(cluster, cast(Patroni, patroni), etcd or SmallEtcd(), Logs(printed), states, TOPOLOGY)
 

@@ -33,6 +33,11 @@ def report(*journal: str, log: tuple[str, ...] = (), age: float = 3, active: str
     )
 
 
+def replay(position: int) -> str:
+    """Build the line of a standby that has replayed up to a position on timeline 2, and has received more."""
+    return f"setting replayed 0/{position:X} 7727024495298089225|2|0/9000000|postgres"
+
+
 def told(printed: str) -> NodeReport:
     return read("pg-1", printed, TOPOLOGY)
 
@@ -55,7 +60,7 @@ def why(printed: str, *, member: Member = REPLICA, own: Mapping[str, Any] | None
 def test_log_line_explains_a_divergence_but_does_not_prove_it(words: str) -> None:
     unproved = why(report(log=(words,)))
     assert not unproved.diverged and unproved.kind == "divergence-unproved" and words in unproved.line
-    problem = why(report(log=(words,)), own={"timeline": 2, "xlog": {"replayed_location": 0x5000060}})
+    problem = why(report(log=(words,), control=replay(0x5000060)))
     assert problem.diverged and problem.kind == "diverged" and words in problem.line
     assert "postgresql-17-main.log" in problem.log and "reinit 17-main pg-1" in problem.remedy
 
@@ -86,7 +91,7 @@ def test_failed_rewind_does_not_prove_a_divergence() -> None:
     ],
 )
 def test_diverged_member_is_reported_with_the_reason_why_it_is_not_rewound(line: str, error: str) -> None:
-    problem = why(report(line), own={"timeline": 2, "xlog": {"replayed_location": 0x5000060}})
+    problem = why(report(line, control=replay(0x5000060)))
     assert problem.diverged and problem.text.endswith(f"will not correct that: {error}")
 
 
@@ -98,7 +103,7 @@ def test_old_log_lines_are_ignored() -> None:
 
 @pytest.mark.parametrize(("replayed", "diverged"), [(0x5000000, False), (0x5000001, True)])
 def test_a_position_beyond_the_fork_is_reported_with_both_timelines(replayed: int, diverged: bool) -> None:
-    problem = why(report(), own={"timeline": 2, "xlog": {"replayed_location": replayed}})
+    problem = why(report(control=replay(replayed)))
     assert problem.diverged is diverged
     assert f"timeline 2 at 0/{replayed:X}" in problem.text and "timeline 2 ended at 0/5000000" in problem.text
     assert "pg-2 leads on timeline 3" in problem.text

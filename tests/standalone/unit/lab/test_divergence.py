@@ -55,15 +55,15 @@ def diagnose(
     return why_not_following(member, "pg-1", LEADER, report, status or {}, HISTORY, TOPOLOGY, SYSTEM_ID, **options)
 
 
-def replayed(timeline: int | None, position: int) -> dict[str, Any]:
-    return {"timeline": timeline, "xlog": {"replayed_location": position}}
+def replayed(timeline: int, position: int, line: str = "") -> NodeReport:
+    return replace(report_with(line), replayed=(timeline, position))
 
 
 # Divergence
 
 
 @pytest.mark.parametrize(
-    ("status", "has_diverged", "positions"),
+    ("report", "has_diverged", "positions"),
     [
         (replayed(2, 0x5000000), False, "timeline 2 at 0/5000000; {leader}, and timeline 2 ended at 0/5000000"),
         (replayed(2, 0x5000001), True, "timeline 2 at 0/5000001; {leader}, and timeline 2 ended at 0/5000000"),
@@ -71,16 +71,31 @@ def replayed(timeline: int | None, position: int) -> dict[str, Any]:
         (replayed(3, 0x7000000), False, "timeline 3 at 0/7000000; {leader} too, at 0/7000000"),
         (replayed(3, 0x7000001), True, "timeline 3 at 0/7000001; {leader} too, at 0/7000000"),
         (replayed(4, 0x9000000), True, "timeline 4 at 0/9000000; {leader}"),
-        (replayed(None, 0x9000000), False, "timeline 2; {leader}, and timeline 2 ended at 0/5000000"),
-        ({}, False, "timeline 2; {leader}, and timeline 2 ended at 0/5000000"),
+        (report_with(), False, "timeline 2; {leader}, and timeline 2 ended at 0/5000000"),
     ],
 )
 def test_member_beyond_the_end_of_its_timeline_has_diverged(
-    status: dict[str, Any], has_diverged: bool, positions: str
+    report: NodeReport, has_diverged: bool, positions: str
 ) -> None:
-    problem = diagnose(report_with(), status=status)
+    problem = diagnose(report)
     assert problem.diverged is has_diverged
     assert problem.text.endswith(positions.format(leader="pg-2 leads on timeline 3"))
+
+
+@pytest.mark.parametrize("report", [replayed(3, 0x6000000), report_with()], ids=["has followed", "does not answer"])
+def test_timeline_that_patroni_has_cached_proves_nothing(report: NodeReport) -> None:
+    assert not diagnose(report, status={"timeline": 2, "xlog": {"replayed_location": 0x6000000}}).diverged
+
+
+def test_member_that_was_rewound_to_the_leaders_insert_position_has_not_diverged() -> None:
+    control = {"Min recovery ending loc's timeline": "3", "Minimum recovery ending location": "0/7000100"}
+    assert not diagnose(NodeReport("pg-1", control=control), replace(REPLICA, state="starting")).diverged
+
+
+@pytest.mark.parametrize("line", [WAL_REMOVED, FORKED])
+def test_no_copy_is_advised_for_a_failed_attempt_once_the_member_receives_wal(line: str) -> None:
+    assert "reinit" in diagnose(report_with(line)).remedy
+    assert not diagnose(report_with(line), receives_wal=True).remedy
 
 
 def test_unknown_timelines_do_not_prove_divergence() -> None:
@@ -101,7 +116,7 @@ def test_position_of_a_stopped_member_comes_from_its_control_file() -> None:
     ids=["position and log line", "position", "the leader's WAL"],
 )
 def test_each_proof_of_divergence_leads_to_a_reinit(line: str, position: int, has_foreign_wal: bool) -> None:
-    problem = diagnose(report_with(line), status=replayed(2, position), has_foreign_wal=has_foreign_wal)
+    problem = diagnose(replayed(2, position, line), has_foreign_wal=has_foreign_wal)
     difference = ", where the leader's WAL differs" if has_foreign_wal else ""
     text = (
         f"it has diverged from the leader: timeline 2 at 0/{position:X}{difference}; "
@@ -128,7 +143,7 @@ def test_timeline_absent_from_the_leaders_history_proves_divergence_only_if_it_i
     timelines: tuple[int, ...], has_diverged: bool
 ) -> None:
     history = [line for line in HISTORY if line.timeline in timelines]
-    problem = why_not_following(REPLICA, "pg-1", LEADER, report_with(), replayed(2, 0x2000000), history, TOPOLOGY)
+    problem = why_not_following(REPLICA, "pg-1", LEADER, replayed(2, 0x2000000), {}, history, TOPOLOGY)
     assert problem.diverged is has_diverged
 
 
@@ -186,7 +201,7 @@ def test_failed_connection_names_the_settings_to_compare(reason: str, remedy: st
 
 
 def test_unresponsive_node_has_not_diverged_whatever_else_suggests_it() -> None:
-    problem = diagnose(None, status=replayed(2, 0x6000000), has_foreign_wal=True)
+    problem = diagnose(None, has_foreign_wal=True)
     assert_problem(problem, "node-silent", "", False, "running, and the node does not answer", "")
 
 
@@ -333,37 +348,40 @@ class ScriptedNodes:
         return [CommandResult(name, command, 0, self.output, "", 0.1) for name in names]
 
 
-def wal_report(segment_bytes: str = str(SEGMENT_BYTES), checkpoint: str = "", redo: str = "") -> NodeReport:
+def wal_report(
+    segment_bytes: str = str(SEGMENT_BYTES), checkpoint: str = "", redo: str = "", position: int | None = None
+) -> NodeReport:
     labels = "Bytes per WAL segment", "Latest checkpoint location", "Latest checkpoint's REDO location"
     values = segment_bytes, checkpoint, redo
-    return NodeReport("", control={label: value for label, value in zip(labels, values, strict=True) if value})
+    control = {label: value for label, value in zip(labels, values, strict=True) if value}
+    return NodeReport("", control=control, replayed=(3, position) if position else None)
 
 
 @pytest.mark.parametrize(
-    ("report", "statuses"),
+    "report",
     [
-        pytest.param(wal_report(""), {"pg-3": replayed(3, 0x5000100)}, id="no control file"),
-        pytest.param(wal_report("0"), {"pg-3": replayed(3, 0x5000100)}, id="damaged control file"),
-        pytest.param(wal_report(checkpoint="0/5000100"), {}, id="no redo position"),
-        pytest.param(wal_report(), {}, id="no position"),
+        pytest.param(wal_report("", position=0x5000100), id="no control file"),
+        pytest.param(wal_report("0", position=0x5000100), id="damaged control file"),
+        pytest.param(wal_report(checkpoint="0/5000100"), id="no redo position"),
+        pytest.param(wal_report(), id="no position"),
     ],
 )
-def test_replica_without_a_known_position_is_not_examined(report: NodeReport, statuses: dict[str, Any]) -> None:
+def test_replica_without_a_known_position_is_not_examined(report: NodeReport) -> None:
     nodes = ScriptedNodes(wal_record("0/09000000"))
-    assert with_foreign_wal(nodes, "pg-2", 3, {"pg-3": report}, statuses, TOPOLOGY) == set()
+    assert with_foreign_wal(nodes, "pg-2", 3, {"pg-3": report}, TOPOLOGY) == set()
     assert nodes.scripts == {}
 
 
 def test_only_the_replica_whose_wal_differs_has_diverged() -> None:
     nodes = ScriptedNodes(wal_record("0/05000100"), wal_record("0/05000240"))
-    statuses = {"pg-1": replayed(3, 0x5000100), "pg-3": replayed(3, 0x5000200)}
-    assert with_foreign_wal(nodes, "pg-2", 3, dict.fromkeys(statuses, wal_report()), statuses, TOPOLOGY) == {"pg-3"}
+    reports = {"pg-1": wal_report(position=0x5000100), "pg-3": wal_report(position=0x5000200)}
+    assert with_foreign_wal(nodes, "pg-2", 3, reports, TOPOLOGY) == {"pg-3"}
 
 
 def test_wal_is_read_on_the_leader_from_the_segment_that_holds_the_position() -> None:
     """With 16 MB segments, 3/2A000100 is in the file TIMELINE 00000003 0000002A."""
     nodes = ScriptedNodes()
-    with_foreign_wal(nodes, "pg-2", 3, {"pg-3": wal_report(checkpoint="3/2A000100", redo="3/2A000028")}, {}, TOPOLOGY)
+    with_foreign_wal(nodes, "pg-2", 3, {"pg-3": wal_report(checkpoint="3/2A000100", redo="3/2A000028")}, TOPOLOGY)
     [(node, script)] = nodes.scripts.items()
     assert node == "pg-2"
     assert "????????000000030000002A" in script and "pg_waldump -s 3/2A000100 " in script

@@ -50,8 +50,8 @@ def has_foreign_wal(leader: Leader, replayed: int = 0x545ED18) -> bool:
         "Latest checkpoint's REDO location": "0/543DB20",
         "Bytes per WAL segment": str(SEGMENT),
     }
-    own = {"pg-3": {"xlog": {"replayed_location": replayed}}}
-    return with_foreign_wal(leader, "pg-1", 3, {"pg-3": NodeReport("pg-3", control=control)}, own, TOPOLOGY) == {"pg-3"}
+    report = NodeReport("pg-3", control=control, replayed=(3, replayed))
+    return with_foreign_wal(leader, "pg-1", 3, {"pg-3": report}, TOPOLOGY) == {"pg-3"}
 
 
 def test_checkpoint_unknown_to_the_leader_proves_divergence() -> None:
@@ -105,7 +105,7 @@ def status(timeline: int, **xlog: int) -> dict[str, Any]:
         (status(3, replayed_location=250), status(3, location=200), status(3, location=300), False),
         (status(3, replayed_location=301), status(3, location=200), status(3, location=300), True),
         (status(3, replayed_location=199), status(3, location=200), status(3, location=300), True),
-        (status(2, replayed_location=301), status(3, location=200), status(3, location=300), False),
+        (status(2, replayed_location=301), status(3, location=200), status(3, location=300), True),
         (status(3, replayed_location=301), {}, {}, False),
         ({}, status(3, location=200), status(3, location=300), False),
         (status(3, replayed_location=301), status(3, location=200), status(3, replayed_location=300), False),
@@ -115,7 +115,7 @@ def status(timeline: int, **xlog: int) -> dict[str, Any]:
         "follows",
         "ahead",
         "behind",
-        "still on its old timeline",
+        "ahead, whatever timeline is cached",
         "silent leader",
         "silent replica",
         "stepped down",
