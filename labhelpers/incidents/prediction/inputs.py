@@ -12,6 +12,7 @@ import msgspec
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.incidents.prediction.unmodelled import PARAMETERS, MemberDetails
 from labhelpers.lab.clients.transport import yaml_document
+from labhelpers.lab.diagnosis.pending_restart import PENDING_PARAMETERS
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lab.nodes.topology import Topology
 
@@ -26,7 +27,7 @@ select jsonb_build_object(
   'wal_senders', array( -- pg_stat_replication is a join, and does not keep their order
     select application_name from pg_stat_get_wal_senders() with ordinality
     join pg_stat_activity using (pid) order by ordinality),
-  'has_pending_restart', exists(select from pg_settings where pending_restart),
+  'has_pending_restart', exists({PENDING_PARAMETERS}),
   'is_replay_paused', case when pg_is_in_recovery() then pg_is_wal_replay_paused() else false end,
   'is_archiving_behind', not pg_is_in_recovery() and (
     exists(select from pg_stat_archiver where last_failed_time > coalesce(last_archived_time, '-infinity'))

@@ -12,7 +12,8 @@ from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.diagnosis.problem import Problem, joined
 from labhelpers.lab.lab import Lab
 
-_PENDING = "select name from pg_settings where pending_restart"
+PENDING_PARAMETERS = "select name from pg_settings where pending_restart and name !~ '^recovery_target'"
+"""Patroni manages the recovery target. When it restarts beside a promoted server, it removes these from the file."""
 
 
 def pending_restarts(lab: Lab, cluster: Cluster, problems: Sequence[Problem], running: Container[str]) -> list[Problem]:
@@ -34,7 +35,9 @@ def pending_restarts(lab: Lab, cluster: Cluster, problems: Sequence[Problem], ru
         if not member.pending_restart and member.node in running and member.node not in failing
     ]
     with ThreadPoolExecutor() as pool:  # each login takes a TLS handshake and a SCRAM exchange
-        queries = {node: pool.submit(lab.postgres.query, node, _PENDING, timeout=CONNECT_TIMEOUT) for node in queried}
+        queries = {
+            node: pool.submit(lab.postgres.query, node, PENDING_PARAMETERS, timeout=CONNECT_TIMEOUT) for node in queried
+        }
     parameters, warnings = {}, []
     for node, query in queries.items():
         try:

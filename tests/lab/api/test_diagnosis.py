@@ -10,6 +10,7 @@ import pytest
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import run_check
+from labhelpers.incidents.prediction.inputs import read_member_details
 from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
@@ -127,6 +128,22 @@ def test_divergence_is_detected_when_timeline_numbers_are_equal(lab: Lab) -> Non
     problem = problem_of(lab, "diverged")
     assert problem.node == node and problem.diverged and "too, at" in problem.text
     assert is_made_again(lab, node)
+
+
+def test_restart_of_the_leaders_patroni_in_a_pause_leaves_no_restart_pending(lab: Lab) -> None:
+    """Patroni then removes the recovery settings from the file of a leader that was started as a replica."""
+    cluster_lab.ensure_app(lab)  # status reads pg_settings as this role
+    leader = cluster_lab.replica_of(lab)
+    lab.patroni.switchover(leader)
+    lab.patroni.wait_for_healthy(timeout=60)
+    patronictl = f"patronictl -c {CONFIG}"
+    lab.nodes[leader].run(f"{patronictl} pause --wait; systemctl restart {UNIT}", timeout=60)
+    wait_until(lambda: lab.patroni.node_status(leader), goal="Patroni", timeout=60)
+    lab.nodes[leader].run(f"{patronictl} resume --wait; systemctl reload {UNIT}", timeout=60)
+    pending = "select name from pg_settings where pending_restart"
+    wait_until(lambda: "recovery_target" in cluster_lab.sql(lab, leader, pending), goal="the flag", timeout=60)
+    assert lab_status(lab.topology).problems == ()
+    assert not read_member_details(lab.nodes, lab.topology, [leader])[leader].has_pending_restart
 
 
 def test_suspended_postmaster_of_the_leader_is_reported_with_its_process(lab: Lab) -> None:
