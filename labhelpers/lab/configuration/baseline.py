@@ -24,6 +24,9 @@ LONGEST_CHANGE = 700
 MOST_LINES_OF_NEW_FILE = 3
 _SYNCHRONOUS_MODE = re.compile(r'synchronous_mode: "?(true|on|yes|1|quorum)', re.IGNORECASE)
 _WRITTEN_BY_PATRONI = ("/postgresql.conf", "/pg_hba.conf", "/pg_ident.conf")
+_CREATED_WITH_A_COPY = ("/etc/postgresql/", "/var/log/postgresql/")
+"""Debian's replica method creates these again, with the group and the umask of Patroni's process."""
+_OF_GROUP_AND_OTHERS = re.compile(r":\S+|..$")
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,18 +101,22 @@ def _file_changes(
             order = path.endswith(_WRITTEN_BY_PATRONI), -new.changed_at if new else -math.inf
             is_managed = is_synchronous and path.endswith("/postgresql.conf")
             ignored = ("synchronous_standby_names",) if is_managed else ()
-            changes += [(order, node, f"{path}: {text}") for text in _file_differences(old, new, ignored)]
+            changes += [(order, node, f"{path}: {text}") for text in _file_differences(path, old, new, ignored)]
     nodes_by_change: dict[str, set[str]] = {}
     for _, node, change in sorted(changes, key=itemgetter(0)):
         nodes_by_change.setdefault(change, set()).add(node)
     return [f"{', '.join(sorted(nodes))} {change}" for change, nodes in nodes_by_change.items()]
 
 
-def _file_differences(old: File | None, new: File | None, ignored: tuple[str, ...]) -> Iterator[str]:
+def _file_differences(path: str, old: File | None, new: File | None, ignored: tuple[str, ...]) -> Iterator[str]:
     def lines_of(file: File | None) -> list[Line]:
         return [line for line in (file.lines or () if file else ()) if not line.text.startswith(ignored)]
 
-    if old and new and old.permissions != new.permissions:
+    def permissions_of(file: File) -> str:
+        is_owner_enough = path.startswith(_CREATED_WITH_A_COPY) and file.permissions.startswith("postgres:")
+        return _OF_GROUP_AND_OTHERS.sub("", file.permissions) if is_owner_enough else file.permissions
+
+    if old and new and permissions_of(old) != permissions_of(new):
         yield tr("owner and mode {old} → {new}", old=old.permissions, new=new.permissions)
     if old and old.lines is not None and new is None:
         yield tr("the file was removed")

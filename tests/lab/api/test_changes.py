@@ -14,7 +14,7 @@ from labhelpers.lab import exam
 from labhelpers.lab.configuration.baseline import record_baseline
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
-from tests.support.cluster_lab import cluster_lab, replica_of
+from tests.support.cluster_lab import cluster_lab, diverge, replica_of
 from tests.support.this_machine import workshop
 
 
@@ -43,11 +43,24 @@ def test_switchover_is_not_listed_as_a_configuration_change(lab: Lab) -> None:
     assert describe_changes(lab) == []
 
 
+def test_rebuild_is_not_listed_as_a_configuration_change(lab: Lab) -> None:
+    node, topology = replica_of(lab), lab.topology
+    as_installed = (
+        f"chgrp adm /var/log/postgresql/*.log; chmod 755 /etc/postgresql/{topology.postgres_version}/*/conf.d"
+    )
+    lab.nodes[node].run(as_installed)  # an earlier copy of the leader has changed both
+    record_baseline(lab)
+    diverge(lab, node)
+    assert "rebuilt from the leader" in str(incidents.heal(lab))
+    assert describe_changes(lab) == []
+
+
 @pytest.mark.parametrize(
     ("change", "undo", "text"),
     [
         ("echo '[' >>$file", "sed -i '$d' $file", "added `[`"),
         ("sed -i s/rep-pass/hunter/ $file", "sed -i s/hunter/rep-pass/ $file", "replication.password *** → ***"),
+        ("chmod u-w /var/log/postgresql/*.log", "chmod u+w /var/log/postgresql/*.log", "440"),
         ("chgrp root $data", "chgrp postgres $data", "→ postgres:root"),
         (
             "cd /run/systemd/system; mkdir $unit.service.d; echo User=x >$unit.service.d/x.conf",
@@ -55,7 +68,7 @@ def test_switchover_is_not_listed_as_a_configuration_change(lab: Lab) -> None:
             "x.conf: added `User=x`",
         ),
     ],
-    ids=["not YAML", "password", "owner", "drop-in"],
+    ids=["not YAML", "password", "log", "owner", "drop-in"],
 )
 def test_configuration_change_is_listed_in_one_line_except_during_a_shift(
     lab: Lab, change: str, undo: str, text: str
