@@ -139,9 +139,3 @@ def config_faults(
         listen = settings.get("listen")
         if listen and port_of(listen) != str(port):
             yield PatroniFault("config-address", f"{name}.listen: {listen}", f"{name}.listen: *:{port}")
-
-
-def replication_login(document: Mapping[str, Any] | None) -> tuple[str, str]:
-    """Return the role and the password that Patroni uses for replication. Each is "" if the file does not set it."""
-    login = section(document, "postgresql", "authentication", "replication")
-    return str(login.get("username") or ""), str(login.get("password") or "")

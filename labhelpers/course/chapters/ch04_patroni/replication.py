@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.config import read_yaml, replication_login
+from labhelpers.course.chapters.ch04_patroni.login import Login, login_probes, read_login, unescaped
 from labhelpers.course.toolkit import Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe, run_probes
 from labhelpers.course.toolkit.logins import is_password_of
@@ -22,7 +22,7 @@ def replication_role(lab: Lab) -> Findings:
     facts = yield from probe(
         lab,
         lab.topology.postgres,
-        config=f"cat {lab.topology.patroni_config}",
+        **login_probes(lab.topology),
         roles=_psql(_ROLES),
         verifiers=_psql("select rolname, rolpassword from pg_authid where rolreplication or rolsuper"),
         socket="ls /run/postgresql/.s.PGSQL.*",
@@ -34,9 +34,8 @@ def replication_role(lab: Lab) -> Findings:
             yield _no_primary(lab, facts)
         return
     roles = dict(line.split("|", 1) for line in facts[primary]["roles"].splitlines()[1:] if "|" in line)
-    logins = {node: replication_login(read_yaml(fact["config"])[0]) for node, fact in facts.items()}
-    login, password = logins[primary]
-    login = login or "replicator"
+    logins = {node: read_login(fact, lab.topology) for node, fact in facts.items()}
+    login = logins[primary].role or "replicator"
     expected = f"create user {login} replication password '…'"
     if login not in roles:
         _require_roles(facts)
@@ -47,7 +46,9 @@ def replication_role(lab: Lab) -> Findings:
             expected=expected,
             hint=tr("Which role do the replicas log in with?"),
             remedy=tr("Its name and password are in {file}, under authentication.", file=lab.topology.patroni_config),
-            command=postgres_cell(primary, f"psql -c \"create user {login} replication password '{password}'\""),
+            command=postgres_cell(
+                primary, f"psql -c {_with_password(f'create user {login} replication', logins[primary].password)}"
+            ),
         )
         return
     if roles[login] != "t|t":
@@ -61,15 +62,17 @@ def replication_role(lab: Lab) -> Findings:
             command=postgres_cell(primary, f'psql -c "alter role {login} login replication"'),
         )
         return
-    refused = list(_logins(lab, {**logins, primary: (login, password)}, primary))
-    yield from refused or _hidden_passwords(lab, logins, primary, facts[primary]["verifiers"])
+    logins[primary] = replace(logins[primary], role=login)
+    logins = {node: login for node, login in logins.items() if login.role and not login.has_certificate}
+    refused = list(_logins(lab, logins, primary))
+    yield from refused or _hidden_passwords(lab, logins, facts[primary]["verifiers"])
 
 
 def _no_primary(lab: Lab, facts: dict[str, Facts]) -> Finding:
     """Return why no node accepts writes. Without a replication role, Patroni never promotes the first instance."""
     node, unit = lab.topology.postgres[0], lab.topology.patroni_unit
     fact = facts.get(node)
-    login, password = replication_login(read_yaml(fact["config"])[0]) if fact else ("", "")
+    login = read_login(fact, lab.topology).role if fact else ""
     if not fact or not fact["roles"] or not login or f"{login}|t|t" in fact["roles"].splitlines():
         observed, expected = tr("no PostgreSQL accepts writes"), tr("a primary")
         return Finding(
@@ -82,7 +85,8 @@ def _no_primary(lab: Lab, facts: dict[str, Facts]) -> Finding:
             command=on_cell(node, f"systemctl is-active {unit}; journalctl -u {unit} -n 20 --no-pager"),
         )
     control = f"sudo -iu postgres pg_ctlcluster {lab.topology.postgres_version} main"
-    statements = f"-c 'create user {login}' -c \"alter user {login} login replication password '{password}'\""
+    password = read_login(fact, lab.topology).password
+    statements = f"-c 'create user {login}' -c {_with_password(f'alter user {login} login replication', password)}"
     return Finding(
         "role-missing",
         node,
@@ -96,6 +100,12 @@ def _no_primary(lab: Lab, facts: dict[str, Facts]) -> Finding:
             f"sudo -iu postgres psql {statements}\n{control} stop\nsystemctl start {unit}",
         ),
     )
+
+
+def _with_password(statement: str, password: str) -> str:
+    """Return a statement that also sets a password, quoted for SQL and, in double quotes, for the shell."""
+    literal = re.sub(r'([\\"$`])', r"\\\1", password.replace("'", "''"))
+    return f"\"{statement} password '{literal}'\""
 
 
 _ROLES = "select pg_is_in_recovery(); select rolname, rolreplication, rolcanlogin from pg_roles where rolname !~ '^pg_'"
@@ -122,58 +132,51 @@ def _primary(role_listings: dict[str, str]) -> str | None:
     return writable[0] if writable else None
 
 
-def _logins(lab: Lab, logins: dict[str, tuple[str, str]], primary: str) -> Findings:
+def _logins(lab: Lab, logins: dict[str, Login], primary: str) -> Findings:
     """Try a replication connection to the primary from each other node, with that node's role and password.
 
-    The primary's file is the reference: the finding repairs a node that differs from it, and otherwise the role. Until
-    Patroni manages the primary, its pg_hba admits no other node, which is not a fault of the role.
+    Until Patroni manages the primary, its pg_hba admits no other node, which is not a fault of the role.
     """
     host = lab.topology.node(primary).address
-    for node, (login, password) in logins.items():
-        if node == primary or not login:
+    for node, login in logins.items():
+        if node == primary:
             continue
-        conninfo = f"host={host} user={login} dbname=postgres replication=1 connect_timeout=3 sslmode=prefer"
+        conninfo = f"host={host} user={login.role} dbname=postgres replication=1 connect_timeout=3 sslmode=prefer"
         script = f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "{conninfo}"'
-        result = lab.nodes[node].try_run(script, env={"REPLICATION": password}, timeout=10)
+        result = lab.nodes[node].try_run(script, env={"REPLICATION": login.password}, timeout=10)
         if result.failed and "password authentication failed" in result.stderr:
             yield _wrong_password(
                 lab,
                 node,
-                observed=tr("{node} logs in as {login}, and its password is refused", node=node, login=login),
+                login,
+                observed=tr("{node} logs in as {login}, and its password is refused", node=node, login=login.role),
                 hint=tr("Where does each side get the password from?"),
-                command=(
-                    _alter_role(primary, login, password)
-                    if logins[node] == logins[primary]
-                    else _set_login(lab, node, *logins[primary])
-                ),
             )
 
 
-def _hidden_passwords(lab: Lab, logins: dict[str, tuple[str, str]], primary: str, verifiers: str) -> Findings:
+def _hidden_passwords(lab: Lab, logins: dict[str, Login], verifiers: str) -> Findings:
     """Yield a finding for a wrong or missing password that no login shows: ``trust`` admits its node, or it leads.
 
     Args:
         verifiers: The primary's rows of ``pg_authid``, as lines of ``rolname|rolpassword``.
     """
     by_role = dict(line.split("|", 1) for line in verifiers.splitlines() if "|" in line)
-    known = {node: login for node, login in logins.items() if login[0] in by_role}
-    wrong = {node: login for node, login in known.items() if not is_password_of(*login, by_role[login[0]])}
-    correct = next((login for node, login in known.items() if node not in wrong), None)
-    for node, (login, password) in wrong.items():
-        if not password:  # there is no line to replace
-            command = on_cell(node, f"grep -A3 '^    replication:' {lab.topology.patroni_config}")
-        else:
-            command = _set_login(lab, node, *correct) if correct else _alter_role(primary, login, password)
-        yield _wrong_password(
-            lab,
-            node,
-            observed=tr("{node} does not have the password of the role {login}", node=node, login=login),
-            hint=tr("A wrong password goes unnoticed until PostgreSQL asks for it. Is this node's the right one?"),
-            command=command,
-        )
+    for node, login in logins.items():
+        if login.role in by_role and not is_password_of(login.role, login.password, by_role[login.role]):
+            yield _wrong_password(
+                lab,
+                node,
+                login,
+                observed=tr("{node} does not have the password of the role {login}", node=node, login=login.role),
+                hint=tr("A wrong password goes unnoticed until PostgreSQL asks for it. Is this node's the right one?"),
+            )
 
 
-def _wrong_password(lab: Lab, node: str, *, observed: str, hint: str, command: str) -> Finding:
+def _wrong_password(lab: Lab, node: str, login: Login, *, observed: str, hint: str) -> Finding:
+    """Return the finding. Only the trainee knows which password is the right one, so its command changes nothing."""
+    command = on_cell(node, f"cat {login.source}")
+    if login.source == lab.topology.patroni_config:
+        command = on_cell("postgres", f"grep -A2 '^    replication:' {login.source}")
     return Finding(
         "role-password",
         node,
@@ -181,24 +184,12 @@ def _wrong_password(lab: Lab, node: str, *, observed: str, hint: str, command: s
         expected=tr("one password, in the role and in the three configurations"),
         hint=hint,
         remedy=tr(
-            "The role has the password that create user was given; the nodes use the one in {file}.",
-            file=lab.topology.patroni_config,
+            "Correct the password in {file}, and reload Patroni (for env.conf, restart it). Or, if the role has the "
+            "wrong one, type \\password {login} in psql on the leader.",
+            file=login.source,
+            login=login.role,
         ),
         command=command,
-    )
-
-
-def _alter_role(primary: str, login: str, password: str) -> str:
-    return postgres_cell(primary, f"psql -c \"alter role {login} password '{password}'\"")
-
-
-def _set_login(lab: Lab, node: str, login: str, password: str) -> str:
-    """Return the cell that sets the replication role and its password in a node's file."""
-    return on_cell(
-        node,
-        f'sed -i \'/^    replication:/,/password:/{{s/username:.*/username: "{login}"/;'
-        f's/password:.*/password: "{password}"/}}\' {lab.topology.patroni_config}\n'
-        f"systemctl reload {lab.topology.patroni_unit}",
     )
 
 
@@ -218,14 +209,14 @@ def _expect_current_passwords(lab: Lab) -> None:
     (``_check_primary_conninfo`` in Patroni's postgresql/config.py).
     """
     passfile = _psql("show primary_conninfo") + r" | grep -oP 'passfile=\K\S+' | xargs -r head -n 1"
-    probes = {"config": f"cat {lab.topology.patroni_config}", "passfile": passfile}
-    facts, _ = run_probes(lab, lab.topology.postgres, probes)
+    facts, _ = run_probes(lab, lab.topology.postgres, {**login_probes(lab.topology), "passfile": passfile})
     for node, fact in facts.items():
-        login, password = replication_login(read_yaml(fact["config"])[0])
-        _, has_entry, escaped_password = fact["passfile"].partition(f":*:{login}:")
-        if has_entry and password and re.sub(r"\\(.)", r"\1", escaped_password) != password:
+        login = read_login(fact, lab.topology)
+        _, has_entry, password_in_use = fact["passfile"].partition(f":*:{login.role}:")
+        is_in_file = login.password and login.source == lab.topology.patroni_config
+        if has_entry and is_in_file and unescaped(password_in_use) != login.password:
             message = tr(
-                "Patroni on {node} still uses an earlier password for {login}. Reload it.", node=node, login=login
+                "Patroni on {node} still uses an earlier password for {login}. Reload it.", node=node, login=login.role
             )
             raise LabError(message)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
@@ -30,6 +31,7 @@ _TRY_DCS = f"""\
 trial=$(mktemp) && trap 'rm $trial' EXIT
 {{ echo 'scope: trial'; cat {DCS}; }} >$trial
 {_PATRONICTL.format(runner="", path="$trial")}"""
+_VALIDATE = "patroni --validate-config --ignore-listen-port"
 _HARMLESS_COMPLAINT = re.compile(r"etcd3\.|bootstrap\.|postgresql\.authentication\.superuser\.password None")
 """``--validate-config`` also rejects the empty keys of Debian's template, and etcd hosts with which Patroni works."""
 _LOGGED_ERROR = re.compile(r"(?m)^(?!Traceback).*(?:Error|ERROR|CRITICAL|FATAL|Can not find).*")
@@ -120,7 +122,7 @@ def _config_findings(lab: Lab, nodes: Iterable[str]) -> Findings:
     probes = {
         "readable": f"{as_postgres} test -r {path}",
         "patronictl": _PATRONICTL.format(runner=as_postgres, path=path),
-        "validation": f"{as_postgres} timeout 25 patroni --validate-config --ignore-listen-port {path} 2>&1",
+        "validation": f"{as_postgres} timeout 25 {_VALIDATE} {path} 2>&1",
     }
     trials, unreachable = run_probes(lab, [node for node in faults if not faults[node]], probes, _TRIAL_TIMEOUT_SECONDS)
     yield from unreachable
@@ -134,7 +136,7 @@ def _config_findings(lab: Lab, nodes: Iterable[str]) -> Findings:
         keep_old = f"cp -p {path} {path}.old\n" if facts[node]["config"] else ""
         repair = on_cell(node, f"{keep_old}pg_createconfig_patroni --force {lab.topology.postgres_version} main")
         for fault in node_faults:
-            yield Finding(
+            finding = Finding(
                 fault.key,
                 node,
                 observed=fault.observed,
@@ -143,6 +145,14 @@ def _config_findings(lab: Lab, nodes: Iterable[str]) -> Findings:
                 remedy=remedy,
                 command=repair,
             )
+            if fault.key == "config-invalid":  # generating the file again would also undo the trainee's other changes
+                finding = replace(
+                    finding,
+                    hint=tr("Is this setting spelled correctly, and is its value of the right type?"),
+                    remedy=tr("Correct this setting in {file}. A text of only digits needs quotes.", file=path),
+                    command=on_cell(node, f"{_VALIDATE} {path} | grep -vE '^({_HARMLESS_COMPLAINT.pattern})'"),
+                )
+            yield finding
 
 
 def _config_file_faults(lab: Lab, node: str, text: str) -> Iterator[PatroniFault]:

@@ -29,6 +29,7 @@ _NETWORK_METHOD = (
     "patronictl show-config | sed -E '/host +replication/{{/127.0.0.1|::1/!s/[^ ]+$/{}/}}' | "
     "patronictl edit-config --replace - --force"
 )
+_NO_PASSWORD = edited(CONFIG, "postgres", "sed -i /rep-pass/d $f")
 _HIDDEN_PASSWORD = (
     on("leader", _NETWORK_METHOD.format("trust"), _NETWORK_METHOD.format("md5"), user="postgres"),
     WHOLE,  # Patroni does not apply a change of pg_hba that arrives while it starts PostgreSQL
@@ -44,6 +45,16 @@ _HIDDEN_PASSWORD = (
 
 def _dcs(name: str, key: str, node: str, text: str, *, fast: bool = False) -> Case:
     return wrong(name, "04.dcs", key, node, written(DCS, node, text), fast=fast)
+
+
+def _in_environment(password: str) -> Step:
+    path = "/etc/patroni/env.conf"
+    return on("postgres", f"echo 'PATRONI_REPLICATION_PASSWORD=\"{password}\"' >{path}", f"rm {path}")
+
+
+def _in_password_file(mode: str) -> Step:
+    entry = "*:5432:replication:replicator:rep-pass"
+    return on("postgres", f"echo '{entry}' >~/.pgpass; chmod {mode} ~/.pgpass", "rm ~/.pgpass", user="postgres")
 
 
 def _config(name: str, key: str, node: str, script: str) -> Case:
@@ -80,6 +91,7 @@ CASES: tuple[Case, ...] = (
     _config("the address of another node", "config-address", "pg-2",
             "sed -i -E 's/(connect_address: [0-9.]*)[.]202:/\\1.201:/' $f"),
     _config("the v2 API in the configuration", "config-dcs", "pg-1", "sed -i 's/^etcd3:/etcd:/' $f"),
+    _config("a password of digits without quotes", "config-invalid", "pg-2", "sed -i 's/.rep-pass./1234/' $f"),
     _config("a misspelt data_dir", "config-invalid", "pg-2", "sed -i 's/^  data_dir:/  datadir:/' $f"),
     wrong("only root can read the configuration", "04.config", "config-unreadable", "pg-3",
           on("pg-3", f"chown root: {CONFIG}", f"chown postgres: {CONFIG}")),
@@ -102,6 +114,16 @@ CASES: tuple[Case, ...] = (
                                            "alter role replicator password 'rep-pass'")),
     wrong("trust hides a missing replication password", "04.replication", "role-password", "pg-3",
           _HIDDEN_PASSWORD[0], edited(CONFIG, "pg-3", "sed -i /rep-pass/d $f")),
+    right("the replication password is in env.conf", "04.replication", _NO_PASSWORD, _in_environment("rep-pass")),
+    right("env.conf overrides a wrong replication password", "04.replication", _in_environment("rep-pass"),
+          edited(CONFIG, "postgres", "sed -i s/rep-pass/unused/ $f")),
+    wrong("env.conf has a wrong replication password", "04.replication", "role-password", "pg-3",
+          _in_environment("rep-pas")),
+    right("the replication password is in .pgpass", "04.replication", _NO_PASSWORD, _in_password_file("600")),
+    wrong("libpq ignores the .pgpass with the replication password", "04.replication", "role-password", "pg-3",
+          _NO_PASSWORD, _in_password_file("644")),
+    right("a certificate replaces the replication password", "04.replication",
+          edited(CONFIG, "postgres", "sed -i 's|password: .rep-pass.|sslcert: /etc/patroni/replicator.pem|' $f")),
     wrong("a replica streams but can't read its timeline", "04.cluster", "timeline-unknown", "pg-3", *_HIDDEN_PASSWORD),
     wrong("Patroni does not start with its node", "04.enabled", "patroni-not-enabled", "pg-3",
           on("pg-3", f"systemctl disable {UNIT}", f"systemctl enable {UNIT}")),

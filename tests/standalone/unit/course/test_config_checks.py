@@ -13,10 +13,11 @@ from labhelpers.course.chapters.ch04_patroni.config import (
     config_faults,
     dcs_faults,
     read_yaml,
-    replication_login,
 )
 from labhelpers.course.chapters.ch05_switchover import unexplained_timelines
+from labhelpers.course.checks import run_check
 from labhelpers.lab.clients.patroni_responses import HistoryLine
+from tests.support import scripted_lab
 
 ADDRESSES = {"e1": "10.0.3.101", "e2": "10.0.3.102", "e3": "10.0.3.103", "pg-1": "10.0.3.201", "pg-2": "10.0.3.202"}
 ETCD = ("e1", "e2", "e3")
@@ -236,12 +237,26 @@ def test_a_wrong_patroni_configuration_is_reported(old: str, new: str, key: str)
     assert [wrong.key for wrong in config_faults(document, "pg-1", "17-main", ADDRESSES, ETCD)] == [key]
 
 
+def test_setting_that_the_validator_rejects_is_corrected_in_place() -> None:
+    """Generating the file again would bring the template's password back."""
+    complaint = "postgresql.authentication.replication.password 1234 is not a string"
+
+    def reply(node: str, command: str) -> scripted_lab.Reply:
+        return scripted_lab.probed(
+            command, {"config": GENERATED.replace("10.0.3.201", address), "validation": complaint}
+        )
+
+    lab = scripted_lab.lab(reply)
+    address = lab.topology.node("pg-1").address
+    [finding] = [finding for finding in run_check(lab, "04.config").findings if finding.node == "pg-1"]
+    assert finding.key == "config-invalid" and "Correct this setting" in finding.remedy
+    assert "pg_createconfig_patroni" not in str(finding) and "1234" not in str(finding)
+
+
 def test_generated_patroni_configuration_passes_its_check() -> None:
     document, _ = read_yaml(GENERATED)
     assert document
     assert list(config_faults(document, "pg-1", "17-main", ADDRESSES, ETCD)) == []
-    assert replication_login(document) == ("replicator", "rep-pass")
-    assert replication_login({"postgresql": None}) == ("", "")
 
 
 @pytest.mark.parametrize(
