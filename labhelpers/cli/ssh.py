@@ -52,7 +52,8 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
 
 
 @workshop_command(
-    tr("Print an OpenSSH configuration for the nodes."), examples={"ssh-config >> ~/.ssh/config": tr("then: ssh pg-1")}
+    tr("Print an OpenSSH configuration for the nodes."),
+    examples={"ssh-config > ~/.ssh/workshop": tr("begin ~/.ssh/config with: Include workshop")},
 )
 @lab_option
 def ssh_config(lab: str) -> None:

@@ -240,8 +240,10 @@ def ssh_would_use(config: Path, node: str) -> dict[str, str]:
 
 
 def ours_followed_by(tmp_path: Path, theirs: str) -> Path:
-    config = tmp_path / "config"
-    config.write_text(ownership.ssh_config(load_topology("test-x")) + theirs)
+    """Return a configuration that includes the lab's at its top, as chapter 02 says."""
+    config, ours = tmp_path / "config", tmp_path / "workshop"
+    ours.write_text(ownership.ssh_config(load_topology("test-x")))
+    config.write_text(f"Include {ours}\n{theirs}")
     return config
 
 
