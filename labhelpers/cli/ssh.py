@@ -53,7 +53,7 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
 
 @workshop_command(
     tr("Print an OpenSSH configuration for the nodes."),
-    examples={"ssh-config > ~/.ssh/workshop": tr("to Include first in ~/.ssh/config")},
+    examples={"ssh-config > ~/.ssh/lab": tr("to Include first in ~/.ssh/config")},
 )
 @lab_option
 def ssh_config(lab: str) -> None:
