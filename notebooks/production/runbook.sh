@@ -40,6 +40,16 @@ can_commit() {
   is_true "not pg_is_in_recovery() and (current_setting('synchronous_standby_names') = ''
     or exists (select from pg_stat_replication where sync_state in ('sync', 'quorum')))"
 }
+in_each_database() {  # executes its standard input
+  local script names name
+  script=$(cat) && names=$(psql -Atc 'select datname from pg_database where datallowconn') || return
+  while read -r name; do PGDATABASE=$name psql -At <<< "$script" || return; done <<< "$names"
+}
+sends_wal_to() { is_true "state = 'streaming' from pg_stat_replication where application_name = '$1'"; }  # MEMBER
+has_no_standby_except() {  # MEMBER...: a logical consumer's process has a database
+  is_true "count(*) = 0 from pg_stat_activity
+    where backend_type = 'walsender' and datid is null and application_name <> all(string_to_array('$*', ' '))"
+}
 is_stopped() { pg_ctl status > /dev/null 2>&1; [[ $? == [34] ]]; }
 does_not_answer() { "$bin/pg_isready" -h "$1"; [ $? = 2 ]; }
 has_logical_slots() {
@@ -56,10 +66,14 @@ can_replicate_from() {  # MEMBER: with this node's password and TLS settings, as
     PGPASSWORD=$(jq -r .password <<< "$login") psql -w "host=${host%:*} replication=true $options" -c IDENTIFY_SYSTEM
 }
 to_position() { echo $((16#${1%/*} * 2**32 + 16#${1#*/})); }  # LSN
-print_position() {
+print_position() {  # reads the files of a member that accepts no connection, or that delays its replay
   local row timeline lsn
-  row=$(psql -At replication=database -c IDENTIFY_SYSTEM)
-  IFS='|' read -r _ timeline lsn _ <<< "$row"
+  if is_true "current_setting('recovery_min_apply_delay') = '0'" 2> /dev/null; then
+    row=$(psql -At replication=database -c IDENTIFY_SYSTEM) || return
+    IFS='|' read -r _ timeline lsn _ <<< "$row"
+  else
+    timeline=$(newest_timeline) && lsn=$(end_of_wal "$timeline") || return
+  fi
   echo "$HOSTNAME: timeline $timeline, position $(to_position "$lsn") ($lsn)"
 }
 check_choice() {  # MEMBER TIMELINE POSITION FILE: the file holds what print_position printed here
@@ -77,6 +91,27 @@ check_archiving() {
   if is_true "current_setting('archive_mode') = 'off'"; then echo "NOTE: archive_mode is off"; return; fi
   segment=$(psql -Atc "select pg_walfile_name(pg_switch_wal() - 1) from pg_create_restore_point('runbook')")
   wait_for 120 "WAL is archived" is_true "last_archived_wal >= '$segment' collate \"C\" from pg_stat_archiver"
+}
+check_not_delayed() {  # also while PostgreSQL is stopped
+  check "$HOSTNAME is not a delayed replica (this runbook does not cover one)" grep -x 0 \
+    <(as_postgres "$bin/postgres" -D "$data" --config-file="$conf_dir/postgresql.conf" -C recovery_min_apply_delay)
+}
+check_subtransactions() {
+  if is_true "current_setting('server_version_num')::int < 160000"; then
+    echo "NOTE: before PostgreSQL 16, subtransactions cannot be checked: let long transactions end first"; return
+  fi
+  check "no open transaction has more than 64 subtransactions (let it end: a restarted replica would wait for it)" \
+    is_true "count(*) = 0 from pg_stat_get_backend_idset() id, pg_stat_get_backend_subxact(id) where subxact_overflowed"
+}
+check_none_prepared() {  # one would stop pg_upgrade, and the creation of logical slots
+  check "no transaction is prepared (commit or roll back those in pg_prepared_xacts)" \
+    is_true 'count(*) = 0 from pg_prepared_xacts'
+}
+list_unlogged_tables() {
+  in_each_database <<'SQL'
+select format('NOTE: %s in the database %I is unlogged, and will be reset (SET LOGGED keeps its contents)',
+  oid::regclass, current_database()) from pg_class where relpersistence = 'u' and relkind in ('r', 'S')
+SQL
 }
 check_self_contained() {
   check "no tablespace or WAL directory is outside $data" \
@@ -109,6 +144,14 @@ has_wal_for_slots() {  # a new replica's copy of a logical slot can begin before
   [ -z "$position" ] || segments | grep "$(printf %08X%08X $((position >> 32)) $((position % 2**32 / size)))$"
 }
 newest_timeline() { local name; name=$(segments | tail -n 1) && echo $((16#${name:0:8})); }
+end_of_wal() {  # TIMELINE: the newest files may be unused, and pg_waldump reports the end of the WAL as an error
+  local file
+  for file in $(segments -name "$(printf %08X "$1")*" | tac); do
+    grep -oP '^WAL statistics between \S+ and \K[^:]+' \
+      <(LC_ALL=C "$bin/pg_waldump" --stats "$data/pg_wal/$file" 2> /dev/null) && return
+  done
+  stop "$data/pg_wal has no record of timeline $1"
+}
 timeline_history() {  # TIMELINE: "TIMELINE POSITION" for the end of each of its ancestors
   local timeline lsn
   [ "$1" != 1 ] || return 0
@@ -169,17 +212,33 @@ members_match() {
 }
 role_of() { ask_dcs list -f json | jq -r ".[] | select(.Member == \"$1\").Role"; }
 is_leader() { members_match "any(.Member == \"$1\" and .Role == \"Leader\" and .State == \"running\")"; }
+has_leader_key() { members_match "any(.Member == \"$1\" and (.Role | test(\"Leader\")))"; }  # also in a standby cluster
+has_taken_over() { is_primary || [ "$(role_of "$HOSTNAME")" = 'Standby Leader' ]; }
 another_leads() { members_match "any(.Member != \"$HOSTNAME\" and .Role == \"Leader\" and .State == \"running\")"; }
 has_no_leader() { members_match 'all(.Role | test("Leader") | not)'; }
-are_healthy() {  # MEMBER...: each is the leader, or streams with at most 16 MB of lag
+are_healthy() {  # MEMBER...: each is the leader or the standby leader, or streams with at most 16 MB of lag
   members_match "(\"$*\" / \" \") - map(select(.Role == \"Leader\" and .State == \"running\" or
+    .Role == \"Standby Leader\" and (.State | IN(\"running\", \"in archive recovery\")) or
     .State == \"streaming\" and (.[\"Lag in MB\"] // .[\"Replay Lag\"]) <= 16).Member) == []"
 }
 discarded_periods() {  # FROM/TO for each recovery to a time; TO is the next promotion whose time Patroni knows
   ask_dcs history -f json | jq -r '.[keys[]:] | select(.[0].Reason | test("^before [0-9]+-")) |
     (.[0].Reason[7:] | sub(" "; "T")) + "/" + (map(.Timestamp | select(length > 0))[0] // "now")'
 }
-check_not_paused() { check "the cluster is not paused" config_matches '.pause | not'; }
+check_not_paused() {
+  check "the cluster is not paused (before you resume, read 'The cluster is paused' in messages.md)" \
+    config_matches '.pause | not'
+}
+remove_scope() {  # SCOPE: if the DCS refuses, patronictl logs a traceback, but exits with 0
+  local errors
+  errors=$(printf '%s\nYes I am aware\n' "$1" | patronictl remove "$1" 2>&1 > /dev/null) &&
+    [[ $errors != *Traceback* ]] || stop "$1 could not be removed: ${errors##*$'\n'}"
+}
+check_new_scope() {  # SCOPE: removing a cluster that does not exist needs the permission to write
+  local hint="(does its etcd user have readwrite on ${keys%/*}/$1/?)"
+  check "Patroni can read the DCS, and finds no cluster $1 $hint" grep uninitialized <(ask_dcs list "$1")
+  check "Patroni can write the keys of $1 $hint" remove_scope "$1"
+}
 
 # Actions on this node.
 check_patroni_is_stopped() {
@@ -263,16 +322,28 @@ wait_for_standby() {  # MEMBER, or "" for any: in the synchronous modes, only a 
     (.Role | test(\"$role\")) and .State == \"streaming\" and (.Tags.nofailover? // false | not))"
 }
 step_down() {  # a switchover to the replica that Patroni chooses
+  check_archiving  # the next leader would not archive what this one leaves
   wait_for_standby ''
   psql -c checkpoint
   patronictl switchover --leader "$HOSTNAME" --force
   wait_for 60 "another member is the leader" another_leads
   wait_for 120 "$HOSTNAME streams" is_streaming
 }
-remove_keys() {
-  wait_for 90 "$instance has no leader" has_no_leader
-  printf '%s\nYes I am aware\n' "$instance" | patronictl remove "$instance" > /dev/null
-  echo "Removed $instance from the DCS"
+remove_keys() {  # a standby cluster's scope may differ from its instance's name
+  local scope
+  scope=$(to_json < "$config" | jq -er .scope)
+  wait_for 90 "$scope has no leader" has_no_leader
+  remove_scope "$scope"
+  echo "Removed $scope from the DCS"
+}
+block_role() {  # ROLE: the checkpoint also flushes asynchronous commits
+  psql -c "alter role $1 nologin"
+  wait_for 30 "$1 has no session" \
+    is_true "count(pg_terminate_backend(pid, 5000)) = 0 from pg_stat_activity where usename = '$1'"
+  check "no other role is writing (block it too)" \
+    is_true "count(backend_xid) = 0 from pg_stat_activity where backend_type = 'client backend'"
+  check_none_prepared
+  psql -c checkpoint
 }
 leave_service() {  # MEMBER...: stops this member once the others are healthy, after a switchover if it leads
   local node others=()

@@ -19,7 +19,7 @@ from labhelpers.lab.edition import DEFAULT_EDITION
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.records import read_snapshots
-from tests.support.instance import CONFIG, UNIT, VERSION
+from tests.support.instance import CONFIG, SCOPE, UNIT, VERSION
 
 WATCHDOG = "/run/watchdog"
 TLS = "/etc/patroni/tls"
@@ -31,13 +31,13 @@ $new -CA ca.crt -CAkey ca.key -subj /CN=$NODE -addext subjectAltName=$NAMES -add
   -keyout node.key -out node.crt
 tar -c ca.crt node.crt node.key | base64
 """
-ENABLE_ETCD_AUTHENTICATION = """\
+ENABLE_ETCD_AUTHENTICATION = f"""\
 set -e
 . /root/etcdctl.env
 etcdctl user add $ETCDCTL_USER
 etcdctl user grant-role root root
 etcdctl role add patroni
-etcdctl role grant-permission patroni --prefix=true readwrite /postgresql-common/
+etcdctl role grant-permission patroni --prefix=true readwrite /postgresql-common/{SCOPE}/
 etcdctl user add patroni:$PASSWORD
 etcdctl user grant-role patroni patroni
 etcdctl auth enable
@@ -100,6 +100,12 @@ def enable_etcd_authentication(lab: Lab) -> None:
     """Create etcd's users, with the passwords that Patroni and ``etcdctl`` have."""
     password = yaml.safe_load(lab.nodes["pg-1"].read(CONFIG))["etcd3"]["password"]
     lab.nodes["e1"].run(ENABLE_ETCD_AUTHENTICATION, env={"PASSWORD": password})
+
+
+def grant_scope(lab: Lab, scope: str, permission: str = "readwrite") -> None:
+    """Give Patroni's etcd user the keys of another cluster."""
+    grant = f"etcdctl role grant-permission patroni --prefix=true {permission} /postgresql-common/{scope}/"
+    lab.nodes["e1"].run(f". /root/etcdctl.env; {grant}")
 
 
 def as_postgres(lab: Lab, node: str, script: str) -> str:

@@ -52,6 +52,12 @@ class Cluster(Baseline):
         self.lab.nodes[replica].run(f"systemctl stop {UNIT}")
         self.client.wait_for_commits(20)
 
+    def wait_for_replay(self) -> None:
+        leader, *replicas = self.roles()
+        lsn = psql(self.lab, leader, "select pg_current_wal_lsn()")
+        for replica in replicas:
+            wait_for_sql(self.lab, replica, f"pg_last_wal_replay_lsn() >= '{lsn}'")
+
     def accept_loss_since(self, since: float) -> None:
         """Assert that commits were lost, as the runbook announces, but none from before this time."""
         lost = self.client.lost()

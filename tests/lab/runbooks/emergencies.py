@@ -8,8 +8,17 @@ import time
 import pytest
 import yaml
 
+from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import Cluster
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
+from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, psql, wait_for_sql
+from tests.lab.runbooks.database import (
+    Subscription,
+    Tables,
+    commit_prepared_transaction,
+    open_batch,
+    prepare_transaction,
+    surviving_database,
+)
 from tests.lab.runbooks.execute import Runbook, StoppedError
 from tests.lab.runbooks.maintenance import RAISED_CONNECTIONS, configuration_change
 from tests.lab.runbooks.reboots import boot
@@ -30,6 +39,13 @@ def ranking(outputs: dict[str, str], role: str) -> list[dict[str, str]]:
     choices = [match.groupdict() for match in re.finditer(line, "".join(outputs.values()), re.M)]
     assert len(choices) == len(outputs)
     return sorted(choices, key=lambda choice: (int(choice["timeline"]), int(choice["position"])), reverse=True)
+
+
+def recreate_etcd_users(lab: Lab, runbook: Runbook, member: str = "e1") -> None:
+    password = yaml.safe_load(lab.nodes["pg-3"].read(CONFIG))["etcd3"]["password"]
+    lab.nodes[member].write("/root/patroni-password", f"{password}\n", mode="600")
+    runbook.variables["etcd_member"] = member
+    runbook.run("Recreate etcd's users")
 
 
 def replace_replica(cluster: Cluster) -> str:
@@ -74,6 +90,21 @@ def replace_etcd_member(cluster: Cluster) -> None:
 
 
 def restore_etcd(cluster: Cluster) -> None:
+    lab = cluster.lab
+
+    def permissions() -> str:
+        return lab.nodes["e1"].run(f"{ETCDCTL} role get patroni").stdout
+
+    before = permissions()
+    with surviving_database(lab):
+        _recreate_etcd(cluster)
+    assert permissions() == before
+    cluster.assert_address_follows_a_switchover()
+    lab.containers.stop(*lab.topology.etcd)
+    boot(lab, *lab.topology.etcd)
+
+
+def _recreate_etcd(cluster: Cluster) -> None:
     """Only the stale member was stopped cleanly, so ``pg_controldata`` would show it as the most advanced.
 
     In the synchronous modes the leader is lost too, which must cost no commit.
@@ -97,16 +128,19 @@ def restore_etcd(cluster: Cluster) -> None:
     runbook.variables |= best
     runbook.run("Choose the leader", "Option 1: recreate etcd empty")
     runbook.assert_stops("Restart etcd's other clients", because="authentication is enabled")
-    password = yaml.safe_load(lab.nodes[stale].read(CONFIG))["etcd3"]["password"]
-    lab.nodes["e1"].write("/root/patroni-password", f"{password}\n", mode="600")
-    runbook.run("Recreate etcd's users", "Restart etcd's other clients", "Start Patroni", "Verification")
+    recreate_etcd_users(lab, runbook)
+    runbook.run("Restart etcd's other clients", "Start Patroni", "Verification")
     cluster.print_downtime("recreating etcd")
     runbook.assert_stops("Stop Patroni and etcd", because="already done")
     if leader not in members:  # as a reboot would
         lab.nodes[leader].run(f"systemctl restart {UNIT} vip-manager@{SCOPE}")
-    cluster.assert_address_follows_a_switchover()
-    lab.containers.stop(*lab.topology.etcd)
-    boot(lab, *lab.topology.etcd)
+
+
+def _check_and_repair(tables: Tables, subscription: Subscription, leader: str, skipped: int) -> None:
+    tables.assert_only_unlogged_rows_lost(leader)
+    subscription.assert_skips_until_repaired(leader, skipped)
+    subscription.drop(leader)
+    tables.drop(leader)
 
 
 def point_in_time_recovery(cluster: Cluster) -> None:
@@ -115,9 +149,13 @@ def point_in_time_recovery(cluster: Cluster) -> None:
         configuration_change(cluster)
     lab, (leader, *replicas) = cluster.lab, cluster.roles()
     psql(lab, leader, "create table customers as select generate_series(1, 1000) as id")
+    tables, subscription = Tables(lab, leader), Subscription(lab, leader)
+    prepare_transaction(lab, leader)
     before_the_target, target = time.time(), psql(lab, leader, "select clock_timestamp()")
     cluster.client.wait_for_commits()
     psql(lab, leader, "drop table customers")
+    commit_prepared_transaction(lab, leader)
+    subscription.receive(leader, 500)
     discarded_time = psql(lab, leader, "select clock_timestamp()")
     runbook = Runbook(lab, "point-in-time-recovery", leader=leader, replicas=" ".join(replicas), target=target)
     runbook.run("Preconditions", "Stop the cluster", "Restore")
@@ -132,11 +170,15 @@ def point_in_time_recovery(cluster: Cluster) -> None:
     assert not lab.nodes[leader].run(f"find {DATA}* -name recovery.signal").stdout  # no restored copy is left
     assert not cluster.client.lost()
     cluster.wait_for_consumer()
+    tables.assert_only_unlogged_rows_lost(leader)
 
     cluster.taken_at = time.time()
     crash(lab, leader, *replicas)
     runbook.variables["recovery_options"] = f"-c max_connections={RAISED_CONNECTIONS}"
-    runbook.run("Preconditions", "Stop the cluster", "Restore", "Replay and inspect", "Promote")
+    runbook.run("Preconditions", "Stop the cluster", "Restore", "Replay and inspect")
+    runbook.type(leader, "pg_ctl stop")  # as a reboot would
+    runbook.assert_stops("Promote", because="repeat step 5")
+    runbook.run("Replay and inspect", "Promote")
     runbook.assert_stops("Start Patroni", because="step 7")
     runbook.run("Restore the dynamic configuration", "Start Patroni")
     lab.nodes[leader].run("until patronictl history | grep before; do sleep 0.2; done", user="postgres", login=True)
@@ -144,6 +186,11 @@ def point_in_time_recovery(cluster: Cluster) -> None:
         runbook.run_block(runbook.blocks_under("Rollback")[-1], replicas[0])
     runbook.run("Rebuild the replicas", "Verification")
     cluster.print_downtime("a point-in-time recovery")
+    commit_prepared_transaction(lab, leader)
+    wait_for_sql(
+        lab, leader, f"confirmed_flush_lsn > '0/0' from pg_replication_slots where slot_name = '{LOGICAL_SLOT}'"
+    )
+    _check_and_repair(tables, subscription, leader, skipped=500)
     target_check = runbook.blocks_under("Preconditions")[-1]
     runbook.variables["target"] = discarded_time
     with pytest.raises(StoppedError, match=r"STOP: .*has discarded the target"):
@@ -164,10 +211,15 @@ def manual_failover(cluster: Cluster) -> str:
     lab, (leader, standby, stale) = cluster.lab, cluster.roles()
     runbook = Runbook(lab, "manual-failover", survivors=stale, failed=f"{leader} {standby}")
     runbook.assert_stops("Fence the failed members", because="is the leader")
+    tables, subscription = Tables(lab, leader), Subscription(lab, leader)
+    prepare_transaction(lab, leader)
+    cluster.wait_for_replay()
     before_the_stop = time.time()
     archiver = psql(lab, leader, "select pid from pg_stat_activity where backend_type = 'archiver'")
     lab.nodes[leader].run(f"kill -STOP {archiver}")
     cluster.make_stale(stale, leader)
+    commit_prepared_transaction(lab, leader)
+    subscription.receive(leader, 500)
     psql(lab, leader, "select pg_switch_wal() from pg_create_restore_point('lag');" * 2)
     position = psql(lab, leader, "select pg_current_wal_lsn() - '0/0'")
     published = f"get /postgresql-common/{SCOPE}/status --print-value-only | jq -e '.optime >= {position}'"
@@ -176,8 +228,11 @@ def manual_failover(cluster: Cluster) -> str:
     lab.nodes[stale].run(f"systemctl start {UNIT}")
     runbook.run("Preconditions", "Fence the failed members")
     runbook.variables |= ranking(runbook.run("Compare the survivors"), "candidate")[0]
-    runbook.run("Promote", "Verification")
+    runbook.run("Promote", "Check the new leader")
     cluster.print_downtime("a manual failover")
+    commit_prepared_transaction(lab, stale)
+    _check_and_repair(tables, subscription, stale, skipped=500)
+    runbook.run("Bring the failed members back")
     cluster.accept_loss_since(before_the_stop)
     lab.nodes.run([leader, standby], f"rm -r {DATA}.orphan")
     return leader
@@ -208,7 +263,10 @@ def split_brain(cluster: Cluster) -> str:
 
 
 def power_cut(cluster: Cluster) -> str:
-    """The leader stops a failover before the others, so two members have no ``standby.signal``."""
+    """The leader stops a failover before the others, so two members have no ``standby.signal``.
+
+    The next leader stops during a batch, and while the cluster is paused.
+    """
     lab, (first, *replicas) = cluster.lab, cluster.roles()
     # Instead of waiting for the keys to expire:
     expire = f"{ETCDCTL} del /postgresql-common/{SCOPE}/leader; etcdctl del --prefix /postgresql-common/{SCOPE}/members"
@@ -217,7 +275,10 @@ def power_cut(cluster: Cluster) -> str:
     cluster.client.wait_for_commits(20)
     lab.nodes["e1"].run(f"until {ETCDCTL} get /postgresql-common/{SCOPE}/history | grep '{last}\"]]'; do sleep 1; done")
     (other,) = set(replicas) - {last}
-    crash(lab, other, last)
+    tables = Tables(lab, last)
+    cluster.patronictl(last, "edit-config --force -s pause=true")
+    with open_batch(lab, last, other):
+        crash(lab, other, last)
     lab.nodes["e1"].run(expire)
     lab.nodes.run([first, last], f"test ! -e {DATA}/standby.signal")
 
@@ -225,6 +286,10 @@ def power_cut(cluster: Cluster) -> str:
         runbook = Runbook(lab, "stop-start-cluster", leader=stale, replicas=rest)
         runbook.assert_stops("Start the cluster", because=f"{stale} was the last primary")
     runbook = Runbook(lab, "stop-start-cluster", leader=last, replicas=f"{other} {first}")
+    runbook.assert_stops("Start the cluster", because="is not paused")
+    cluster.patronictl(last, "edit-config --force -s pause=null")
     runbook.assert_stops("Start the cluster", because=f"{first} is not a former primary")
+    tables.assert_only_unlogged_rows_lost(last)
+    tables.drop(last)
     _repair_orphan(cluster, last, first)
     return first

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import copy
 import re
 import shlex
 import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
 
 import pytest
 
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.course.authoring.catalogue import PRODUCTION
-from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab, open_lab
 from tests.support.runbook_text import Block, blocks_of, runbook_texts
 
 BLOCK_TIMEOUT_SECONDS = 330
@@ -65,6 +69,15 @@ class Runbook:
                     outputs[node] = outputs.get(node, "") + self.run_block(block, node)
         return outputs
 
+    @contextmanager
+    def running(self, heading: str, *, only_on: str | None = None) -> Iterator[None]:
+        """Like :meth:`run`, while the ``with`` block acts in a second shell."""
+        runbook = copy.copy(self)
+        with closing(open_lab(self._lab.name)) as runbook._lab, ThreadPoolExecutor() as pool:
+            step = pool.submit(runbook.run, heading, only_on=only_on)
+            yield
+            step.result()
+
     def assert_stops(self, heading: str, *, because: str, only_on: str | None = None) -> None:
         """Assert that a block under the heading stops, and prints this reason."""
         with pytest.raises(StoppedError, match=f"STOP: .*{re.escape(because)}.*\nSTOPPED"):
@@ -82,6 +95,12 @@ class Runbook:
         if not output.endswith(f"DONE on {node}"):
             raise StoppedError(output)
         assert "STOP" not in output, "The block went on after a failed guard."
+        return f"{output}\n"
+
+    def type(self, node: str, command: str) -> str:
+        """Run a command that the text gives outside its blocks, in a shell that has the variables."""
+        output = paste(self._lab, node, f"{self._assignments()}{command}\n")
+        print(f"--- {command}, on {node}\n{output}", flush=True)
         return f"{output}\n"
 
     def _assignments(self) -> str:

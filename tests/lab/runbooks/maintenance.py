@@ -9,6 +9,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lifecycle.playbook import APT_OPTIONS
 from tests.lab.runbooks.cluster import Cluster
 from tests.lab.runbooks.cluster_state import psql
+from tests.lab.runbooks.database import UNLOGGED_NOTE, open_batch, surviving_database
 from tests.lab.runbooks.execute import Runbook
 from tests.lab.runbooks.reboots import boot
 from tests.lab.runbooks.unfriendly_cluster import PARAMETERS
@@ -23,6 +24,11 @@ def _virtual_ip(cluster: Cluster, leader: str) -> Runbook:
     urls = ",".join(f"https://{node}:2379" for node in cluster.lab.topology.etcd)
     etcd = {"etcd_urls": urls, "etcd_ca": f"{TLS}/ca.crt"}
     return Runbook(cluster.lab, "virtual-ip", leader=leader, address=cluster.address, **etcd)
+
+
+def _assert_waits_for_a_batch(cluster: Cluster, runbook: Runbook, leader: str) -> None:
+    with open_batch(cluster.lab, leader):
+        runbook.assert_stops("Preconditions", because="more than 64 subtransactions")
 
 
 def add_virtual_ip(cluster: Cluster) -> None:
@@ -47,22 +53,28 @@ def remove_virtual_ip(cluster: Cluster) -> None:
 def switchover(cluster: Cluster) -> None:
     """Switch to the replica that is not the synchronous standby, and back while the third member runs."""
     leader, _, other = cluster.roles()
-    for old, new in (leader, other), (other, leader):
-        Runbook(cluster.lab, "switchover", leader=old, candidate=new).run("Preconditions", "Steps", "Verification")
-        assert cluster.roles()[0] == new
-        cluster.print_downtime("a switchover")
+    with surviving_database(cluster.lab):
+        for old, new in (leader, other), (other, leader):
+            runbook = Runbook(cluster.lab, "switchover", leader=old, candidate=new)
+            with open_batch(cluster.lab, old):
+                assert UNLOGGED_NOTE in runbook.run("Preconditions", "Steps", "Verification")[old]
+            assert cluster.roles()[0] == new
+            cluster.print_downtime("a switchover")
 
 
 def configuration_change(cluster: Cluster) -> None:
     lab, (leader, *replicas) = cluster.lab, cluster.roles()
     runbook = Runbook(lab, "configuration-change", leader=leader)
-    runbook.run("Preconditions")
-    for value, order in (RAISED_CONNECTIONS, [*replicas, leader]), (PARAMETERS["max_connections"], [leader, *replicas]):
-        runbook.variables.update(value=str(value), members=" ".join(order))
-        runbook.run("Steps", "Verification")
-        assert {psql(lab, node, "show max_connections") for node in order} == {str(value)}
-        assert cluster.roles()[0] == leader
-        cluster.print_downtime("a configuration change")
+    changes = (RAISED_CONNECTIONS, [*replicas, leader]), (PARAMETERS["max_connections"], [leader, *replicas])
+    with surviving_database(lab, keeps_unlogged_rows=True):
+        _assert_waits_for_a_batch(cluster, runbook, leader)
+        runbook.run("Preconditions")
+        for value, order in changes:
+            runbook.variables.update(value=str(value), members=" ".join(order))
+            runbook.run("Steps", "Verification")
+            assert {psql(lab, node, "show max_connections") for node in order} == {str(value)}
+            assert cluster.roles()[0] == leader
+            cluster.print_downtime("a configuration change")
     cluster.has_raised_connections = True
 
 
@@ -81,8 +93,10 @@ def minor_update(cluster: Cluster) -> None:
         lab.nodes.run(["postgres"], "cat > /etc/apt/apt.conf.d/99mirror", input=f"{options.removesuffix(';')};\n")
     old_version, start = psql(lab, leader, "select version()"), time.time()
     runbook = Runbook(lab, "minor-update", members=f"{standby} {other} {leader}")
-    runbook.run("Preconditions", "Steps", "Verification")
-    cluster.print_downtime("a minor update")
+    with surviving_database(lab):
+        _assert_waits_for_a_batch(cluster, runbook, leader)
+        assert UNLOGGED_NOTE in runbook.run("Preconditions", "Steps", "Verification")[leader]
+        cluster.print_downtime("a minor update")
     assert running_files_installed_since(start) == {leader, standby, other}
     for node in lab.topology.postgres:  # Patroni has started the server, and the package has not
         assert "patroni@" in psql(lab, node, "select pg_read_file('/proc/self/cgroup')")
@@ -111,13 +125,15 @@ def stop_and_start(cluster: Cluster) -> None:
     lab, (leader, standby, other) = cluster.lab, cluster.roles()
     runbook = Runbook(lab, "stop-start-cluster", leader=leader, replicas=f"{other} {standby}")
     runbook.assert_stops("Stop the cluster", only_on=leader, because="PostgreSQL is down")
-    runbook.run("Preconditions", "Stop the cluster")
-    nodes = (other, standby, *lab.topology.etcd, leader)
-    lab.containers.stop(*nodes)
-    boot(lab, *nodes)
-    runbook.run("Start the cluster", "Verification")
-    assert cluster.roles()[0] == leader
-    cluster.print_downtime("stopping and starting")
+    with surviving_database(lab):
+        _assert_waits_for_a_batch(cluster, runbook, leader)
+        assert UNLOGGED_NOTE in runbook.run("Preconditions", "Stop the cluster")[leader]
+        nodes = (other, standby, *lab.topology.etcd, leader)
+        lab.containers.stop(*nodes)
+        boot(lab, *nodes)
+        runbook.run("Start the cluster", "Verification")
+        assert cluster.roles()[0] == leader
+        cluster.print_downtime("stopping and starting")
 
 
 def reboot(cluster: Cluster) -> None:
@@ -130,7 +146,8 @@ def reboot(cluster: Cluster) -> None:
 
     before = boot_ids()
     runbook = Runbook(lab, "stop-start-cluster", leader=leader, replicas=f"{standby} {other}")
-    runbook.run("Preconditions", "Reboot the PostgreSQL nodes", "Reboot the etcd members")
-    wait_until(lambda: len(boot_ids() - before) == 6, goal="each node to have rebooted", timeout=90, every=1)
-    runbook.run("Verification")
-    cluster.print_downtime("rebooting node by node")
+    with surviving_database(lab):
+        runbook.run("Preconditions", "Reboot the PostgreSQL nodes", "Reboot the etcd members")
+        wait_until(lambda: len(boot_ids() - before) == 6, goal="each node to have rebooted", timeout=90, every=1)
+        runbook.run("Verification")
+        cluster.print_downtime("rebooting node by node")

@@ -25,11 +25,18 @@ from tests.lab.runbooks.cluster_state import (
     psql,
     row_numbers,
 )
+from tests.lab.runbooks.database import (
+    UNLOGGED_NOTE,
+    Tables,
+    commit_prepared_transaction,
+    open_batch,
+    prepare_transaction,
+)
 from tests.lab.runbooks.execute import Runbook, paste
 from tests.lab.runbooks.reboots import reboot_and_fail_over
 from tests.lab.runbooks.writing_client import WritingClient
 from tests.support.instance import BIN, CONFIG, UNIT, VERSION
-from tests.support.production_cluster import repository_stanza
+from tests.support.production_cluster import as_postgres, grant_scope, repository_stanza
 
 PORT = 5433
 CONSUMED = "/var/lib/postgresql/consumed_changes"
@@ -114,6 +121,7 @@ def old(lab: Lab) -> Iterator[Baseline]:
         "REPLICATION_PASSWORD": roles["replication"]["password"],
         "REWIND_PASSWORD": roles["rewind"]["password"],
     }
+    grant_scope(lab, f"{OLD_POSTGRES_VERSION}-shop")
     lab.nodes["pg-2"].run(CREATE_LEADER, user="postgres", login=True, env=variables)
     with closing(lab.for_instance(f"{OLD_POSTGRES_VERSION}-shop", PORT)) as shop:
         lab.nodes["pg-2"].run(f"systemctl enable --now patroni@{OLD_POSTGRES_VERSION}-shop")
@@ -122,16 +130,43 @@ def old(lab: Lab) -> Iterator[Baseline]:
         # A replica copied after the slot's creation lacks its WAL, and Patroni would restart it again and again.
         shop.patroni.wait_for_healthy("pg-1", "pg-2", "pg-3", timeout=90)
         unfriendly_cluster.add_table_and_slot(shop)
+        as_postgres(lab, "backup", "pgbackrest --stanza shop --log-level-console warn --start-fast backup")
         lab.nodes["pg-2"].run(START_CONSUMER)
         with WritingClient(shop.postgres.conninfo(attributes="read-write")) as client:
             unfriendly_cluster.make_pg_1_stale(shop, client)
             yield Baseline(shop, client)
 
 
-def _upgrade_until_checked(lab: Lab) -> Runbook:
+def _assert_first_step_stops(lab: Lab, shop: Lab) -> None:
+    def assert_stops(because: str) -> None:
+        Runbook(lab, "major-upgrade").assert_stops("Save the configuration", because=because)
+
+    stopped, settings = lab.nodes["pg-1"], f"{OLD_DATA}/postgresql.auto.conf"
+    stopped.run(f"mv {OLD_DATA}/pg_wal /srv/wal && ln -s /srv/wal {OLD_DATA}/pg_wal")
+    assert_stops("no tablespace or WAL directory")
+    stopped.run(f"rm {OLD_DATA}/pg_wal && mv /srv/wal {OLD_DATA}/pg_wal")
+    stopped.run(f"echo 'recovery_min_apply_delay = 1h' >> {settings}")
+    assert_stops("not a delayed replica")
+    stopped.run(f"sed -i /apply_delay/d {settings}")
+    psql(shop, "pg-2", "create subscription feed connection '' publication feed with (connect = off, slot_name = none)")
+    assert_stops("no subscription")
+    psql(shop, "pg-2", "drop subscription feed")
+    prepare_transaction(shop, "pg-2")
+    assert_stops("no transaction is prepared")
+    commit_prepared_transaction(shop, "pg-2")
+    assert_stops("can read the DCS")
+    grant_scope(lab, f"{VERSION}-shop", "read")
+    assert_stops("can write the keys")
+
+
+def _upgrade_until_checked(lab: Lab, shop: Lab) -> Runbook:
     """Execute the runbook as far as a rollback loses nothing."""
     runbook = Runbook(lab, "major-upgrade")
-    runbook.run("Preconditions", "Block the application and drain the slot")
+    assert UNLOGGED_NOTE in runbook.run("Preconditions")["pg-2"]
+    with open_batch(shop, "pg-2", "pg-3"):
+        runbook.run("Block the application and drain the slot")
+    after_a_failover = Runbook(lab, "major-upgrade", leader="pg-3", fallback="pg-2")
+    after_a_failover.assert_stops("Upgrade the leader", because="still the leader")
     lab.nodes["pg-2"].run("systemctl stop consumer")
     runbook.run(
         "Upgrade the leader", "Add a replica", "Update extensions, indexes and statistics", "Check before clients write"
@@ -159,10 +194,13 @@ def _backed_up_versions(lab: Lab) -> list[str]:
 def test_major_upgrade(lab: Lab, old: Baseline) -> None:
     index_file = psql(old.lab, "pg-2", INDEX_FILE)
     assert psql(old.lab, "pg-2", "show server_version_num").startswith(str(OLD_POSTGRES_VERSION))
+    tables = Tables(old.lab, "pg-2")
+    _assert_first_step_stops(lab, old.lab)
+    grant_scope(lab, f"{VERSION}-shop")
     lab.nodes.run(["postgres"], MOVE_DROP_IN.format("", f"{OLD_POSTGRES_VERSION}-shop"))
     Runbook(lab, "major-upgrade").assert_stops("Preconditions", because="has the settings of")
     lab.nodes.run(["postgres"], MOVE_DROP_IN.format(f"{OLD_POSTGRES_VERSION}-shop", ""))
-    runbook = _upgrade_until_checked(lab)
+    runbook = _upgrade_until_checked(lab, old.lab)
 
     with closing(lab.for_instance(f"{VERSION}-shop", PORT)) as new:
         assert psql(new, "pg-2", "show server_version_num").startswith(VERSION)
@@ -171,6 +209,8 @@ def test_major_upgrade(lab: Lab, old: Baseline) -> None:
         assert psql(new, "pg-2", COLLATION_IS_CURRENT) == "t"
         assert not psql(new, "pg-2", OUTDATED_EXTENSIONS)
         assert psql(new, "pg-2", "select attname from pg_stats where tablename = 'orders'") == "customer"
+        assert psql(new, "pg-2", "select attname from pg_stats where tablename = 'events'") == "id"
+        tables.assert_only_unlogged_rows_lost("pg-2")
 
         runbook.run("Let the application back in")
         assert paste(lab, "pg-1", SLOT_LACKS_WAL) == "the slot lacks its WAL"
@@ -189,13 +229,16 @@ def test_major_upgrade(lab: Lab, old: Baseline) -> None:
         old.assert_same_configuration("pg-2", changed=CONTAIN_THE_VERSION | NEW_DEFAULTS | in_one_version_only)
         reboot_and_fail_over(new, old.client, "pg-1")
         _assert_no_commit_lost(new, "pg-1", old.client)
-    assert _backed_up_versions(lab) == [str(OLD_POSTGRES_VERSION), VERSION]
+    assert _backed_up_versions(lab) == [str(OLD_POSTGRES_VERSION)] * 2 + [VERSION]
 
 
 def test_major_upgrade_is_rolled_back(lab: Lab, old: Baseline) -> None:
-    _upgrade_until_checked(lab).run("Rollback")
+    tables = Tables(old.lab, "pg-2")
+    grant_scope(lab, f"{VERSION}-shop")
+    _upgrade_until_checked(lab, old.lab).run("Rollback")
     old.lab.patroni.wait_for_healthy()
+    tables.assert_only_unlogged_rows_lost("pg-3")
     assert psql(old.lab, "pg-3", "show server_version_num").startswith(str(OLD_POSTGRES_VERSION))
     _assert_no_commit_lost(old.lab, "pg-3", old.client)
     old.assert_same_configuration("pg-3")
-    assert _backed_up_versions(lab) == [str(OLD_POSTGRES_VERSION), str(OLD_POSTGRES_VERSION)]
+    assert _backed_up_versions(lab) == [str(OLD_POSTGRES_VERSION)] * 3

@@ -11,17 +11,39 @@ import json
 import time
 from typing import Any
 
+import pytest
 import yaml
+from psycopg.conninfo import make_conninfo
 
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, SLOTS, Baseline, changes, primary_state, psql, row_numbers
-from tests.lab.runbooks.execute import Runbook
+from tests.lab.runbooks.cluster_state import (
+    LOGICAL_SLOT,
+    SLOTS,
+    Baseline,
+    changes,
+    primary_state,
+    psql,
+    row_numbers,
+    wait_for_sql,
+)
+from tests.lab.runbooks.database import (
+    UNLOGGED_NOTE,
+    Subscription,
+    Tables,
+    commit_prepared_transaction,
+    open_batch,
+    prepare_transaction,
+    wait_for_hang,
+)
+from tests.lab.runbooks.emergencies import ranking, recreate_etcd_users
+from tests.lab.runbooks.execute import Runbook, StoppedError
 from tests.lab.runbooks.reboots import boot
 from tests.lab.runbooks.rescue import restore_lost_rows
-from tests.lab.runbooks.unfriendly_cluster import crash
+from tests.lab.runbooks.unfriendly_cluster import crash, stop_receiving
 from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support.instance import DATA, SCOPE, UNIT, VERSION
+from tests.support.production_cluster import grant_scope
 
 STANDBY_CLUSTER = {"host": "pg-2,pg-1", "port": 5432, "primary_slot_name": "lyon"}
 
@@ -47,6 +69,7 @@ def _build_lyon(lab: Lab) -> None:
     node, path, unit = lab.nodes["pg-3"], lab.topology.patroni_config, lab.topology.patroni_unit
     config = yaml.safe_load(node.run(f"cat {path}").stdout)
     config["scope"] = f"{VERSION}-lyon"
+    grant_scope(lab, config["scope"])
     config["bootstrap"]["dcs"] = lab.patroni.config() | {"standby_cluster": STANDBY_CLUSTER}
     lab.patroni.patch_config({"slots": {"lyon": {"type": "physical"}}})
     node.run(f"systemctl stop {unit} && rm -rf {DATA}/*")
@@ -76,21 +99,18 @@ def _consume(lab: Lab, primary: str) -> set[int]:
     return row_numbers(decoded)
 
 
-def _stop_receiving(lab: Lab, standby: str, primary: str, client: WritingClient) -> int:
-    """Freeze and disconnect a WAL receiver, so that promoting its site would lose commits. Return its process ID."""
-    receiver = int(psql(lab, standby, "select pid from pg_stat_wal_receiver"))
-    lab.nodes[standby].run(f"kill -STOP {receiver}")
-    senders = f"pg_stat_replication where application_name = '{standby}'"
-    psql(lab, primary, f"select pg_terminate_backend(pid, 5000) from {senders}")
-    client.wait_for_commits()
-    assert psql(lab, standby, f"select count(*) from {TABLE} where id = {max(client.acknowledged.copy())}") == "0"
-    return receiver
-
-
 def _switch_over(lab: Lab, baseline: Baseline) -> set[int]:
     """Switch to Lyon while the application writes and the consumer has read nothing. Return the rows consumed there."""
     paris, unread = primary_state(lab, "pg-2"), set(baseline.client.acknowledged.copy())
-    Runbook(lab, "site-switchover").run("Preconditions", "Steps", "Verification")
+    runbook = Runbook(lab, "site-switchover")
+    prepare_transaction(lab, "pg-2")
+    runbook.assert_stops("Preconditions", because="no transaction is prepared")
+    commit_prepared_transaction(lab, "pg-2")
+    assert UNLOGGED_NOTE in runbook.run("Preconditions")["pg-2"]
+    asynchronous = make_conninfo(lab.postgres.conninfo(attributes="read-write"), options="-c synchronous_commit=off")
+    with open_batch(lab, "pg-2"), WritingClient(asynchronous, first_number=1_000_000) as client:
+        runbook.run("Steps", "Verification")
+        assert not client.lost()
     assert not baseline.client.lost()
     baseline.print_downtime("the site switchover")
     _wait_for_slots(lab, {"pg-1": set(), "pg-2": set(), "pg-3": {LOGICAL_SLOT, "paris"}})
@@ -107,15 +127,14 @@ def _fail_back(lab: Lab, client: WritingClient, consumed: set[int]) -> str:
     slots = {"old_slot": "paris", "new_slot": "lyon"}
     runbook = Runbook(lab, "site-switchover", leader="pg-3", standby_leader=leader, standby_hosts="pg-2,pg-1", **slots)
     runbook.run("Preconditions", "Prepare the standby site")
-    receiver = _stop_receiving(lab, leader, "pg-3", client)
-    psql(lab, "pg-3", "alter role app nologin")
-    psql(lab, "pg-3", "select pg_terminate_backend(pid, 5000) from pg_stat_activity where usename = 'app'")
+    receiver = stop_receiving(lab, leader, "pg-3", client)
+    blocking, demotion = runbook.blocks_under("Demote the primary site")
+    runbook.run_block(blocking, "pg-3")
     consumed = consumed | _consume(lab, "pg-3")
-    runbook.run("Demote the primary site")
+    runbook.run_block(demotion, "pg-3")
     lab.nodes[leader].run(f"systemd-run --on-active=5 --timer-property=AccuracySec=1 kill -CONT {receiver}")
     assert f"until {leader} has all WAL" in runbook.run("Promote the standby site")[leader]
     runbook.run("Verification")
-    psql(lab, leader, "alter role app login")
     assert not client.lost()
     first = min(consumed)
     expected = {number for number in client.acknowledged.copy() if number >= first}
@@ -123,7 +142,7 @@ def _fail_back(lab: Lab, client: WritingClient, consumed: set[int]) -> str:
     return leader
 
 
-def _lose_paris(lab: Lab, baseline: Baseline, leader: str) -> None:
+def _lose_paris(lab: Lab, baseline: Baseline, leader: str, subscription: Subscription) -> None:
     client, paris = baseline.client, primary_state(lab, leader)
     swapped = Runbook(lab, "promote-standby-site", standby_leader=leader, lost="pg-3")
     swapped.assert_stops("Fence the lost site", because="belongs to the standby site")
@@ -132,7 +151,8 @@ def _lose_paris(lab: Lab, baseline: Baseline, leader: str) -> None:
     runbook.variables["fenced"] = "yes"
     runbook.assert_stops("Promote", because="does not answer on pg-1")
 
-    receiver = _stop_receiving(lab, "pg-3", leader, client)
+    receiver = stop_receiving(lab, "pg-3", leader, client)
+    subscription.receive(leader, 100)
     baseline.taken_at = time.time()
     crash(lab, "pg-1", "pg-2")
     lab.nodes["pg-3"].run(f"kill -CONT {receiver}")
@@ -140,6 +160,7 @@ def _lose_paris(lab: Lab, baseline: Baseline, leader: str) -> None:
     baseline.print_downtime("the promotion of the standby site")
     assert client.lost()
     assert set(changes(paris, primary_state(lab, "pg-3"))) == {"cluster_name", "slot lyon"}
+    subscription.assert_skips_until_repaired("pg-3", 100)
 
     lab.containers.kill(leader)
     boot(lab, leader)
@@ -155,6 +176,8 @@ def test_site_switchover_failback_and_loss(lab: Lab) -> None:
     initial_slots = {"pg-1": {LOGICAL_SLOT, "lyon"}, "pg-2": {LOGICAL_SLOT, "lyon"}, "pg-3": set()}
     _wait_for_slots(lab, initial_slots)
     lyon_config = _lyon_config(lab)
+    tables, subscription = Tables(lab, "pg-2"), Subscription(lab, "pg-2")
+    subscription.receive("pg-2", 100)
 
     with WritingClient(lab.postgres.conninfo(attributes="read-write")) as client:
         baseline = Baseline(lab, client)
@@ -162,4 +185,68 @@ def test_site_switchover_failback_and_loss(lab: Lab) -> None:
         _wait_for_slots(lab, initial_slots)
         baseline.assert_same_configuration(leader)
         assert _lyon_config(lab) == lyon_config
-        _lose_paris(lab, baseline, leader)
+        tables.assert_only_unlogged_rows_lost(leader)
+        assert subscription.missing_rows(leader) == 0
+        _lose_paris(lab, baseline, leader, subscription)
+
+
+def test_site_switchover_is_abandoned_and_paris_is_lost_during_a_batch(lab: Lab) -> None:
+    _build_lyon(lab)
+    tables = Tables(lab, "pg-2")
+    with WritingClient(lab.postgres.conninfo(attributes="read-write")) as client:
+        switchover = Runbook(lab, "site-switchover")
+        with open_batch(lab, "pg-2"):
+            switchover.assert_stops("Preconditions", because="more than 64 subtransactions")
+            as_another_role = Runbook(lab, "site-switchover", role="rewind")
+            as_another_role.assert_stops("Demote the primary site", because="no other role is writing")
+        psql(lab, "pg-2", "alter role rewind login")
+        switchover.run("Preconditions", "Prepare the standby site", "Demote the primary site")
+        switchover.type("pg-2", "patronictl edit-config --force -s standby_cluster=null")
+        switchover.type("pg-3", "patronictl edit-config --force -s standby_cluster.host=pg-2,pg-1 -s slots.paris=null")
+        leader = lab.patroni.wait_for_leader("pg-1", "pg-2")
+        wait_for_sql(lab, leader, "not pg_is_in_recovery()")
+        psql(lab, leader, "alter role app login")
+        assert not client.lost()
+
+        with open_batch(lab, leader, "pg-3"):
+            crash(lab, "pg-1", "pg-2", "pg-3")
+        lab.nodes["pg-3"].run(f"systemctl start {UNIT}")
+        wait_for_hang(lab, "pg-3")
+        runbook = Runbook(lab, "promote-standby-site", fenced="yes")
+        with pytest.raises(StoppedError):
+            runbook.run("Preconditions")
+        assert ranking({"pg-3": runbook.type("pg-3", "print_position")}, "leader")
+        runbook.run("Fence the lost site")
+        with runbook.running("Promote"):
+            wait_until(lambda: "standby_cluster" not in _lyon_config(lab), goal="step 3 to wait", timeout=60)
+            runbook.type("pg-3", "pg_ctl promote")
+        runbook.run("Verification")
+        client.wait_for_commits()
+    tables.assert_only_unlogged_rows_lost("pg-3")
+
+
+def test_standby_site_is_promoted_after_most_etcd_members_were_lost_with_paris(lab: Lab) -> None:
+    _build_lyon(lab)
+    tables = Tables(lab, "pg-2")
+    prepare_transaction(lab, "pg-2")
+    wait_for_sql(lab, "pg-3", f"pg_last_wal_replay_lsn() >= '{psql(lab, 'pg-2', 'select pg_current_wal_lsn()')}'")
+    crash(lab, "pg-1", "pg-2")
+    lab.nodes.run(["e1", "e2"], "systemctl stop etcd")
+
+    restore = Runbook(
+        lab, "restore-etcd", members="pg-3", etcd_members="e3", prefix=f"/postgresql-common/{VERSION}-lyon/"
+    )
+    restore.run("Preconditions")
+    lab.nodes["e3"].run("sed -i -E '/^ETCD_INITIAL_CLUSTER=/ s/e[12]=[^,]*,//g' /etc/default/etcd")
+    restore.run("Stop Patroni and etcd")
+    restore.variables |= ranking(restore.run("Compare the members"), "leader")[0]
+    restore.run("Choose the leader", "Option 1: recreate etcd empty")
+    recreate_etcd_users(lab, restore, "e3")
+    restore.run("Restart etcd's other clients", "Start Patroni", "Verification")
+
+    runbook = Runbook(lab, "promote-standby-site", fenced="yes")
+    runbook.run("Preconditions", "Steps")
+    runbook.assert_stops("Verification", because="the logical slots exist")
+    commit_prepared_transaction(lab, "pg-3")
+    runbook.run("Verification")
+    tables.assert_only_unlogged_rows_lost("pg-3")

@@ -1,7 +1,7 @@
 """The runbook converts a standalone server, keeps its settings and its slot, and exposes no API or secret.
 
 The server is the instance ``shop`` on ``pg-2``. It has the unfriendly cluster's parameters, an idle logical slot,
-archiving and its own ``pg_hba.conf`` rules.
+archiving by ``ALTER SYSTEM``, and its own ``pg_hba.conf`` rules.
 """
 
 from __future__ import annotations
@@ -16,12 +16,28 @@ import pytest
 import yaml
 
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, changes, peek_logical_slot, primary_state, psql, row_numbers
+from tests.lab.runbooks.cluster_state import (
+    LOGICAL_SLOT,
+    changes,
+    peek_logical_slot,
+    primary_state,
+    psql,
+    row_numbers,
+    wait_for_sql,
+)
+from tests.lab.runbooks.database import (
+    UNLOGGED_NOTE,
+    Subscription,
+    Tables,
+    commit_prepared_transaction,
+    prepare_transaction,
+)
 from tests.lab.runbooks.execute import Runbook
 from tests.lab.runbooks.reboots import reboot_and_fail_over
 from tests.lab.runbooks.unfriendly_cluster import FASTER, PARAMETERS
 from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support.instance import CONFIG, UNIT, VERSION
+from tests.support.production_cluster import grant_scope
 
 ARCHIVE = "/var/lib/postgresql/shop_archive"
 SHOP_PARAMETERS = PARAMETERS | FASTER | {"archive_mode": "on", "archive_command": f"cp %p {ARCHIVE}/%f"}
@@ -35,7 +51,8 @@ install -d -o postgres -g postgres {ARCHIVE}
 CREATE_SHOP = f"""
 set -e
 pg_createcluster {VERSION} shop -p 5433 -o listen_addresses='*'
-echo "$SETTINGS" > /etc/postgresql/{VERSION}/shop/conf.d/shop.conf
+grep -v ^archive <<< "$SETTINGS" > /etc/postgresql/{VERSION}/shop/conf.d/shop.conf
+grep ^archive <<< "$SETTINGS" >> /var/lib/postgresql/{VERSION}/shop/postgresql.auto.conf
 printf '%s\\n' '{APP_RULE}' 'host all all all reject' >> /etc/postgresql/{VERSION}/shop/pg_hba.conf
 systemctl start postgresql@{VERSION}-shop
 sudo -iu postgres psql -qp 5433 -v ON_ERROR_STOP=1 <<SQL
@@ -107,6 +124,20 @@ def _started_at_boot(shop: Lab) -> set[str]:
     return {unit.partition("@")[0] for unit in units if unit.endswith(f"@{VERSION}-shop.service")}
 
 
+def _assert_first_step_stops(shop: Lab, runbook: Runbook) -> None:
+    node, rules = shop.nodes["pg-2"], f"/etc/postgresql/{VERSION}/shop/pg_hba.conf"
+    node.run("systemd-run --collect --unit standby --uid postgres pg_receivewal -p 5433 -D /tmp")
+    wait_for_sql(shop, "pg-2", "count(*) = 1 from pg_stat_replication")
+    runbook.assert_stops("Preconditions", because="no standby")
+    node.run("systemctl stop standby")
+    psql(shop, "pg-2", "set allow_in_place_tablespaces = on; create tablespace far location ''")
+    runbook.assert_stops("Preconditions", because="no tablespace")
+    psql(shop, "pg-2", "drop tablespace far")
+    node.run(f"echo include_if_exists more.conf >> {rules}")
+    runbook.assert_stops("Preconditions", because="included files")
+    node.run(f"sed -i /more.conf/d {rules}")
+
+
 def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
     def print_downtime(step: str, since: float) -> None:
         print(f"Downtime of {step}: the client waited for at most {client.longest_wait_seconds(since):.1f} s")
@@ -117,12 +148,17 @@ def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
     shop.nodes["pg-1"].run(f"pg_createcluster {VERSION} shop -p 5433")  # a leftover, with another system identifier
     before, started, since = primary_state(shop, "pg-2"), start_time(), time.time()
     runbook = Runbook(lab, "convert-standalone")
+    _assert_first_step_stops(shop, runbook)
+    tables, subscription = Tables(shop, "pg-2"), Subscription(shop, "pg-2")
+    prepare_transaction(shop, "pg-2")
 
-    runbook.run("Preconditions", "Prepare the configuration")
+    assert UNLOGGED_NOTE in runbook.run("Preconditions", "Prepare the configuration")["pg-2"]
     config = shop.topology.patroni_config
     shop.nodes["pg-2"].run(f"sed -i '/^      pg_hba:/a\\      - host all ada all ldap ldapbindpasswd=x' {config}")
     runbook.assert_stops("Start Patroni", because="no obvious secret")
     shop.nodes["pg-2"].run(f"sed -i /ldapbindpasswd/d {config}")
+    runbook.assert_stops("Start Patroni", because="does its etcd user have readwrite")
+    grant_scope(lab, f"{VERSION}-shop")
     runbook.run("Start Patroni")
     _assert_api_is_protected(shop, "pg-2")
     assert _pending_restart(shop) == CHANGED_BY_THE_RESTART
@@ -146,8 +182,12 @@ def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
     print_downtime("the restart", since)
     assert not any(value for key, value in shop.patroni.config()["postgresql"].items() if key.startswith("remove_data"))
 
+    psql(shop, "pg-2", "alter system reset all")  # as step 2 says
     since = time.time()
     runbook.run("Rollback")
+    commit_prepared_transaction(shop, "pg-2")
+    tables.assert_all_rows_kept("pg-2")
+    assert subscription.missing_rows("pg-2") == 0
     _assert_intact(shop, client, before)
     assert psql(shop, "pg-2", "select slot_name from pg_replication_slots") == LOGICAL_SLOT
     assert _started_at_boot(shop) == {"postgresql"}
@@ -157,6 +197,9 @@ def test_convert_standalone(lab: Lab, shop: Lab, client: WritingClient) -> None:
 
 
 def test_converted_cluster_survives_a_reboot_and_a_failover(lab: Lab, shop: Lab, client: WritingClient) -> None:
+    grant_scope(lab, f"{VERSION}-shop")
+    tables = Tables(shop, "pg-2")
     Runbook(lab, "convert-standalone").run("Preconditions", "Steps", "Verification")
     reboot_and_fail_over(shop, client, "pg-1", members=["pg-1", "pg-2"])
     assert not client.lost()
+    tables.assert_only_unlogged_rows_lost("pg-1")

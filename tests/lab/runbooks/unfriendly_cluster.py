@@ -103,6 +103,17 @@ def make_pg_1_stale(lab: Lab, client: WritingClient) -> None:
     client.wait_for_commits()
 
 
+def stop_receiving(lab: Lab, standby: str, primary: str, client: WritingClient) -> int:
+    """Freeze and disconnect a WAL receiver, so that promoting its server would lose commits. Return its process ID."""
+    receiver = int(psql(lab, standby, "select pid from pg_stat_wal_receiver"))
+    lab.nodes[standby].run(f"kill -STOP {receiver}")
+    senders = f"pg_stat_replication where application_name = '{standby}'"
+    psql(lab, primary, f"select pg_terminate_backend(pid, 5000) from {senders}")
+    client.wait_for_commits()
+    assert psql(lab, standby, f"select count(*) from {TABLE} where id = {max(client.acknowledged.copy())}") == "0"
+    return receiver
+
+
 if __name__ == "__main__":  # for executing runbooks by hand
     with closing(open_lab(sys.argv[1])) as chosen_lab:
         restore(chosen_lab)

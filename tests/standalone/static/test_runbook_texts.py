@@ -30,7 +30,15 @@ MISTAKES = {
     "position from the control file": r"pg_controldata",
     "leader named twice in a stanza that lists all members": r"--pg1-host",
     "one replication mode": r"/(sync|quorum)\b",
+    "backup that expires older ones": r"pgbackrest (?!.*--no-expire-auto).* backup$",
+    "own restore without archiving, or with a time limit": r"--archive-mode|timeout .*archive-get",
+    "grant on the whole namespace": r"grant-permission .*keys%",
 }
+EMPTY_UNLOGGED_TABLES = [
+    "convert-standalone", "major-upgrade", "manual-failover", "minor-update", "point-in-time-recovery",
+    "promote-standby-site", "restore-etcd", "site-switchover", "stop-start-cluster", "switchover",
+]  # fmt: skip
+NEED_REPAIRS = sorted(EMERGENCIES - {"replace-etcd-member", "replace-replica"})
 
 each_runbook = pytest.mark.parametrize("name", ENGLISH)
 
@@ -113,6 +121,29 @@ def test_no_block_has_a_known_kind_of_mistake(name: str) -> None:
 )
 def test_runbook_lint_detects_known_mistakes(script: str, mistake: str) -> None:
     assert mistake in _mistakes(script)
+
+
+@pytest.mark.parametrize("name", EMPTY_UNLOGGED_TABLES)
+def test_cost_names_the_unlogged_tables(name: str) -> None:
+    assert re.search(r"^\*\*Cost:.*[Uu]nlogged tables", ENGLISH[name], re.M)
+    assert re.search(r"^\*\*Coût.*tables non journalisées", FRENCH[name], re.M)
+
+
+@pytest.mark.parametrize("name", NEED_REPAIRS)
+def test_emergency_that_can_lose_commits_links_to_the_repairs(name: str) -> None:
+    assert "](index.md#repairs)" in ENGLISH[name]
+    assert "](index.md#repairs)" in FRENCH[name]
+
+
+@each_runbook
+def test_copy_on_another_machine_is_restored_without_archiving(name: str) -> None:
+    assert not re.search(r"on another machine(?!,? with `--archive-mode=off`)", ENGLISH[name])
+    assert not re.search(r"sur une autre machine(?!,? avec `--archive-mode=off`)", FRENCH[name])
+
+
+@each_runbook
+def test_advice_to_resume_links_to_its_check(name: str) -> None:
+    assert not re.search(r"patronictl resume|and resume\.", ENGLISH[name])
 
 
 @each_runbook

@@ -1,0 +1,57 @@
+"""The runbooks notice the states in which Patroni reports success, and data would be lost."""
+
+from __future__ import annotations
+
+from labhelpers.course.authoring.catalogue import notebooks_directory
+from labhelpers.course.authoring.runbook_pages import read_runbook
+from labhelpers.lab.lab import Lab
+from tests.lab.runbooks.cluster import cluster_in_use
+from tests.lab.runbooks.cluster_state import psql, wait_for_sql
+from tests.lab.runbooks.emergencies import ranking
+from tests.lab.runbooks.execute import Runbook
+from tests.lab.runbooks.unfriendly_cluster import stop_receiving
+from tests.support.instance import CONFIG, DATA, EDITION, UNIT
+
+DELAY = r"/^postgresql:/a\  recovery_conf: {recovery_min_apply_delay: 1h}"
+
+
+def test_switchover_stops_if_the_candidate_does_not_stream_or_archiving_fails(lab: Lab) -> None:
+    with cluster_in_use(lab, mode=False) as cluster:
+        leader, candidate, other = cluster.roles()
+        runbook = Runbook(lab, "switchover", leader=leader, candidate=candidate)
+        runbook.run("Preconditions", "Make the candidate eligible")
+        stop_receiving(lab, candidate, leader, cluster.client)
+        runbook.assert_stops("Switch over", because=f"{candidate} streams from {leader}")
+
+        lab.nodes["backup"].run("chmod 0 /var/lib/pgbackrest/archive")
+        runbook.variables["candidate"] = other
+        runbook.assert_stops("Preconditions", because="WAL is archived")
+        assert not cluster.client.lost()
+
+
+def test_position_of_a_delayed_replica_includes_the_wal_that_it_has_not_replayed(lab: Lab) -> None:
+    with cluster_in_use(lab) as cluster:
+        leader, _, delayed = cluster.roles()
+        lab.nodes[delayed].run(f"sed -i '{DELAY}' {CONFIG} && systemctl reload {UNIT}")
+        wait_for_sql(lab, delayed, "current_setting('recovery_min_apply_delay') = '1h'")
+        cluster.client.wait_for_commits(20)
+        position = int(psql(lab, leader, "select pg_current_wal_lsn() - '0/0'"))
+        wait_for_sql(lab, delayed, f"pg_last_wal_receive_lsn() - '0/0' >= {position}")
+        lab.nodes[delayed].run(f"systemctl restart {UNIT}")
+        wait_for_sql(lab, delayed, f"pg_last_wal_replay_lsn() - '0/0' < {position}")
+        outputs = Runbook(lab, "manual-failover", survivors=delayed).run("Compare the survivors")
+        assert int(ranking(outputs, "candidate")[0]["position"]) >= position
+        Runbook(lab, "minor-update", members=delayed).assert_stops("Preconditions", because="not a delayed replica")
+
+
+def test_check_before_resuming_shows_a_leader_without_patroni(lab: Lab) -> None:
+    page = read_runbook(notebooks_directory() / "src/runbooks/messages.md", EDITION)["en"]
+    command = page.split("### The cluster is paused\n")[1].split("```")[1].removeprefix("bash\n")
+    leader = lab.patroni.wait_for_leader()
+    node = lab.nodes[leader]
+    lab.patroni.patch_config({"pause": True})
+    node.run(f"until jq -e .pause {DATA}/patroni.dynamic.json; do sleep 0.5; done")
+    assert f"{leader}: Patroni" in node.run(command, user="postgres").stdout
+    node.run(f"systemctl stop {UNIT}")
+    output = node.run(command, user="postgres").stdout
+    assert "f" in output.split() and f"{leader}: Patroni" not in output
