@@ -111,7 +111,7 @@ def _folder_job(folder: str, everything: bool, language: str | None, shard: str 
     group = FOLDERS[folder]
     # With a browser or a lab, the tests of a module are the steps of one session.
     options = list(XDIST) if group == "standalone" else ["-v"]
-    if folder in ("runbooks", "reader_pace", "tasks"):  # these are long tests, which print what they have measured
+    if folder in ("advice", "runbooks", "reader_pace", "tasks"):  # long tests, which print what they have measured
         options += ["-rP", *_selection(language, shard)]
     elif not everything:
         options += ["-m", "not long"]

@@ -1,0 +1,26 @@
+"""A server without Patroni, on port 5433 of a node: the other end of a subscription."""
+
+from __future__ import annotations
+
+from labhelpers.lab.lab import Lab
+from tests.lab.advice.cluster import ORDERS, REPLICATOR
+from tests.lab.runbooks.cluster_state import psql
+from tests.support.instance import VERSION
+from tests.support.production_cluster import as_postgres
+
+PORT = 5433
+CREATE = f"""\
+set -e
+pg_createcluster {VERSION} shop -p {PORT} -o listen_addresses='*' -o wal_level=logical
+echo '{REPLICATOR}' >> /etc/postgresql/{VERSION}/shop/pg_hba.conf
+pg_ctlcluster {VERSION} shop start
+psql -p {PORT} -c "create user replicator replication password 'rep-pass'" -c 'create database app'
+"""
+
+
+def create_shop(lab: Lab, node: str) -> Lab:
+    """Create the server with an empty table ``orders``, and return the lab's view of it."""
+    as_postgres(lab, node, CREATE)
+    shop = lab.for_instance(f"{VERSION}-shop", PORT)
+    psql(shop, node, ORDERS)
+    return shop

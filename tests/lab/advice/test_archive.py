@@ -1,0 +1,83 @@
+"""Chapters 09 and 10: what keeps the archive usable. The judge is a restore, on the node ``backup``."""
+
+from __future__ import annotations
+
+from labhelpers.lab.lab import Lab
+from tests.lab.advice.cluster import orders, place, take_backup
+from tests.lab.advice.quotes import Command, Sentence, proves
+from tests.lab.runbooks.cluster_state import psql, wait_for_sql
+from tests.support.instance import DATA, VERSION
+from tests.support.production_cluster import as_postgres
+
+REPAIR_FIRST = Sentence("09", "Repair archiving before a switchover")
+NEW_BACKUP = Sentence("09", "take a new backup")
+ARCHIVE_MODE_OFF = Command("10", "--archive-mode=off")
+CHECK = "pgbackrest --stanza main check"
+"""Also waits until the leader's WAL so far is in the archive."""
+
+
+def orders_in_a_copy(lab: Lab, options: str = ARCHIVE_MODE_OFF.text) -> set[int]:
+    """Restore the cluster with its ``postgresql.conf``, promote the copy, read its orders, and delete it."""
+    files = lab.nodes["pg-1"].run(f"tar -czC / etc/postgresql/{VERSION}/main | base64").stdout
+    lab.nodes["backup"].run(f"base64 -d | tar -xzC / && install -d -m 700 -o postgres -g postgres {DATA}", input=files)
+    as_postgres(lab, "backup", f"pgbackrest --stanza main {options} restore && pg_ctlcluster {VERSION} main start")
+    wait_for_sql(lab, "backup", "not pg_is_in_recovery()")
+    keys = orders(lab, "backup")
+    lab.nodes["backup"].run(f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main stop && rm -r {DATA}")
+    return keys
+
+
+def break_archiving(lab: Lab) -> None:
+    """Archive orders 0 to 99, make the repository inaccessible, and commit 100 to 399 in three segments."""
+    place(lab, "pg-1", range(100))
+    as_postgres(lab, "pg-1", CHECK)
+    as_postgres(lab, "backup", "chmod 0 /var/lib/pgbackrest/archive")
+    for first in (100, 200, 300):
+        place(lab, "pg-1", range(first, first + 100))
+        psql(lab, "pg-1", "select pg_switch_wal()")
+    wait_for_sql(lab, "pg-1", "last_failed_time > last_archived_time from pg_stat_archiver")
+
+
+def repair_archiving(lab: Lab) -> None:
+    as_postgres(lab, "backup", "chmod 750 /var/lib/pgbackrest/archive")
+
+
+@proves(REPAIR_FIRST)
+def test_a_switchover_after_archiving_is_repaired_leaves_no_gap(lab: Lab) -> None:
+    break_archiving(lab)
+    repair_archiving(lab)
+    as_postgres(lab, "pg-1", CHECK)
+    lab.patroni.switchover("pg-2")
+    place(lab, "pg-2", range(400, 500))
+    as_postgres(lab, "pg-2", CHECK)
+    assert orders_in_a_copy(lab) == set(range(500))
+
+
+@proves(REPAIR_FIRST, NEW_BACKUP)
+def test_a_switchover_while_archiving_fails_leaves_a_gap_until_a_new_backup(lab: Lab) -> None:
+    break_archiving(lab)
+    lab.patroni.switchover("pg-2")
+    lab.patroni.wait_for_healthy()
+    repair_archiving(lab)
+    place(lab, "pg-2", range(400, 500))
+    as_postgres(lab, "pg-2", CHECK)  # it passes, in spite of the gap
+
+    assert orders_in_a_copy(lab) == set(range(100))  # the control of both tests
+
+    take_backup(lab)
+    assert orders_in_a_copy(lab) == set(range(500))
+
+
+@proves(ARCHIVE_MODE_OFF)
+def test_a_copy_with_archive_mode_off_leaves_the_archive_intact(lab: Lab) -> None:
+    place(lab, "pg-1", range(100))
+    target = f"--type=time --target='{psql(lab, 'pg-1', 'select now()')}' --target-action=promote"
+    place(lab, "pg-1", range(100, 500))
+    as_postgres(lab, "pg-1", CHECK)
+
+    assert orders_in_a_copy(lab, f"{target} {ARCHIVE_MODE_OFF.text}") == set(range(100))
+    assert orders_in_a_copy(lab) == set(range(500))
+
+    assert orders_in_a_copy(lab, target) == set(range(100))  # the control
+    as_postgres(lab, "pg-1", CHECK)
+    assert orders_in_a_copy(lab) == set(range(100))  # the cluster's restore follows the copy's timeline

@@ -1,0 +1,51 @@
+"""Chapter 06: the way back to Patroni after a node was promoted by hand, without the DCS."""
+
+from __future__ import annotations
+
+from labhelpers import incidents
+from labhelpers.common.waiting import wait_until
+from labhelpers.lab.lab import Lab
+from tests.lab.advice.cluster import orders, place, wait_for_order
+from tests.lab.advice.quotes import Sentence, proves
+from tests.lab.runbooks.cluster_state import wait_for_sql
+from tests.support.instance import UNIT, VERSION
+
+PROMOTED_NODE_FIRST = Sentence("06", "start Patroni on that node first")
+ORDERS = set(range(200))
+
+
+def promote_by_hand(lab: Lab) -> None:
+    """Commit orders on ``pg-2`` while etcd is down. Return when etcd is back, and the old leader key has expired."""
+    instance = f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main"
+    with incidents.incident(lab, "dcs-lost"):
+        lab.nodes.run(["postgres"], f"systemctl stop {UNIT}", timeout=120)
+        lab.nodes["pg-2"].run(f"{instance} start && {instance} promote")
+        place(lab, "pg-2", ORDERS)
+    wait_until(lab.etcd.has_quorum, goal="etcd's quorum", timeout=60)
+    wait_until(lambda: not lab.etcd.leader_key(), goal="the leader key to expire", timeout=60)
+
+
+def start_patroni(lab: Lab, first: str) -> None:
+    lab.nodes[first].run(f"systemctl start {UNIT}")
+    lab.patroni.wait_for_leader(first, timeout=90)
+    lab.nodes.run(["postgres"], f"systemctl start {UNIT}")
+
+
+@proves(PROMOTED_NODE_FIRST)
+def test_the_orders_survive_if_patroni_starts_on_the_promoted_node_first(lab: Lab) -> None:
+    promote_by_hand(lab)
+    start_patroni(lab, first="pg-2")
+    lab.patroni.wait_for_healthy(timeout=120)
+    place(lab, "pg-2", [1000])
+    for node in lab.topology.postgres:
+        wait_for_order(lab, node, 1000)
+        assert orders(lab, node) == ORDERS | {1000}
+
+
+@proves(PROMOTED_NODE_FIRST)
+def test_control_the_former_leader_takes_over_without_the_orders(lab: Lab) -> None:
+    promote_by_hand(lab)
+    start_patroni(lab, first="pg-1")
+    wait_for_sql(lab, "pg-2", "pg_is_in_recovery()")
+    wait_for_sql(lab, "pg-1", "not pg_is_in_recovery()")
+    assert orders(lab, "pg-1") == set()

@@ -1,0 +1,93 @@
+"""Chapter 24: a failover after the leader has decoded a transaction that no replica has.
+
+Each consumer is a subscription on ``backup``, to a table that has the name of its slot.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import partial
+
+from labhelpers import incidents
+from labhelpers.common.waiting import wait_until
+from labhelpers.lab.lab import Lab
+from tests.lab.advice.cluster import fail_over, is_acknowledged, make_synchronous
+from tests.lab.advice.quotes import Cell, Sentence, proves
+from tests.lab.advice.shop import create_shop
+from tests.lab.runbooks.cluster_state import psql, wait_for_sql
+from tests.support.instance import SCOPE
+from tests.support.production_cluster import as_postgres
+
+SYNCHRONISE_SLOTS = Cell("24", "-p sync_replication_slots=on -p hot_standby_feedback=on")
+SET_STANDBY_SLOTS = Cell("24", "-p synchronized_standby_slots=$slots")
+DECLARE_CALLBACK = Cell("24", f"set-standby-slots on_role_change primary {SCOPE}")
+NOT_COVERED = Sentence("24", "`synchronized_standby_slots` does not cover such a slot")
+
+CONNINFO = (
+    "host=pg-1,pg-2,pg-3 target_session_attrs=read-write dbname=app user=replicator password=rep-pass"
+    " connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=2 keepalives_interval=1"
+)
+OPTIONS = {"warehouse": "failover", "permanent": "create_slot = false"}
+UNREPLICATED, ACKNOWLEDGED = range(1000, 11_000), range(200)
+
+
+def subscribe(lab: Lab, slots: Collection[str]) -> Lab:
+    """Create the consumers, wait until both replicas could serve them, and return the view of their server."""
+    shop = create_shop(lab, "backup")
+    for slot in slots:
+        psql(lab, "pg-1", f"set role app; create table {slot} (key int); create publication {slot} for table {slot}")
+    as_postgres(lab, "pg-1", SYNCHRONISE_SLOTS.script)
+    if "permanent" in slots:  # after its publication, which decoding looks up as of the slot's position
+        lab.patroni.patch_config({"slots": {"permanent": {"type": "logical", "database": "app", "plugin": "pgoutput"}}})
+        wait_for_sql(lab, "pg-1", "confirmed_flush_lsn is not null from pg_replication_slots where plugin = 'pgoutput'")
+    for slot in slots:
+        source = f"connection '{CONNINFO}' publication {slot} with (copy_data = false, {OPTIONS[slot]})"
+        psql(shop, "backup", f"create table {slot} (key int); create subscription {slot} {source}")
+    for node in ("pg-2", "pg-3"):
+        copies = f"count(*) = {len(slots)} from pg_replication_slots where plugin = 'pgoutput' and not temporary"
+        wait_for_sql(lab, node, copies)
+    lab.patroni.wait_for_healthy()
+    return shop
+
+
+def insert(slots: Collection[str], keys: range) -> str:
+    rows = f"select generate_series({keys.start}, {keys.stop - 1})"
+    return f"begin; {''.join(f'insert into {slot} {rows}; ' for slot in slots)} commit"
+
+
+def is_sent_or_held_back(lab: Lab, shop: Lab, slot: str) -> bool:
+    wait_event = psql(lab, "pg-1", f"select wait_event from pg_stat_activity where application_name = '{slot}'")
+    return wait_event == "WaitForStandbyConfirmation" or psql(shop, "backup", f"table {slot} limit 1") != ""
+
+
+def received_after_a_failover(lab: Lab, shop: Lab, slots: Collection[str]) -> dict[str, set[int]]:
+    """Lose ``UNREPLICATED`` in a failover, and commit ``ACKNOWLEDGED``. Return the rows of each consumer."""
+    make_synchronous(lab)
+    incidents.inject(lab, "partition", "pg-1", "pg-2,pg-3")
+    assert not is_acknowledged(lab, "pg-1", insert(slots, UNREPLICATED))
+    for slot in slots:
+        wait_until(partial(is_sent_or_held_back, lab, shop, slot), goal=f"{slot} to decode the rows", timeout=15)
+    leader = fail_over(lab)
+    psql(lab, leader, insert(slots, ACKNOWLEDGED))
+    psql(lab, leader, "select pg_switch_wal()")  # beyond any position of the former leader
+    psql(lab, leader, insert(slots, range(-1, 0)))
+    for slot in slots:
+        wait_for_sql(shop, "backup", f"exists (select from {slot} where key = -1)")
+    return {slot: set(map(int, psql(shop, "backup", f"table {slot}").split())) - {-1} for slot in slots}
+
+
+@proves(SYNCHRONISE_SLOTS, SET_STANDBY_SLOTS, DECLARE_CALLBACK, NOT_COVERED)
+def test_synchronized_standby_slots_protects_a_failover_slot_but_no_permanent_slot(lab: Lab) -> None:
+    shop = subscribe(lab, OPTIONS)
+    for node in lab.topology.postgres:
+        lab.nodes[node].write("/usr/local/bin/set-standby-slots", SET_STANDBY_SLOTS.script, mode="755")
+    as_postgres(lab, "pg-1", DECLARE_CALLBACK.script)
+    wait_for_sql(lab, "pg-1", "current_setting('synchronized_standby_slots') <> ''")
+    received = received_after_a_failover(lab, shop, OPTIONS)
+    assert received == {"warehouse": set(ACKNOWLEDGED), "permanent": set(UNREPLICATED)}
+
+
+@proves(SET_STANDBY_SLOTS)
+def test_control_a_failover_slot_alone_skips_the_new_leaders_first_commits(lab: Lab) -> None:
+    shop = subscribe(lab, ["warehouse"])
+    assert received_after_a_failover(lab, shop, ["warehouse"]) == {"warehouse": set(UNREPLICATED)}
