@@ -66,14 +66,9 @@ can_replicate_from() {  # MEMBER: with this node's password and TLS settings, as
     PGPASSWORD=$(jq -r .password <<< "$login") psql -w "host=${host%:*} replication=true $options" -c IDENTIFY_SYSTEM
 }
 to_position() { echo $((16#${1%/*} * 2**32 + 16#${1#*/})); }  # LSN
-print_position() {  # reads the files of a member that accepts no connection, or that delays its replay
-  local row timeline lsn
-  if is_true "current_setting('recovery_min_apply_delay') = '0'" 2> /dev/null; then
-    row=$(psql -At replication=database -c IDENTIFY_SYSTEM) || return
-    IFS='|' read -r _ timeline lsn _ <<< "$row"
-  else
-    timeline=$(newest_timeline) && lsn=$(end_of_wal "$timeline") || return
-  fi
+print_position() {  # from the files: a restarted replica reports only what it has replayed, or accepts no connection
+  local timeline lsn
+  timeline=$(newest_timeline) && lsn=$(end_of_wal "$timeline") || return
   echo "$HOSTNAME: timeline $timeline, position $(to_position "$lsn") ($lsn)"
 }
 check_choice() {  # MEMBER TIMELINE POSITION FILE: the file holds what print_position printed here
@@ -145,12 +140,26 @@ has_wal_for_slots() {  # a new replica's copy of a logical slot can begin before
 }
 newest_timeline() { local name; name=$(segments | tail -n 1) && echo $((16#${name:0:8})); }
 end_of_wal() {  # TIMELINE: the newest files may be unused, and pg_waldump reports the end of the WAL as an error
-  local file
+  local file next last
   for file in $(segments -name "$(printf %08X "$1")*" | tac); do
-    grep -oP '^WAL statistics between \S+ and \K[^:]+' \
-      <(LC_ALL=C "$bin/pg_waldump" --stats "$data/pg_wal/$file" 2> /dev/null) && return
+    for last in ${next-} "$file"; do  # the last record may end in the next file
+      grep -oP '^WAL statistics between \S+ and \K[^:]+' \
+        <(LC_ALL=C "$bin/pg_waldump" --stats -p "$data/pg_wal" "$file" "$last" 2> /dev/null) && return
+    done
+    next=$file
   done
   stop "$data/pg_wal has no record of timeline $1"
+}
+check_archived_timeline() {  # STANZA: a recovery follows the archive's newest timeline, whoever has created it
+  local id newest own
+  id=$(as_postgres pgbackrest --stanza "$1" --log-level-console=warn --output json info | jq -er '.[0].archive[-1].id')
+  newest=$(as_postgres pgbackrest --log-level-console=warn --filter '[.]history$' repo-ls "archive/$1/$id" | tail -n 1)
+  newest=${newest:-00000001}
+  newest=$((16#${newest:0:8}))
+  if [ ! -d "$data/pg_wal" ]; then echo "NOTE: recovery will follow timeline $newest: was that the leader's?"; return; fi
+  own=$(newest_timeline)
+  check "the archive has no newer timeline (it has $newest, and $HOSTNAME has $own: set restore_options)" \
+    test "$newest" -le "$own"
 }
 timeline_history() {  # TIMELINE: "TIMELINE POSITION" for the end of each of its ancestors
   local timeline lsn

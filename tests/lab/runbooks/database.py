@@ -29,6 +29,7 @@ do $$ begin for id in 1..100 loop
   begin insert into events values (-id); exception when unique_violation then null; end;
 end loop; end $$
 """
+LOG = f"/var/log/postgresql/postgresql-{SCOPE}.log"
 PUBLISHER = "/var/lib/postgresql/publisher"
 PUBLISHER_PORT = 5440
 START_PUBLISHER = f"""
@@ -144,10 +145,10 @@ def open_batch(lab: Lab, primary: str, *replicas: str) -> Iterator[psycopg.Conne
         yield connection
 
 
-def wait_for_hang(lab: Lab, node: str, log: str = f"/var/log/postgresql/postgresql-{SCOPE}.log") -> None:
+def wait_for_hang(lab: Lab, node: str, log: str = LOG, port: int = 5432) -> None:
     """Wait for the symptom that the runbooks describe: the log repeats its line, and connections are refused."""
     repeats = f"grep -m 2 'waiting for WAL' <(timeout 90 tail -n 0 -F {log} 2> /dev/null)"
-    lab.nodes[node].run(f"{repeats} && {{ {BIN}/pg_isready; [ $? = 1 ]; }}", timeout=120)
+    lab.nodes[node].run(f"{repeats} && {{ {BIN}/pg_isready -p {port}; [ $? = 1 ]; }}", timeout=120)
 
 
 @contextmanager

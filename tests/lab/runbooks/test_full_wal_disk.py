@@ -181,3 +181,19 @@ def test_archive_gets_every_file_after_the_only_member_has_stopped(cluster: Clus
     assert len(waiting) > 10
     assert waiting <= set(archived)
     _assert_repaired(cluster)
+
+
+def test_paused_leader_is_started_before_the_resume_and_leaves_no_gap(cluster: Cluster) -> None:
+    lab = cluster.lab
+    runbook = Runbook(lab, "full-wal-disk", ballast=BALLAST)
+    runbook.type(FULL, "patronictl pause --wait")
+    lab.nodes["backup"].run(f"chmod 0 {ARCHIVE}")
+    _fill_the_disk(lab)
+    runbook.type(FULL, "is_stopped || pg_ctl stop -m immediate")  # its own crash recovery may find room once more
+    runbook.run("Preconditions", "Protect a former leader's WAL", DELETE_BALLAST)
+    runbook.type(FULL, "pg_ctl start -l $isolated_log -o --config-file=$conf_dir/postgresql.conf")
+    assert "STOP" not in runbook.type(FULL, "wait_for 60 'it leads' is_leader $full && patronictl resume --wait")
+    lab.nodes["backup"].run(f"chmod 750 {ARCHIVE}")
+    runbook.run("Find the cause", "If archiving fails", "Archive the WAL of earlier timelines", "Check the archive")
+    assert cluster.roles()[0] == FULL
+    assert not cluster.client.lost()

@@ -29,7 +29,7 @@ def test_switchover_stops_if_the_candidate_does_not_stream_or_archiving_fails(la
         assert not cluster.client.lost()
 
 
-def test_position_of_a_delayed_replica_includes_the_wal_that_it_has_not_replayed(lab: Lab) -> None:
+def test_position_of_a_restarted_replica_includes_the_wal_that_it_has_not_replayed(lab: Lab) -> None:
     with cluster_in_use(lab) as cluster:
         leader, _, delayed = cluster.roles()
         lab.nodes[delayed].run(f"sed -i '{DELAY}' {CONFIG} && systemctl reload {UNIT}")
@@ -39,9 +39,14 @@ def test_position_of_a_delayed_replica_includes_the_wal_that_it_has_not_replayed
         wait_for_sql(lab, delayed, f"pg_last_wal_receive_lsn() - '0/0' >= {position}")
         lab.nodes[delayed].run(f"systemctl restart {UNIT}")
         wait_for_sql(lab, delayed, f"pg_last_wal_replay_lsn() - '0/0' < {position}")
+        Runbook(lab, "minor-update", members=delayed).assert_stops("Preconditions", because="not a delayed replica")
+
+        # From here on, it is an ordinary replica whose replay is slow.
+        startup = psql(lab, delayed, "select pid from pg_stat_activity where backend_type = 'startup'")
+        lab.nodes[delayed].run(f"kill -STOP {startup}; sed -i /apply_delay/d {CONFIG}; systemctl reload {UNIT}")
+        wait_for_sql(lab, delayed, "current_setting('recovery_min_apply_delay') = '0'")
         outputs = Runbook(lab, "manual-failover", survivors=delayed).run("Compare the survivors")
         assert int(ranking(outputs, "candidate")[0]["position"]) >= position
-        Runbook(lab, "minor-update", members=delayed).assert_stops("Preconditions", because="not a delayed replica")
 
 
 def test_check_before_resuming_shows_a_leader_without_patroni(lab: Lab) -> None:

@@ -201,6 +201,11 @@ def test_site_switchover_is_abandoned_and_paris_is_lost_during_a_batch(lab: Lab)
             as_another_role.assert_stops("Demote the primary site", because="no other role is writing")
         psql(lab, "pg-2", "alter role rewind login")
         switchover.run("Preconditions", "Prepare the standby site", "Demote the primary site")
+        not_the_leader = Runbook(lab, "promote-standby-site", standby_leader="pg-1", lost="pg-3", fenced="yes")
+        lab.nodes["pg-2"].run(
+            "until patronictl list | grep 'pg-2.*Standby Leader'; do sleep 0.5; done", user="postgres", login=True
+        )
+        not_the_leader.assert_stops("Promote", because="no other member is the standby leader")
         switchover.type("pg-2", "patronictl edit-config --force -s standby_cluster=null")
         switchover.type("pg-3", "patronictl edit-config --force -s standby_cluster.host=pg-2,pg-1 -s slots.paris=null")
         leader = lab.patroni.wait_for_leader("pg-1", "pg-2")

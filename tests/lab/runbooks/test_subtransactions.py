@@ -20,9 +20,9 @@ from tests.support.production_cluster import as_postgres
 ISOLATED_LOG = f"/var/lib/postgresql/{SCOPE}-isolated.log"
 
 
-def _interrupt_when_it_hangs(lab: Lab, runbook: Runbook, heading: str, node: str) -> None:
+def _interrupt_when_it_hangs(lab: Lab, runbook: Runbook, heading: str, node: str, port: int = 5432) -> None:
     with pytest.raises(StoppedError), runbook.running(heading, only_on=node):
-        wait_for_hang(lab, node, ISOLATED_LOG)
+        wait_for_hang(lab, node, ISOLATED_LOG, port)
         lab.nodes[node].run("pkill -INT -x pg_ctl")  # Ctrl-C
 
 
@@ -134,7 +134,7 @@ def test_rows_are_rescued_from_an_orphan_that_accepts_no_connection(lab: Lab) ->
 
         runbook = Runbook(lab, "split-brain", leader=leader, orphan=orphan, tables="events accounts")
         runbook.run("Preconditions", "Fence the orphan")
-        _interrupt_when_it_hangs(lab, runbook, "Advance the sequences", orphan)
+        _interrupt_when_it_hangs(lab, runbook, "Advance the sequences", orphan, port=15432)
         assert "STOP" not in runbook.type(orphan, "abort_transactions")
         runbook.run("Advance the sequences", "Compare the rows")
         assert only_on_orphan(lab, leader, orphan, "events") == [["1001"]]
