@@ -14,11 +14,11 @@ import psycopg
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.support import production_cluster
 from tests.support.cluster_lab import ensure_rewind
 from tests.support.instance import DATA, SCOPE, VERSION
 from tests.support.production_cluster import as_postgres
+from tests.support.sql import psql, wait_for_sql
 
 ORDERS = "create table orders (key int primary key)"
 TIMES = {"ttl": 20, "loop_wait": 2, "retry_timeout": 8}

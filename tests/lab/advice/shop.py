@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import ORDERS, REPLICATOR
-from tests.lab.runbooks.cluster_state import psql
 from tests.support.instance import VERSION
 from tests.support.production_cluster import as_postgres
+from tests.support.sql import psql
 
 PORT = 5433
 CREATE = f"""\

@@ -5,9 +5,9 @@ from __future__ import annotations
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place, take_backup
 from tests.lab.advice.quotes import Command, Sentence, proves
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.support.instance import DATA, VERSION
 from tests.support.production_cluster import as_postgres
+from tests.support.sql import psql, wait_for_sql
 
 REPAIR_FIRST = Sentence("09", "Repair archiving before a switchover")
 NEW_BACKUP = Sentence("09", "take a new backup")

@@ -15,7 +15,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch17_client_routing.route_comparison import set_up
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.quotes import Command, Sentence, proves
-from tests.lab.runbooks.cluster_state import psql
+from tests.support.sql import psql
 
 HARD_STOP = Command("17", "hard-stop-after")
 RAISE_TIMEOUT = Sentence("17", "Raise `tcp_user_timeout` above your longest wait for a lock")

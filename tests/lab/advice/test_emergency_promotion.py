@@ -7,8 +7,8 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place, wait_for_order
 from tests.lab.advice.quotes import Sentence, proves
-from tests.lab.runbooks.cluster_state import wait_for_sql
 from tests.support.instance import UNIT, VERSION
+from tests.support.sql import wait_for_sql
 
 PROMOTED_NODE_FIRST = Sentence("06", "start Patroni on that node first")
 ORDERS = set(range(200))

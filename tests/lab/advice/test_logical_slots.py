@@ -14,9 +14,9 @@ from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import fail_over, is_acknowledged, make_synchronous
 from tests.lab.advice.quotes import Cell, Sentence, proves
 from tests.lab.advice.shop import create_shop
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.support.instance import SCOPE
 from tests.support.production_cluster import as_postgres
+from tests.support.sql import psql, wait_for_sql
 
 SYNCHRONISE_SLOTS = Cell("24", "-p sync_replication_slots=on -p hot_standby_feedback=on")
 SET_STANDBY_SLOTS = Cell("24", "-p synchronized_standby_slots=$slots")

@@ -9,9 +9,9 @@ from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import fail_over, make_synchronous, orders, place, wait_for_order
 from tests.lab.advice.quotes import Cell, Command, Sentence, proves
 from tests.lab.advice.shop import PORT, create_shop
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.support.instance import VERSION
 from tests.support.production_cluster import as_postgres
+from tests.support.sql import psql, wait_for_sql
 
 READ_ALL = Cell("19", "grant pg_read_all_data to replicator")
 BYPASS_RLS = Cell("19", "alter role replicator bypassrls")

@@ -11,7 +11,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import place
 from tests.lab.advice.quotes import Cell, proves
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
+from tests.support.sql import psql, wait_for_sql
 
 RESTORE_COMMAND = Cell("10", 'timeout 5 pgbackrest --stanza=main archive-get %f "%p"')
 REPLICAS = ("pg-2", "pg-3")

@@ -8,9 +8,9 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import make_synchronous, orders, place, wait_for_order
 from tests.lab.advice.quotes import Cell, Command, Sentence, proves
-from tests.lab.runbooks.cluster_state import wait_for_sql
 from tests.support.instance import CONFIG, DATA, SCOPE, UNIT
 from tests.support.production_cluster import as_postgres
+from tests.support.sql import wait_for_sql
 
 RESUME_ONLY_WHEN = Sentence("20", "Resume only when all three members report a Patroni version")
 VERSIONS = Command("20", f"patronictl version {SCOPE}")

@@ -9,8 +9,8 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import place
 from tests.lab.advice.quotes import Cell, Command, proves
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.support.instance import CONFIG, SCOPE, UNIT, VERSION
+from tests.support.sql import psql, wait_for_sql
 
 GRANT = Cell("22", f"readwrite /postgresql-common/{SCOPE}/")
 ONE_USER_EACH = Command("27", "/NAMESPACE/SCOPE/")

@@ -10,9 +10,9 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place, wait_for_order
 from tests.lab.advice.quotes import Cell, Sentence, proves
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.support.instance import CONFIG, DATA, SCOPE, UNIT, VERSION
 from tests.support.production_cluster import as_postgres
+from tests.support.sql import psql, wait_for_sql
 
 REBUILD = Sentence("21", "delete its data on all nodes and its keys in etcd")
 BUILD_LYON = Cell("21", "host: pg-1,pg-2\n")

@@ -11,10 +11,11 @@ from psycopg.conninfo import make_conninfo
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch25_virtual_ip import HOST_NUMBERS
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, Baseline, psql, wait_for_sql
+from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, Baseline
 from tests.lab.runbooks.consumer import Consumer
 from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support.instance import CONFIG, UNIT
+from tests.support.sql import psql, wait_for_sql
 
 
 class Cluster(Baseline):

@@ -11,7 +11,7 @@ from typing import Any
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.writing_client import TABLE, WritingClient
-from tests.support.instance import BIN
+from tests.support.sql import psql, wait_for_sql
 
 LOGICAL_SLOT = "cdc"
 SETTINGS = """
@@ -25,23 +25,6 @@ select coalesce(json_object_agg(slot_name, concat_ws(' ', slot_type, plugin, dat
 from pg_replication_slots where slot_name !~ '^pg_[123]$' and not temporary and wal_status is distinct from 'lost'
 """
 """Leaves out the members' slots, which follow the leader."""
-
-
-def psql(lab: Lab, node: str, query: str) -> str:
-    """Run SQL as ``postgres`` in the database ``app`` of the lab's instance, and return the unaligned output."""
-    command = f"{BIN}/psql -XAtq -v ON_ERROR_STOP=1 -p {lab.topology.port} -d app"
-    return lab.nodes[node].run(command, user="postgres", input=query).stdout.strip()
-
-
-def wait_for_sql(lab: Lab, node: str, condition: str) -> None:
-    """Wait until ``select CONDITION`` is true on a node, whose PostgreSQL may be restarting."""
-    command = f"{BIN}/psql -XAtq -p {lab.topology.port} -d app"
-    wait_until(
-        lambda: lab.nodes[node].try_run(command, user="postgres", input=f"select {condition}").stdout.strip() == "t",
-        goal=f"{condition} on {node}",
-        timeout=90,
-        every=0.5,
-    )
 
 
 def peek_logical_slot(lab: Lab, primary: str) -> str:

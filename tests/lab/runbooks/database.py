@@ -9,8 +9,8 @@ from typing import Any
 import psycopg
 
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.support.instance import BIN, SCOPE, VERSION
+from tests.support.sql import psql, wait_for_sql
 
 TABLES = """
 set role app;

@@ -10,7 +10,7 @@ import yaml
 
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import Cluster
-from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, psql, wait_for_sql
+from tests.lab.runbooks.cluster_state import LOGICAL_SLOT
 from tests.lab.runbooks.database import (
     Subscription,
     Tables,
@@ -26,6 +26,7 @@ from tests.lab.runbooks.rescue import RESCUED, restore_lost_rows
 from tests.lab.runbooks.unfriendly_cluster import crash
 from tests.lab.runbooks.writing_client import TABLE
 from tests.support.instance import CONFIG, DATA, SCOPE, UNIT
+from tests.support.sql import psql, wait_for_sql
 
 ETCDCTL = ". /root/etcdctl.env; etcdctl"
 LOSE_ETCD_DATA = (

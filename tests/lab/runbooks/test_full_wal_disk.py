@@ -9,11 +9,11 @@ import pytest
 from labhelpers import incidents
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import Cluster, cluster_in_use
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.lab.runbooks.execute import Runbook, StoppedError
 from tests.lab.runbooks.reboots import reboot_and_fail_over
 from tests.support.instance import DATA, UNIT
 from tests.support.production_cluster import as_postgres
+from tests.support.sql import psql, wait_for_sql
 
 FULL = "pg-2"
 BALLAST = f"{DATA}/pg_wal/ballast"

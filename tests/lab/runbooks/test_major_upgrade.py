@@ -22,7 +22,6 @@ from tests.lab.runbooks.cluster_state import (
     changes,
     cluster_state,
     peek_logical_slot,
-    psql,
     row_numbers,
 )
 from tests.lab.runbooks.database import (
@@ -37,6 +36,7 @@ from tests.lab.runbooks.reboots import reboot_and_fail_over
 from tests.lab.runbooks.writing_client import WritingClient
 from tests.support.instance import BIN, CONFIG, UNIT, VERSION
 from tests.support.production_cluster import as_postgres, grant_scope, repository_stanza
+from tests.support.sql import psql
 
 PORT = 5433
 CONSUMED = "/var/lib/postgresql/consumed_changes"

@@ -6,11 +6,11 @@ from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.course.authoring.runbook_pages import read_runbook
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import cluster_in_use
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.lab.runbooks.emergencies import ranking
 from tests.lab.runbooks.execute import Runbook
 from tests.lab.runbooks.unfriendly_cluster import stop_receiving
 from tests.support.instance import CONFIG, DATA, EDITION, UNIT
+from tests.support.sql import psql, wait_for_sql
 
 DELAY = r"/^postgresql:/a\  recovery_conf: {recovery_min_apply_delay: 1h}"
 

@@ -8,9 +8,9 @@ from labhelpers import incidents
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.status import lab_status
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.support.instance import SCOPE, UNIT, VERSION
 from tests.support.production_cluster import as_postgres
+from tests.support.sql import psql, wait_for_sql
 
 RESTORE_IN_A_PAUSE = f"""
 set -e

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import cluster_in_use
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.lab.runbooks.execute import Runbook, paste
 from tests.lab.runbooks.reboots import reboot_and_fail_over
 from tests.support.instance import DATA, SCOPE
+from tests.support.sql import psql, wait_for_sql
 
 VOLUME = "/srv/volume"
 MOVE_WAL_AND_DIVERGE = f"""\

@@ -6,10 +6,10 @@ import yaml
 
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import Cluster, cluster_in_use
-from tests.lab.runbooks.cluster_state import psql
 from tests.lab.runbooks.execute import Runbook
 from tests.lab.runbooks.reboots import reboot_and_fail_over
 from tests.support.instance import CONFIG, UNIT
+from tests.support.sql import psql
 
 API_PASSWORD = "only4theTestsOfRunbooks"
 

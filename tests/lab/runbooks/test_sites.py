@@ -17,16 +17,7 @@ from psycopg.conninfo import make_conninfo
 
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.cluster_state import (
-    LOGICAL_SLOT,
-    SLOTS,
-    Baseline,
-    changes,
-    primary_state,
-    psql,
-    row_numbers,
-    wait_for_sql,
-)
+from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, SLOTS, Baseline, changes, primary_state, row_numbers
 from tests.lab.runbooks.database import (
     UNLOGGED_NOTE,
     Subscription,
@@ -44,6 +35,7 @@ from tests.lab.runbooks.unfriendly_cluster import crash, stop_receiving
 from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support.instance import DATA, SCOPE, UNIT, VERSION
 from tests.support.production_cluster import grant_scope
+from tests.support.sql import psql, wait_for_sql
 
 STANDBY_CLUSTER = {"host": "pg-2,pg-1", "port": 5432, "primary_slot_name": "lyon"}
 

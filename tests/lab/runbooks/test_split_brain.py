@@ -7,12 +7,12 @@ import pytest
 from labhelpers import incidents
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import Cluster, cluster_in_use
-from tests.lab.runbooks.cluster_state import psql, wait_for_sql
 from tests.lab.runbooks.execute import Runbook, StoppedError, paste
 from tests.lab.runbooks.rescue import RESCUED, only_on_orphan, restore_lost_rows
 from tests.lab.runbooks.unfriendly_cluster import crash
 from tests.lab.runbooks.writing_client import TABLE
 from tests.support.instance import DATA, SCOPE, UNIT
+from tests.support.sql import psql, wait_for_sql
 
 USERS = 'public."Users"'
 SCHEMA = f"create sequence unowned; create table {USERS} (id bigint primary key default nextval('unowned'), name text)"

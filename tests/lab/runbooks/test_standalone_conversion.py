@@ -16,15 +16,7 @@ import pytest
 import yaml
 
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.cluster_state import (
-    LOGICAL_SLOT,
-    changes,
-    peek_logical_slot,
-    primary_state,
-    psql,
-    row_numbers,
-    wait_for_sql,
-)
+from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, changes, peek_logical_slot, primary_state, row_numbers
 from tests.lab.runbooks.database import (
     UNLOGGED_NOTE,
     Subscription,
@@ -38,6 +30,7 @@ from tests.lab.runbooks.unfriendly_cluster import FASTER, PARAMETERS
 from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support.instance import CONFIG, UNIT, VERSION
 from tests.support.production_cluster import grant_scope
+from tests.support.sql import psql, wait_for_sql
 
 ARCHIVE = "/var/lib/postgresql/shop_archive"
 SHOP_PARAMETERS = PARAMETERS | FASTER | {"archive_mode": "on", "archive_command": f"cp %p {ARCHIVE}/%f"}

@@ -12,12 +12,13 @@ from functools import partial
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.packages import DIRECTORY, provide
-from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, psql
+from tests.lab.runbooks.cluster_state import LOGICAL_SLOT
 from tests.lab.runbooks.execute import install_functions
 from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support import production_cluster
 from tests.support.instance import DATA, SCOPE, UNIT
 from tests.support.production_cluster import as_postgres
+from tests.support.sql import psql
 
 PARAMETERS = {
     "max_connections": 150,
