@@ -17,7 +17,7 @@ groups:
   - name: availability
     rules:
       # The age of the last commit, at the time of the scrape. It also grows if the probe hangs or does not run.
-      # The clocks of Prometheus and of the probe's host must agree.
+      # The clocks of Prometheus and of the probe's host must agree. With several probes, it fires only if all fail.
       - alert: WriteProbeFailing
         expr: group by (scope) (up{job="patroni"}) unless on (scope) timestamp(postgres_probe_commit_time_seconds) - postgres_probe_commit_time_seconds < 10
         for: 1m
@@ -46,7 +46,8 @@ groups:
           runbook_url: REPOSITORY_URL/notebooks/en/runbooks/restore-etcd.md
 
       # The probe asks PostgreSQL itself, because the old primary's Patroni is usually dead or hung. It cannot count a
-      # primary that it does not reach: with several sites, run a probe on each.
+      # primary that it does not reach: with several sites, run a probe on each. Nor can it count one whose connections
+      # are all in use, so the end of this alert does not prove the end of the split brain.
       - alert: SplitBrain
         expr: count by (scope) (min by (scope, member) (postgres_in_recovery) == 0) > 1
         for: 30s

@@ -38,6 +38,7 @@ name: pg-1  # this member
 # Whoever can write to etcd or to the REST API can run commands on every member. The etcd user needs the permission
 # readwrite on the prefix /postgresql-common/17-main/, and no other: the whole namespace would include the other
 # clusters in it (chapter 22). A major upgrade changes the scope, and needs the same permission on the new one.
+# Also put a firewall in front of both: etcd's passwords do not protect port 2380, nor 2379 before 3.5.28 and 3.6.9.
 etcd3:
   hosts: e1:2379,e2:2379,e3:2379
   protocol: https
@@ -55,6 +56,7 @@ restapi:
     username: admin
     password: "CHANGE-ME"
   # Add your administration hosts. If no name resolves, Patroni allows everybody: list addresses if your DNS may fail.
+  # If /etc/hosts maps a member's own name to 127.0.1.1, add 127.0.0.1.
   allowlist: [pg-1, pg-2, pg-3]
 
 # Without a client certificate, the members would send each other the API's password without checking the CA.
@@ -113,6 +115,10 @@ bootstrap:
         wal_log_hints: "on"
         # How long commits wait for a standby that the network has cut off. The default is 60 s.
         wal_sender_timeout: 30s
+        # Ends the session of a lost client or proxy, with its locks, after a minute instead of two hours (chapter 25).
+        tcp_keepalives_idle: 30
+        tcp_keepalives_interval: 10
+        tcp_keepalives_count: 3
         # A slot must not fill the disk: keep this well below the free space for pg_wal (chapter 16). The price: a
         # logical slot that exceeds it is lost, and its consumer needs a new full copy.
         max_slot_wal_keep_size: 20GB

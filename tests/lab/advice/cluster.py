@@ -67,11 +67,15 @@ def wait_for_order(lab: Lab, node: str, key: int) -> None:
     wait_for_sql(lab, node, f"exists (select from orders where key = {key})")
 
 
-def is_acknowledged(lab: Lab, node: str, statement: str) -> bool:
-    """Run a statement as a client with a timeout does: if its commit waits for a standby, cancel the wait."""
+def is_acknowledged(lab: Lab, node: str, statement: str, conninfo: str = "") -> bool:
+    """Run a statement as a client with a timeout does: if its commit waits for a standby, cancel the wait.
+
+    The client connects to ``node``, or with ``conninfo`` to a proxy in front of it.
+    """
     cancel = f"select pg_cancel_backend(pid) {WAITING_FOR_STANDBY} and query_start < now() - interval '2 s'"
     warnings: list[str | None] = []
-    with psycopg.connect(lab.postgres.conninfo([node]), autocommit=True) as connection, ThreadPoolExecutor() as pool:
+    conninfo = conninfo or lab.postgres.conninfo([node])
+    with psycopg.connect(conninfo, autocommit=True) as connection, ThreadPoolExecutor() as pool:
         connection.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
         client = pool.submit(connection.execute, statement)
         wait_until(lambda: client.done() or psql(lab, node, cancel), goal="a commit, or its wait", timeout=30)
