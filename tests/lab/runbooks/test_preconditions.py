@@ -8,7 +8,6 @@ from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import cluster_in_use
 from tests.lab.runbooks.emergencies import ranking
 from tests.lab.runbooks.execute import Runbook
-from tests.lab.runbooks.unfriendly_cluster import stop_receiving
 from tests.support.instance import CONFIG, DATA, EDITION, UNIT
 from tests.support.sql import psql, wait_for_sql
 
@@ -20,8 +19,9 @@ def test_switchover_stops_if_the_candidate_does_not_stream_or_archiving_fails(la
         leader, candidate, other = cluster.roles()
         runbook = Runbook(lab, "switchover", leader=leader, candidate=candidate)
         runbook.run("Preconditions", "Make the candidate eligible")
-        stop_receiving(lab, candidate, leader, cluster.client)
-        runbook.assert_stops("Switch over", because=f"{candidate} streams from {leader}")
+        receiver = psql(lab, candidate, "select pid from pg_stat_wal_receiver")
+        lab.nodes[candidate].run(f"kill -STOP {receiver}")  # both sides go on reporting `streaming`
+        runbook.assert_stops("Switch over", because=f"{candidate} has received the checkpoint")
 
         lab.nodes["backup"].run("chmod 0 /var/lib/pgbackrest/archive")
         runbook.variables["candidate"] = other

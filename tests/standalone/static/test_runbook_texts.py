@@ -136,9 +136,11 @@ def test_emergency_that_can_lose_commits_links_to_the_repairs(name: str) -> None
 
 
 @each_runbook
-def test_copy_on_another_machine_is_restored_without_archiving(name: str) -> None:
+def test_copy_on_another_machine_is_restored_without_archiving_or_subscriptions(name: str) -> None:
     assert not re.search(r"on another machine(?!,? with `--archive-mode=off`)", ENGLISH[name])
     assert not re.search(r"sur une autre machine(?!,? avec `--archive-mode=off`)", FRENCH[name])
+    for text in ENGLISH[name], FRENCH[name]:
+        assert text.count("`max_logical_replication_workers=0`") == text.count("`--archive-mode=off`")
 
 
 @each_runbook
