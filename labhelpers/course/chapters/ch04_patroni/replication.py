@@ -62,7 +62,6 @@ def replication_role(lab: Lab) -> Findings:
             command=postgres_cell(primary, f'psql -c "alter role {login} login replication"'),
         )
         return
-    logins[primary] = replace(logins[primary], role=login)
     logins = {node: login for node, login in logins.items() if login.role and not login.has_certificate}
     refused = list(_logins(lab, logins, primary))
     yield from refused or _hidden_passwords(lab, logins, facts[primary]["verifiers"])

@@ -62,6 +62,10 @@ def test_wrong_or_missing_password_is_reported_with_its_file_and_is_not_shown(
         assert file in finding.remedy and finding.command.endswith(file) and "a/b" not in str(finding)
 
 
+def test_role_passes_before_patroni_is_configured() -> None:
+    assert findings_for({}, config="") == []
+
+
 def test_environment_that_cannot_be_read_is_not_a_missing_password() -> None:
     [finding] = findings_for({}, environment=(1, ""))
     assert finding.key != "role-password"
