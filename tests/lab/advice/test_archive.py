@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import psycopg
+import pytest
+
 from labhelpers.lab.lab import Lab
-from tests.lab.advice.cluster import orders, place, take_backup
+from tests.lab.advice.cluster import orders, place, take_backup, wait_for_order
 from tests.lab.advice.quotes import Command, Sentence, proves
+from tests.lab.advice.shop import PORT, create_shop
 from tests.support.instance import DATA, VERSION
 from tests.support.production_cluster import as_postgres
 from tests.support.sql import psql, wait_for_sql
@@ -12,16 +16,24 @@ from tests.support.sql import psql, wait_for_sql
 REPAIR_FIRST = Sentence("09", "Repair archiving before a switchover")
 NEW_BACKUP = Sentence("09", "take a new backup")
 ARCHIVE_MODE_OFF = Command("10", "--archive-mode=off")
+WHOLE_TABLES = Sentence("10", "export whole tables")
+NO_WORKERS = Command("10", "max_logical_replication_workers=0")
 CHECK = "pgbackrest --stanza main check"
 """Also waits until the leader's WAL so far is in the archive."""
 
 
-def orders_in_a_copy(lab: Lab, options: str = ARCHIVE_MODE_OFF.text) -> set[int]:
-    """Restore the cluster with its ``postgresql.conf``, promote the copy, read its orders, and delete it."""
+def start_a_copy(lab: Lab, options: str, server_options: str = "") -> None:
+    """Restore the cluster with its ``postgresql.conf``, and promote the copy."""
     files = lab.nodes["pg-1"].run(f"tar -czC / etc/postgresql/{VERSION}/main | base64").stdout
     lab.nodes["backup"].run(f"base64 -d | tar -xzC / && install -d -m 700 -o postgres -g postgres {DATA}", input=files)
-    as_postgres(lab, "backup", f"pgbackrest --stanza main {options} restore && pg_ctlcluster {VERSION} main start")
+    start = f"pg_ctlcluster {VERSION} main start {server_options}"
+    as_postgres(lab, "backup", f"pgbackrest --stanza main {options} restore && {start}")
     wait_for_sql(lab, "backup", "not pg_is_in_recovery()")
+
+
+def orders_in_a_copy(lab: Lab, options: str = ARCHIVE_MODE_OFF.text) -> set[int]:
+    """Start a copy, read its orders, and delete it."""
+    start_a_copy(lab, options)
     keys = orders(lab, "backup")
     lab.nodes["backup"].run(f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main stop && rm -r {DATA}")
     return keys
@@ -81,3 +93,52 @@ def test_a_copy_with_archive_mode_off_leaves_the_archive_intact(lab: Lab) -> Non
     assert orders_in_a_copy(lab, target) == set(range(100))  # the control
     as_postgres(lab, "pg-1", CHECK)
     assert orders_in_a_copy(lab) == set(range(100))  # the cluster's restore follows the copy's timeline
+
+
+@proves(WHOLE_TABLES)
+def test_only_an_export_of_the_whole_table_has_the_order_that_was_committed_late(lab: Lab) -> None:
+    psql(lab, "pg-1", "alter table orders add at timestamptz default now()")
+    place(lab, "pg-1", [1])
+    with psycopg.connect(lab.postgres.conninfo(["pg-1"])) as late_client:
+        late_client.execute("insert into orders values (2)")
+        target = psql(lab, "pg-1", "select now()")
+    place(lab, "pg-1", [3])
+    as_postgres(lab, "pg-1", CHECK)
+    filtered = set(map(int, psql(lab, "pg-1", f"select key from orders where at > '{target}'").split()))
+
+    recovered = orders_in_a_copy(
+        lab, f"--type=time --target='{target}' --target-action=promote {ARCHIVE_MODE_OFF.text}"
+    )
+
+    assert recovered | orders(lab, "pg-1") == {1, 2, 3}
+    assert recovered | filtered == {1, 3}  # the control
+
+
+@proves(NO_WORKERS)
+@pytest.mark.parametrize(
+    ("option", "kept"), [(f"-o --{NO_WORKERS.text}", {1, 2}), ("", {2})], ids=["advice", "control"]
+)
+def test_a_copy_without_workers_takes_no_rows_from_the_clusters_subscription(
+    lab: Lab, option: str, kept: set[int]
+) -> None:
+    shop = create_shop(lab, "pg-3")
+    psql(shop, "pg-3", "grant select on orders to replicator; create publication shop for all tables")
+    publisher = f"host=pg-3 port={PORT} dbname=app user=replicator password=rep-pass"
+    psql(lab, "pg-1", f"create subscription shop connection '{publisher}' publication shop with (copy_data = off)")
+    as_postgres(lab, "pg-1", CHECK)
+    start_a_copy(lab, ARCHIVE_MODE_OFF.text, option)
+
+    psql(lab, "pg-1", "alter subscription shop disable")  # the slot is free, as during a restart or a failover
+    wait_for_sql(lab, "pg-1", "count(pid) = 0 from pg_stat_subscription")
+    place(shop, "pg-3", [1])
+    position = psql(shop, "pg-3", "select pg_current_wal_lsn()")
+    if 1 not in kept:
+        wait_for_sql(shop, "pg-3", f"confirmed_flush_lsn >= '{position}' from pg_replication_slots")
+    else:  # a copy's worker would have come back within 5 s
+        wait_for_sql(lab, "backup", "now() > pg_postmaster_start_time() + interval '15 s'")
+    lab.nodes["backup"].run(f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main stop")
+    psql(lab, "pg-1", "alter subscription shop enable")
+    place(shop, "pg-3", [2])
+
+    wait_for_order(lab, "pg-1", 2)
+    assert orders(lab, "pg-1") == kept

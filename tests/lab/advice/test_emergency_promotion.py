@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
+import pytest
+
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place, wait_for_order
 from tests.lab.advice.quotes import Sentence, proves
-from tests.support.instance import UNIT, VERSION
+from tests.support.instance import DATA, UNIT, VERSION
 from tests.support.sql import wait_for_sql
 
 PROMOTED_NODE_FIRST = Sentence("06", "start Patroni on that node first")
+FORMER_LEADER = Sentence("06", "start PostgreSQL on the former leader")
 ORDERS = set(range(200))
 
 
-def promote_by_hand(lab: Lab) -> None:
-    """Commit orders on ``pg-2`` while etcd is down. Return when etcd is back, and the old leader key has expired."""
+def promote_by_hand(lab: Lab, node: str = "pg-2", keys: Collection[int] = ORDERS) -> None:
+    """Commit orders on a node while etcd is down. Return when etcd is back, and the old leader key has expired."""
     instance = f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main"
     with incidents.incident(lab, "dcs-lost"):
         lab.nodes.run(["postgres"], f"systemctl stop {UNIT}", timeout=120)
-        lab.nodes["pg-2"].run(f"{instance} start && {instance} promote")
-        place(lab, "pg-2", ORDERS)
+        lab.nodes[node].run(f"{instance} start && {{ test ! -e {DATA}/standby.signal || {instance} promote; }}")
+        place(lab, node, keys)
     wait_until(lab.etcd.has_quorum, goal="etcd's quorum", timeout=60)
     wait_until(lambda: not lab.etcd.leader_key(), goal="the leader key to expire", timeout=60)
 
@@ -49,3 +54,15 @@ def test_control_the_former_leader_takes_over_without_the_orders(lab: Lab) -> No
     wait_for_sql(lab, "pg-2", "pg_is_in_recovery()")
     wait_for_sql(lab, "pg-1", "not pg_is_in_recovery()")
     assert orders(lab, "pg-1") == set()
+
+
+@proves(FORMER_LEADER)
+@pytest.mark.parametrize(("node", "kept"), [("pg-1", ORDERS), ("pg-2", set())], ids=["former leader", "control"])
+def test_only_the_former_leader_is_sure_to_have_the_earlier_orders(lab: Lab, node: str, kept: set[int]) -> None:
+    lab.nodes["pg-2"].run(f"systemctl stop {UNIT}")
+    place(lab, "pg-1", ORDERS)
+    promote_by_hand(lab, node, [1000])
+    start_patroni(lab, first=node)
+    for member in lab.topology.postgres:
+        wait_for_order(lab, member, 1000)
+        assert orders(lab, member) == kept | {1000}
