@@ -56,7 +56,7 @@ __all__ = [
 ]
 
 
-# Not lazy_loader: ``./workshop`` and the book's simulator import this package with the standard library alone.
+# Not lazy_loader: ``./workshop`` imports this package with the standard library alone.
 def __getattr__(name: str) -> Any:
     """Import a public name at its first use, so that the command line starts quickly."""
     if name == "__version__":

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
 from labhelpers.cli.decorators import workshop_command
-from labhelpers.cli.printing import host_path, page_address, steps, warn
+from labhelpers.cli.printing import page_address, steps
 from labhelpers.cli.selection import selection_options, warn_of_runs
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.catalogue import own_folder
@@ -45,16 +44,11 @@ def book(selection: Selection, sources: tuple[Path, ...], output: Path | None) -
         def report_page(translation: Translation, position: int, total: int) -> None:
             report(tr("Building the pages ({language})", language=translation.language), {})
 
-        report(tr("Reading the runs, and preparing the simulator"), {})
+        report(tr("Reading the runs"), {})
         directory = output or own_folder() / "book"
-        built_book = build_book(selection, sources, directory, with_simulator=True, on_page=report_page)
-    if not built_book.has_pyodide:
-        warn(tr("The simulator has only the chapters' settings: for others, make the book with a network."))
+        built_book = build_book(selection, sources, directory, on_page=report_page)
     material, directory = built_book.material, built_book.directory
     warn_of_runs(material, (run for run in material.translations if run.state != "executed"))
     click.echo(tr("The book: {address}", address=page_address(directory / "index.html")))
     for language in selection.languages:
         click.echo(tr("The handout, to print: {address}", address=page_address(directory / language / HANDOUT)))
-    if built_book.has_pyodide:
-        command = shlex.join(["python3", "-m", "http.server", "-b", "localhost", "-d", host_path(directory)])
-        click.echo(tr("For settings that are not precomputed, the simulator needs a server: {serve}", serve=command))

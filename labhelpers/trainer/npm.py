@@ -1,4 +1,4 @@
-"""Downloads pinned npm packages for the book and the slides, and caches them in the Python environment."""
+"""Downloads pinned npm packages for the slides, and caches them in the Python environment."""
 
 from __future__ import annotations
 

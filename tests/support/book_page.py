@@ -16,14 +16,14 @@ WIDE = {"width": 1360, "height": 900}
 
 
 @contextmanager
-def reading(browser: Browser, address: str, home: str = "file:", **options: Any) -> Iterator[Page]:
-    """A page of the book; a request beyond its ``home`` or an error in a script fails the test."""
+def reading(browser: Browser, address: str, **options: Any) -> Iterator[Page]:
+    """A page of the book; a request for anything but a file, or an error in a script, fails the test."""
     context = browser.new_context(**{"viewport": WIDE, "color_scheme": "light", **options})
     page = context.new_page()
     page.set_default_timeout(PATIENCE_MILLISECONDS * timeout_factor())
     wrong: list[str] = []
     page.on("pageerror", lambda error: wrong.append(str(error)))
-    page.on("request", lambda asked: None if asked.url.startswith((home, "data:")) else wrong.append(asked.url))
+    page.on("request", lambda asked: None if asked.url.startswith(("file:", "data:")) else wrong.append(asked.url))
     page.goto(address)
     yield page
     context.close()

@@ -3,7 +3,7 @@
 The book's files are:
 
     book/index.html            chooses the language
-    book/en/index.html         the simulator and the table of contents
+    book/en/index.html         the table of contents
     book/en/05_switchover.html
     book/en/handout.html       all chapters on one page, for printing
     book/en/runbook-switchover.html
@@ -35,10 +35,8 @@ from labhelpers.trainer.batch.charts import plotly_js
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.pages import ASSETS, HANDOUT, Pages, first_page, search_index
 from labhelpers.trainer.book.runbooks import render_runbooks
-from labhelpers.trainer.book.simulator import page, pyodide
 from labhelpers.trainer.selection import Material, Selection, Translation, collect
 
-PYODIDE = "assets/pyodide"
 MARK = "book.json"
 KIND = "Patroni Workshop: reading edition"
 
@@ -55,18 +53,12 @@ class Book:
     directory: Path
     material: Material
 
-    @property
-    def has_pyodide(self) -> bool:
-        """True if the book includes Pyodide, so that its simulator accepts any settings."""
-        return (self.directory / PYODIDE).exists()
-
 
 def build_book(
     selection: Selection,
     sources: Sequence[Path],
     output: Path,
     *,
-    with_simulator: bool = False,
     on_page: Callable[[Translation, int, int], None] = lambda translation, position, total: None,
 ) -> Book:
     """Build the book from executed notebooks.
@@ -74,7 +66,6 @@ def build_book(
     Args:
         sources: The directories that are searched for executed notebooks, at any depth.
         output: The book's directory. The files of an earlier build there are replaced.
-        with_simulator: Include the simulator.
         on_page: Called as each page begins, with its translation, its number from 1, and the total.
 
     Raises:
@@ -100,7 +91,7 @@ def build_book(
         staging.mkdir(parents=True)
         try:
             write(staging / MARK, {"kind": KIND})
-            _write(staging, selection, material, on_page, with_simulator)
+            _write(staging, selection, material, on_page)
             _put(staging, output, _mark(material.translations))
         finally:
             shutil.rmtree(staging, ignore_errors=True)
@@ -147,18 +138,14 @@ def _write(
     selection: Selection,
     material: Material,
     on_page: Callable[[Translation, int, int], None],
-    has_simulator: bool,
 ) -> None:
     assets = directory / "assets"
     shutil.copytree(ASSETS, assets, ignore=shutil.ignore_patterns("*.css"))  # each page contains its styles
     for linked in LINKED_FOLDERS:
         shutil.copytree(linked, directory / linked.name)
     (assets / "plotly.min.js").write_text(plotly_js(), encoding="utf-8")
-    if has_simulator:
-        page.write_tables(assets)
-    has_pyodide = has_simulator and pyodide.put_into(directory / PYODIDE)
     for language in selection.languages:
-        pages = Pages(selection, material.in_language(language), has_simulator)
+        pages = Pages(selection, material.in_language(language))
         glossary = next((other for other in pages.translations if other.chapter.slug == "glossary"), None)
         terms, glossary_page = (terms_of(glossary.notebook), glossary.page) if glossary else ({}, "")
         chapters = {}
@@ -170,7 +157,7 @@ def _write(
         runbooks = {name: pages.without_broken_links(runbook) for name, runbook in runbooks.items()}
         texts = {translation.page: pages.chapter(translation, chapter) for translation, chapter in chapters.items()}
         texts |= {name: pages.runbook(name, runbook) for name, runbook in runbooks.items()}
-        texts |= {"index.html": pages.front(has_pyodide=has_pyodide), HANDOUT: pages.handout(chapters)}
+        texts |= {"index.html": pages.front(), HANDOUT: pages.handout(chapters)}
         (directory / language).mkdir()
         for name, html in texts.items():
             (directory / language / name).write_text(html, encoding="utf-8")

@@ -1,6 +1,6 @@
 """Renders the HTML pages and the search index of the book, the course's static website (``workshop book``).
 
-The pages are the chapters, the runbooks, the handout, the front page with the simulator, and the choice of language.
+The pages are the chapters, the runbooks, the handout, the front page, and the choice of language.
 Each comes from a Jinja template. The functions return text and write no files.
 """
 
@@ -19,10 +19,8 @@ from labhelpers.common.i18n import Language
 from labhelpers.course.authoring.generator import other
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.recording.charts.palette import ON_BACKGROUND
-from labhelpers.simulation.settings import TIMES
 from labhelpers.trainer.book.chapter import ChapterHtml, render_standalone
 from labhelpers.trainer.book.handout import for_print
-from labhelpers.trainer.book.simulator import page as simulator_page
 from labhelpers.trainer.policy import POLICY, digest, without_navigation
 from labhelpers.trainer.selection import Selection, Translation
 
@@ -41,12 +39,10 @@ class Pages:
     Attributes:
         selection: The book's title and languages.
         translations: Its chapters in this language, in order.
-        has_simulator: True if it includes the simulator.
     """
 
     selection: Selection
     translations: Sequence[Translation]
-    has_simulator: bool
 
     @property
     def language(self) -> Language:
@@ -65,7 +61,6 @@ class Pages:
             sections=chapter.sections,
             has_charts=chapter.has_charts,
             html=chapter.html,
-            experiment=simulator_page.link_of(translation.chapter.number),
             colours=ON_BACKGROUND,
         )
 
@@ -73,10 +68,9 @@ class Pages:
         """Render the page of a runbook."""
         return self._render("runbook.html.j2", page, title=runbook.sections[0].title, html=runbook.html)
 
-    def front(self, *, has_pyodide: bool) -> str:
-        """Render the simulator and the table of contents. With Pyodide, any settings can be simulated."""
-        values = {"times": TIMES, "controls": simulator_page.controls(self.language)} if self.has_simulator else {}
-        return self._render("front.html.j2", "index.html", has_pyodide=has_pyodide, handout=HANDOUT, **values)
+    def front(self) -> str:
+        """Render the front page, which has the table of contents."""
+        return self._render("front.html.j2", "index.html", handout=HANDOUT)
 
     def handout(self, chapters: Mapping[Translation, ChapterHtml]) -> str:
         """Render all chapters on one page, which needs no other file."""
@@ -99,7 +93,7 @@ class Pages:
         return replace(chapter, html=str(soup))
 
     def _render(self, template: str, page: str, **values: Any) -> str:
-        values |= {"selection": self.selection, "translations": self.translations, "has_simulator": self.has_simulator}
+        values |= {"selection": self.selection, "translations": self.translations}
         return _render_with_nonce(self.language, template, page=page, **values)
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 from typing import Any
 
 import pytest
@@ -80,12 +78,3 @@ def test_the_only_server_that_patroni_knows_is_a_single_point_of_failure() -> No
 def test_consul_data_loss_scenario_is_refused() -> None:
     with pytest.raises(NotSimulatedError, match="etcd only"):
         traces(Fault("empty-etcd"))
-
-
-def test_a_simulation_of_etcd_does_not_import_the_consul_library() -> None:
-    """The book's simulator runs in a browser, which does not have it."""
-    script = (
-        "import sys; from labhelpers.simulation import *;"
-        "simulate(SimulatedCluster({'a': {}}), [], InitialState('a')); sys.exit('consul' in sys.modules)"
-    )
-    subprocess.run([sys.executable, "-c", script], check=True)

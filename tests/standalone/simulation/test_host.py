@@ -33,7 +33,7 @@ def test_nothing_of_patroni_is_imported_before_the_first_run() -> None:
 
 
 def test_simulator_needs_no_platform_specific_module() -> None:
-    """Not on Windows, or not in a browser."""
+    """It must also run on Windows, and without the libraries of a lab."""
     script = (
         "import sys\n"
         "sys.modules |= dict.fromkeys(['fcntl', 'termios', 'resource', 'pwd', 'grp', '_multiprocessing', 'psutil',\n"

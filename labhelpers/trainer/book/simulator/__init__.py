@@ -1,1 +1,0 @@
-"""The book's simulator page, which runs Patroni's code in the browser."""
