@@ -99,8 +99,8 @@ def _foreign_files(request: RunRequest, directory: Path) -> Iterator[Path]:
     for run_directory in request.directories(directory):
         paths += [run_directory / name for name in (REPORT, "report.html")]
         for chapter in request.chapters:
-            paths.append(run_directory / f"{chapter}.log")
             notebook = run_directory / f"{chapter}.ipynb"
+            paths += [notebook, run_directory / f"{chapter}.log"]
             if notebook.exists() and has_work(notebook) and b'"papermill": {' not in notebook.read_bytes():
                 yield notebook
     if not _has_request(directory):

@@ -162,6 +162,17 @@ def test_batch_replaces_no_file_of_the_users(tmp_path: Path, name: str) -> None:
     assert [path.read_text() for path in tmp_path.iterdir()] == ['{"mine": 1}']
 
 
+@pytest.mark.parametrize("repeat", [1, 2])
+def test_executed_notebook_is_not_replaced_where_no_batch_has_run(tmp_path: Path, repeat: int) -> None:
+    request = dataclasses.replace(REQUEST, repeat=repeat)
+    notebook = request.directories(tmp_path)[-1] / "00_a.ipynb"
+    notebook.parent.mkdir(exist_ok=True)
+    notebook.write_text(json.dumps({"metadata": {"papermill": {}}, "cells": []}))
+    with pytest.raises(UsageError, match=r"00_a\.ipynb was not written by this command"):
+        begin(request, tmp_path)
+    assert not (tmp_path / "order.json").exists()  # or else a second attempt would replace it
+
+
 def test_batch_replaces_an_earlier_one_beside_other_files(tmp_path: Path) -> None:
     (tmp_path / "notes.txt").touch()
     begin(REQUEST, tmp_path)
