@@ -14,7 +14,7 @@ from IPython.core.magic import cell_magic, magics_class
 from IPython.core.magic_arguments import argument
 
 from labhelpers.common.batch import in_batch
-from labhelpers.common.errors import CommandFailedError, LabError
+from labhelpers.common.errors import CommandFailedError, LabError, UsageError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.common.waiting import timeout_factor
@@ -70,6 +70,7 @@ def wait(
         quiet: Show only the nodes on which the wait failed.
 
     Raises:
+        UsageError: ``user`` or ``secrets`` is given for ``host``.
         LabError: The command still fails after the timeout.
         CommandFailedError: The wait ended early, for example because its node is stopped.
         CellInterruptedError: A person stopped the cell.
@@ -79,6 +80,8 @@ def wait(
     script_seconds = limit_seconds + LAST_ATTEMPT_SECONDS
     variables = dict(secrets or {})
     if list(names) == [HOST]:
+        if user or variables:
+            raise UsageError(tr("--user and --secret work only on nodes. Leave them out, or name a node."))
         try:
             results = [run_on_host(script, name=host_name(), lab=lab.topology.lab, timeout=script_seconds)]
         except KeyboardInterrupt:
@@ -121,13 +124,24 @@ class WaitMagics(WorkshopMagics):
     @with_arguments
     @argument("nodes", nargs="*", metavar="NODE", help="as for %%%%on, or host for this machine")
     @USER
-    @argument("--timeout", type=duration, default=60.0, metavar="S", help="seconds at most (default: 60)")
+    @argument(
+        "--timeout",
+        type=duration,
+        default=60.0,
+        metavar="S",
+        help="seconds after which it stops trying (default: 60); "
+        f"an attempt that hangs is ended {LAST_ATTEMPT_SECONDS} s later, and its output is lost",
+    )
     @argument("--advice", default="", metavar="TEXT", help="what to tell the reader if the time runs out")
     @SECRET
     @QUIET
     @cell_magic
     def wait(self, line: str, cell: str) -> None:
-        """Repeat the cell's shell command on nodes until it succeeds, and show what it printed last."""
+        """Repeat the cell's shell command on nodes until it succeeds, and show what it printed last.
+
+        Only the exit status of the last command counts, even with set -e: join conditions with &&.
+        On host, --user and --secret are refused.
+        """
         args = parse(self.wait, line)
         lab = self.session.lab()
         names = [HOST] if args.nodes == [HOST] else nodes_of(lab, interpolate(args.nodes, self.names))

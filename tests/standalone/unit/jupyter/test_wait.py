@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import pytest
 
-from labhelpers.common.errors import CommandFailedError, LabError
+from labhelpers.common.errors import CommandFailedError, LabError, UsageError
 from labhelpers.jupyter.magics.shell.wait import wait
 from tests.support.scripted_lab import RecordingCanvas, lab
 
@@ -40,6 +41,13 @@ def test_timeout_shows_the_last_error_and_gives_the_advice_and_the_command(
 def test_node_that_does_not_answer_is_not_reported_as_a_timeout_of_the_wait() -> None:
     with pytest.raises(CommandFailedError, match="no answer"):
         wait(lab({"e1": (0, "", ""), "e2": (None, "", "")}), ["e1", "e2"], "true", RecordingCanvas(), timeout=60)
+
+
+@pytest.mark.parametrize("option", [{"user": "postgres"}, {"secrets": {"PASSWORD": "sesame"}}], ids=["user", "secret"])
+def test_options_for_nodes_are_refused_on_the_host(option: dict[str, Any], tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match="only on nodes"):
+        wait(lab({}), ["host"], f"touch {tmp_path}/ran", RecordingCanvas(), timeout=30, **option)
+    assert not (tmp_path / "ran").exists()
 
 
 def test_secret_is_hidden() -> None:
