@@ -69,6 +69,8 @@ NOTHING_TO_SHOW = re.compile(r"((host|pg-\d)\s*)+|The task is not done yet.*|The
 """The names of nodes that printed nothing, and the notices that only a batch prints."""
 TERMINAL_OUTPUT = re.compile(r"\A(host|pg-\d) (?!is |\(timeline)|\S  ")
 """An output that begins with its node, unless it is a sentence about that node, or that has columns."""
+TICKED_ANSWER = re.compile(r"^\(x\) ", re.MULTILINE)
+"""The default answer of a prediction, which a batch ticks, and which a reader would take for the right one."""
 EMBEDDED_FIGURE = re.compile(r"data:image/svg\+xml;base64,([\w+/=]+)")
 RELATIVE_LINK = re.compile(r'(?:(?<=\]\()|(?<=href="))(?=[\w./-]+\.(?:ipynb|md))')
 
@@ -255,6 +257,7 @@ def _code_blocks(cell: Any, page: Page) -> Iterator[str]:
         yield _fenced(cell.source, "shell")
     for output in cell.outputs:
         text = output.text if output.output_type == "stream" else output.data["text/plain"]
+        text = TICKED_ANSWER.sub("( ) ", text)
         if figure := output.get("data", {}).get(PLOTLY_MIME):
             sized = {"data": figure["data"], "layout": {**figure["layout"], "width": CHART_WIDTH}}
             page.evaluate("async figure => { await Plotly.newPlot('chart', figure) }", sized)

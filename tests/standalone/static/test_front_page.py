@@ -14,6 +14,10 @@ def test_example_has_no_hidden_code() -> None:
     assert re.findall(r"%(?:task|outcome|watch|check|%predict|%solution|%wait)|experiment\.\w+\(|▶ run", TEXT) == []
 
 
+def test_example_ticks_no_answer() -> None:
+    assert set(re.findall(r"^> (\(.\)) ", TEXT, re.M)) == {"( )"}
+
+
 def test_example_names_no_path_of_the_machine_that_ran_it() -> None:
     assert re.findall(r"\S*(?:/home/|/tmp/|\.venv/|/labhelpers/|/patroni-workshop/)\S*", TEXT) == []
 
