@@ -184,7 +184,7 @@ def _put(staging: Path, output: Path, mark: dict[str, object]) -> None:
     """Move the new files into place, and remove the rest of the earlier build. A later build completes this."""
     new_names = _file_names(staging) - {MARK}
     old_mark = read(output / MARK, dict) if (output / MARK).exists() else {}
-    recorded_names = old_mark.get("files", new_names)  # an early version recorded none
+    recorded_names = old_mark.get("files", ())
     old_names = {name for name in _file_names(output) if name in recorded_names}
     for name in sorted(new_names - old_names):
         if (output / name).exists() or has_link(output, Path(name)):
