@@ -79,8 +79,8 @@ nav:
       - Add a chapter: contributing/chapter.md
       - Add an incident: contributing/incident.md
       - Add a challenge: contributing/challenge.md
-      - Add a diagnosis: contributing/diagnosis.md
       - Add a message: contributing/message.md
+      - Diagnosis: contributing/diagnosis.md
       - The JupyterLab extension: contributing/extension.md
       - Slides, book and documentation: contributing/publishing.md
       - Update the dependencies: contributing/locks.md
