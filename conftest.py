@@ -22,6 +22,7 @@ pytest_plugins = (
     "tests.support.tiers",
     "tests.support.labs",
     "tests.support.state",
+    "tests.support.tracebacks",
     "tests.support.notebook_selection",
     "tests.lab.notebooks.nbval_rules",
 )

@@ -26,6 +26,7 @@ from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.authoring.catalogue import chapter_files, clone_root
 from labhelpers.course.authoring.installer import deliver
 from labhelpers.jupyter.settings import course_arguments, ensure_settings, ensure_workspaces
+from tests.support import tracebacks
 from tests.support.sshd import free_port
 
 T = TypeVar("T")
@@ -202,6 +203,7 @@ def page_of(browser: Browser, **context: Any) -> Iterator[Page]:
     own = browser.new_context(**{"viewport": {"width": 1600, "height": 1000}, **context})
     own.set_default_timeout(PATIENCE_MILLISECONDS)
     own.add_init_script(WATCH_PATH_OPENING)
+    tracebacks.watch(own)
     try:
         yield own.new_page()
     finally:

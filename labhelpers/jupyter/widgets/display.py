@@ -13,6 +13,7 @@ import re
 import uuid
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Any, Protocol
 
 from labhelpers.common.batch import in_batch
@@ -150,20 +151,33 @@ class NotebookCanvas:
 
 @contextmanager
 def folded(summary: str) -> Iterator[None]:
-    """Collect what a block displays, and then show it as one output that is folded behind a summary."""
-    from IPython.utils.capture import capture_output
+    """Collect what a block displays, and then show it as one output that is folded behind a summary.
 
+    The block includes the threads that run in a copy of its context. Other threads and subshells display as usual.
+    """
+    from IPython.core.interactiveshell import InteractiveShell
+
+    # IPython's capture_output would replace the publisher for the whole kernel, and ipykernel's hooks are per thread.
+    publisher: Any = InteractiveShell.instance().display_pub
+    publish = publisher.publish
+    is_in_block = ContextVar("is_in_block", default=False)
+    outputs: dict[object, Mapping[str, str]] = {}
+
+    def collect(data: Mapping[str, str], metadata: object = None, **options: Any) -> None:
+        display_id = (options.get("transient") or {}).get("display_id", object())
+        redraws_earlier_output = options.get("update") and display_id not in outputs
+        if is_in_block.get() and not redraws_earlier_output:
+            outputs[display_id] = data
+        else:
+            publish(data, metadata, **options)
+
+    token = is_in_block.set(True)
+    publisher.publish = collect
     try:
-        with capture_output(stdout=False, stderr=False) as captured:
-            yield
+        yield
     finally:
-        outputs: dict[object, Mapping[str, str]] = {}
-        for output in captured.outputs:
-            display_id = output.transient.get("display_id", id(output))
-            if output.update and display_id not in outputs:  # a thread has redrawn an earlier cell's output
-                output.display()
-            else:
-                outputs[display_id] = output.data
+        publisher.publish = publish
+        is_in_block.reset(token)
         bundles = outputs.values()
         body = "".join(bundle.get("text/html") or f"<pre>{escape(bundle['text/plain'])}</pre>" for bundle in bundles)
         plain = "\n".join([summary, *(bundle["text/plain"] for bundle in bundles)])

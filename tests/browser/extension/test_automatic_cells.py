@@ -15,6 +15,7 @@ from playwright.sync_api import Page, expect
 from labhelpers.common.waiting import wait_until
 from tests.support.jupyterlab import JupyterLab, command, open_notebook, open_terminal, save, standing_still
 from tests.support.small_chapter import NAME, SETUP, code, install_chapter, notes, prose, task
+from tests.support.tracebacks import expected_traceback
 from tests.support.trainee import Trainee
 
 RECOVERY = """from labhelpers.common.activity import activity
@@ -86,7 +87,8 @@ def test_shift_enter_neither_solves_nor_skips_a_task(trainee: Trainee, folder: P
     card = trainee.task(1)
     expect(trainee.notebook.locator(".jp-Cell.jp-mod-active .jp-InputPrompt")).not_to_contain_text("*")
     expect(card.get_by_role("button", name="Continue")).to_be_hidden()
-    expect(trainee.type(card, "1 / 0")).to_contain_text("ZeroDivisionError")
+    with expected_traceback(trainee.page, "ZeroDivisionError"):
+        expect(trainee.type(card, "1 / 0")).to_contain_text("ZeroDivisionError")
     expect(trainee.notebook.get_by_text("Type in the cell")).to_have_count(0)
     expect(trainee.type(card, "print(*range(15), sep='\\n')")).to_be_in_viewport(ratio=1)
     assert notes(folder) == "setup before"

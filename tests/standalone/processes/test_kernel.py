@@ -15,6 +15,7 @@ from jupyter_client.kernelspec import get_kernel_spec
 from jupyter_client.manager import KernelManager
 
 from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.catalogue import clone_root
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.course.execution.kernels import with_private_sockets
@@ -107,6 +108,42 @@ def test_cell_magic_below_the_first_line_is_explained(kernel: BlockingKernelClie
     error = error_of(kernel, f"{above}\n%%on pg-1\nsudo -iu postgres psql -c 'select 1'") or ""
     assert "%%on must be the first line" in error
     assert len(error.splitlines()) == 1 and not (folder / "other").exists()
+
+
+FOLDED = """import contextvars, pathlib, threading
+from labhelpers.common.waiting import wait_until
+from labhelpers.jupyter.widgets.display import NotebookCanvas, folded
+with folded("summary"):
+    canvas = NotebookCanvas()
+    canvas.draw("first", "first")
+    thread = threading.Thread(target=contextvars.copy_context().run, args=(canvas.draw, "redrawn", "redrawn"))
+    thread.start()
+    thread.join()
+    pathlib.Path("folding").touch()
+    wait_until(pathlib.Path("answered").exists, goal="the subshell", timeout=20)
+"""
+
+
+def test_folding_takes_only_its_own_outputs_and_leaves_a_subshell_alone(
+    kernel: BlockingKernelClient, folder: Path
+) -> None:
+    kernel.control_channel.send(kernel.session.msg("create_subshell_request", {}))
+    subshell = kernel.get_control_msg(timeout=60)["content"]["subshell_id"]
+    cell = kernel.execute(FOLDED)
+    wait_until((folder / "folding").exists, goal="the fold", timeout=60)
+    request = kernel.session.msg("execute_request", {"code": "display(42)", "silent": False})
+    request["header"]["subshell_id"] = subshell
+    kernel.shell_channel.send(request)
+    outputs = []
+    while True:
+        message = kernel.get_iopub_msg(timeout=60)
+        content, is_of_cell = message["content"], message["parent_header"].get("msg_id") == cell
+        if text := content.get("text") or content.get("data", {}).get("text/plain"):
+            outputs.append((is_of_cell, text))
+            (folder / "answered").touch()
+        if is_of_cell and content.get("execution_state") == "idle":
+            break
+    assert outputs == [(False, "42"), (True, "summary\nredrawn")]
 
 
 def test_person_is_recognised_by_the_cells_id_and_remembered() -> None:

@@ -1,0 +1,60 @@
+"""A plugin that fails every test in whose browser a kernel shows a Python traceback, unless the test expects it.
+
+The kernels' messages are watched and not the page, because JupyterLab draws only the cells that are in view.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+import pytest
+
+if TYPE_CHECKING:
+    from playwright.sync_api import BrowserContext, Page
+
+WATCH_KERNELS = r"""window.WebSocket = class extends WebSocket {
+    constructor(...parameters) {
+        super(...parameters);
+        if (!this.url.includes('/api/kernels/')) return;
+        this.addEventListener('message', ({data}) => {
+            const text = typeof data === 'string' ? data : new TextDecoder().decode(data);
+            const start = text.indexOf('Traceback (most recent call last)');
+            if (start >= 0 && text.includes('iopub')) window.reportTraceback(text.slice(start));
+        });
+    }
+}"""
+NODE_PACKAGES = "/usr/lib/python3/dist-packages/"
+"""A traceback from there is Patroni's own, in a log that a cell has read on a node."""
+
+_tracebacks: list[str] = []
+
+
+def watch(context: BrowserContext) -> None:
+    """Collect the tracebacks that kernels send to the pages of a browser context."""
+
+    def report(text: str) -> None:
+        if NODE_PACKAGES not in text:
+            _tracebacks.append(text.replace("\\n", "\n"))
+
+    context.expose_function("reportTraceback", report)
+    context.add_init_script(WATCH_KERNELS)
+
+
+@contextmanager
+def expected_traceback(page: Page, text: str) -> Iterator[None]:
+    """Assert that the block shows a traceback which contains the text, and let the test pass with it."""
+    yield
+    page.evaluate("null")  # Playwright delivers the reports only during a call
+    assert any(text in traceback for traceback in _tracebacks), f"no traceback with {text!r}"
+    _tracebacks[:] = [traceback for traceback in _tracebacks if text not in traceback]
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Generator[None, None, None]:
+    try:
+        yield
+        assert not _tracebacks, f"An output shows a traceback:\n{_tracebacks[0][:3000]}"
+    finally:
+        _tracebacks.clear()
