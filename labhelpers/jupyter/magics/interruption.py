@@ -25,7 +25,7 @@ CANCEL_SECONDS = 3
 
 # The shells are suspended first: psql exits normally after a cancel, so a script would go on to its next command.
 END_SCRIPT = r"""
-processes=$(pgrep -f "$mark"; grep -lsz "WORKSHOP_RUN=$mark" /proc/[0-9]*/environ | cut -d / -f 3)
+processes=$(grep -lsz "WORKSHOP_RUN=$mark" /proc/[0-9]*/environ | cut -d / -f 3)
 children=$processes
 while [ -n "$children" ] && children=$(pgrep -P "$(paste -sd , <<<"$children")"); do processes+=$'\n'$children; done
 running() { pgrep --runstates R,S,D -x "$1" | grep -Fx "$processes"; }
@@ -49,11 +49,11 @@ def run_interruptibly(
     Raises:
         CellInterruptedError: A person stopped the cell. The error has the results, if every node gave one in time.
     """
-    # The shell has the mark in its command line, and the processes that leave its tree have it in their environment.
+    # The script's processes inherit the mark, also those that leave its tree.
     mark = f"workshop-{uuid.uuid4().hex[:12]}"
-    marked_script = f"export WORKSHOP_RUN={mark}; {script}"
+    options["env"] = {**(options.get("env") or {}), "WORKSHOP_RUN": mark}
     pool = ThreadPoolExecutor(1)  # an interrupt in this thread would close the connections at once
-    run = pool.submit(contextvars.copy_context().run, lambda: lab.nodes.try_run(names, marked_script, **options))
+    run = pool.submit(contextvars.copy_context().run, lambda: lab.nodes.try_run(names, script, **options))
     pool.shutdown(wait=False)
     try:
         wait([run])
@@ -73,7 +73,6 @@ def _end_processes(lab: Lab, names: Sequence[str], mark: str) -> None:
 
     nodes = Nodes(lab.topology, lab.containers)  # the lab's own connections are busy with the script
     try:
-        # In the environment, so that the script does not find its own command line.
         variables = {"mark": mark, "limit": str(CANCEL_SECONDS)}
         nodes.try_run(names, END_SCRIPT, env=variables, timeout=2 * CANCEL_SECONDS)
     finally:

@@ -94,10 +94,13 @@ def remote_command(
         The command line, the text to send, and the mark.
     """
     mark, user = new_mark(), user or "root"
-    if env:  # by a descriptor that a login leaves open
-        script = f'eval "$(cat <&4)"; exec 4<&-; {script}'
+    setup = 'eval "$(cat <&4)"; exec 4<&-; ' if env else ""  # by a descriptor that a login leaves open
+    if not login:
+        name = shlex.quote(user)
+        setup = f"export PATH={PATH} HOME=~ USER={name} LOGNAME={name} LC_ALL=C.UTF-8; {setup}"
+    command = _bounded(script, setup, timeout)
     another_login = login and user != "root"
-    job = _after_a_login(script, user, timeout, mark) if login else _in_clean_environment(script, user, timeout)
+    job = _after_a_login(command, user, mark) if login else _in_clean_environment(command, user)
     stdin = "/dev/null" if input is None else f"<(base64 -d <<< {base64.b64encode(input.encode()).decode()})"
     read_env, env_redirection = ("IFS= read -ru3 env || exit; ", ' 4< <(base64 -d <<< "$env")') if env else ("", "")
     wrapper = (
@@ -108,29 +111,27 @@ def remote_command(
     return RemoteCommand(for_any_shell(wrapper, "" if another_login else mark), exports(env), mark)
 
 
-def _in_clean_environment(script: str, user: str, timeout: float) -> str:
-    """Return the command that runs the script in a fixed environment and directory, whatever root's shell has set."""
-    name = shlex.quote(user)
-    change = "" if user == "root" else f"/usr/sbin/runuser -u {name} -- "
-    script = f"export PATH={PATH} HOME=~ USER={name} LOGNAME={name} LC_ALL=C.UTF-8; {script}"
-    return f"{{ cd /; umask 022; exec -c {change}{_bounded(script, timeout)}; }}"
+def _in_clean_environment(command: str, user: str) -> str:
+    """Wrap a command so that it runs in an empty environment and a fixed directory, whatever root's shell has set."""
+    change = "" if user == "root" else f"/usr/sbin/runuser -u {shlex.quote(user)} -- "
+    return f"{{ cd /; umask 022; exec -c {change}{command}; }}"
 
 
-def _after_a_login(script: str, user: str, timeout: float, mark: str) -> str:
-    """Return the command that runs the script after the user's login, which prints the mark.
-
-    Root is already logged in, so its script runs directly.
-    """
+def _after_a_login(command: str, user: str, mark: str) -> str:
+    """Wrap a command so that it runs after the user's login, which prints the mark. Root is already logged in."""
     if user == "root":
-        return _bounded(script, timeout)
+        return command
     # Not `sudo -i`: it escapes each newline of the script, which the login shell then takes for a continued line.
-    line = for_any_shell(f"exec {_bounded(script, timeout)}", mark)
-    return shlex.join(["/usr/sbin/runuser", "-l", "-c", line, "--", user])
+    return shlex.join(["/usr/sbin/runuser", "-l", "-c", for_any_shell(f"exec {command}", mark), "--", user])
 
 
-def _bounded(script: str, timeout: float) -> str:
+def _bounded(script: str, setup: str, timeout: float) -> str:
     """Return the script under ``timeout``, to run inside the login: an outer limit would not end its session."""
-    return f"/usr/bin/timeout -k 2 {timeout:g} {BASH} -c {shlex.quote(script)} bash"
+    command = f"{BASH} -c {shlex.quote(script)} bash"
+    if setup:  # in a shell of its own, because bash's errors quote and number the lines of the script
+        launcher = setup + 'exec "$@"'
+        command = f"{BASH} -c {shlex.quote(launcher)} bash {command}"
+    return f"/usr/bin/timeout -k 2 {timeout:g} {command}"
 
 
 def exports(env: Mapping[str, str]) -> str:

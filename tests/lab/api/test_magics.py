@@ -165,6 +165,10 @@ def test_unreachable_node_times_out_alone_and_is_reported(notebook: Notebook, la
     assert any(drawing.startswith("e1 e1") for drawing in output.drawings)
 
 
+def test_syntax_error_quotes_only_the_cells_line(notebook: Notebook) -> None:
+    assert "line 1: `echo ('" in notebook.run("%%on e1\necho (").text
+
+
 @pytest.mark.parametrize(
     ("code", "name"),
     [

@@ -42,7 +42,7 @@ def remote(script: str, *, login: bool = False, typed: str | None = None, **env:
     return remote_command(script, user=None, login=login, timeout=20, input=typed, env=env)
 
 
-def run(command: RemoteCommand, home: Path, shell: str = "bash") -> tuple[str, str]:
+def run(command: RemoteCommand, home: Path, shell: str = "bash", status: int = 0) -> tuple[str, str]:
     """Return stdout and stderr. Stdin stays open meanwhile, as on an SSH connection."""
     process = subprocess.Popen(
         [shutil.which(shell) or shell, "-c", command.line],
@@ -60,7 +60,7 @@ def run(command: RemoteCommand, home: Path, shell: str = "bash") -> tuple[str, s
     for stream, pipe in zip(streams, (process.stdout, process.stderr), strict=True):
         stream.write(pipe.read())
     process.stdin.close()
-    assert process.wait(timeout=20) == 0, streams[1].before
+    assert process.wait(timeout=20) == status, streams[1].before
     return streams[0].text, streams[1].text
 
 
@@ -94,6 +94,12 @@ def test_internal_command_environment_ignores_user_settings(home: Path) -> None:
 
 def test_error_line_number_matches_the_users_script(tmp_path: Path) -> None:
     assert run(remote("true\nno-such; true", A="b"), tmp_path)[1] == "bash: line 2: no-such: command not found\n"
+
+
+@pytest.mark.parametrize("login", [False, True])
+def test_syntax_error_quotes_only_the_users_line(tmp_path: Path, login: bool) -> None:
+    errors = run(remote("echo (", login=login, A="b"), tmp_path, status=2)[1]
+    assert errors.splitlines()[-1] == "bash: -c: line 1: `echo ('"
 
 
 def test_output_marker_does_not_appear_in_the_command_line() -> None:
