@@ -18,6 +18,7 @@ from labhelpers.common.paths import SECRET_NAME, LabPaths
 from labhelpers.common.state_files import try_read, write
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.edition import DEFAULT_EDITION
+from labhelpers.lab.lock import is_held
 from labhelpers.lifecycle.snapshots.generations import current
 
 FORMAT = 1
@@ -136,6 +137,12 @@ def read_position(paths: LabPaths) -> Position | None:
         The position; None if the lab is as it was built, or the position is unknown.
     """
     return try_read(paths.root / "current" / "state.json", Position)
+
+
+def is_in_transition(paths: LabPaths) -> bool:
+    """Return whether a running command is restarting the lab's nodes, to take or restore a snapshot."""
+    position = read_position(paths)
+    return position is not None and not position.settled and is_held(paths.lab)
 
 
 def write_position(paths: LabPaths, position: Position) -> None:

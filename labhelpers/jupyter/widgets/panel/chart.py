@@ -1,7 +1,8 @@
 """The chart of the incident panel, which always has something to show.
 
 It follows the lab's recording while one runs. After its end, the chart stays, in the past tense, until something else
-happens in the lab. At all other times it follows a ``Monitor``.
+happens in the lab. At all other times it follows a ``Monitor``, except while a snapshot is taken or restored: the
+restart of all nodes would look like an incident.
 """
 
 from __future__ import annotations
@@ -12,8 +13,9 @@ from itertools import dropwhile
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import tr
+from labhelpers.lifecycle.snapshots.records import is_in_transition
 from labhelpers.recording.analysis.outage import measure_outage
-from labhelpers.recording.charts.axes import TimeAxis, final_axis
+from labhelpers.recording.charts.axes import TimeAxis, final_axis, live_axis
 from labhelpers.recording.charts.data import ChartData, chart_data_of
 from labhelpers.recording.charts.headline import Headline, final_headline
 from labhelpers.recording.charts.live import LiveFigure
@@ -83,6 +85,10 @@ class PanelChart(LiveFigure):
                 self._follower = Follower(session.path)
                 self.chart_data = ChartData()
             return super()._read()
+        if is_in_transition(self._lab.paths):
+            self._stop_monitor()
+            self._session, self.chart_data = None, ChartData()
+            return live_axis(self.chart_data), Headline((tr("The nodes are restarting for a snapshot."),))
         if self._monitor is not None and self._monitor.is_outdated:
             self._stop_monitor()
             self._session = None

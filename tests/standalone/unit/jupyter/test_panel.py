@@ -13,6 +13,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from labhelpers.common.paths import LabPaths
 from labhelpers.common.processes import Owner
 from labhelpers.incidents import HealReport
 from labhelpers.incidents.catalogue import CATALOGUE
@@ -26,6 +27,7 @@ from labhelpers.jupyter.widgets.panel.panel import Panel, add_beside
 from labhelpers.jupyter.widgets.panel.view import PanelView
 from labhelpers.lab.cluster import Member
 from labhelpers.lab.lab import Lab
+from labhelpers.lifecycle.snapshots.records import Expected, Position, write_position
 from labhelpers.recording.monitor import Monitor
 from labhelpers.recording.records import KeyEvent, Mark, MemberSample, Record
 from labhelpers.recording.session import Session, register
@@ -212,12 +214,13 @@ class ScriptedMonitor:
         self.is_stopped = True
 
 
-@pytest.mark.parametrize("change", ["incident", "goto", "reinit"])
+@pytest.mark.parametrize("change", ["incident", "goto", "reinit", "snapshot"])
 def test_chart_follows_the_lab_then_its_recording_and_keeps_that_until_the_lab_changes(
-    tmp_path: Path, change: str
+    tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch, change: str
 ) -> None:
     monitors: list[ScriptedMonitor] = []
-    lab = cast(Lab, SimpleNamespace(name=f"test-chart-{change}", topology=SimpleNamespace(scope=scenes.header().scope)))
+    paths, topology = LabPaths(f"t-{change}"), SimpleNamespace(scope=scenes.header().scope)
+    lab = cast(Lab, SimpleNamespace(name=paths.lab, paths=paths, topology=topology))
 
     def start_monitor(_: Lab) -> Monitor:
         monitors.append(ScriptedMonitor())
@@ -262,6 +265,13 @@ def test_chart_follows_the_lab_then_its_recording_and_keeps_that_until_the_lab_c
     if change == "reinit":
         sample = MemberSample(scenes.ZERO + 105, "pg-1", "running", True, "patroni", None, "creating replica")
         monitors[1].unread.append(sample)
+    elif change == "snapshot":
+        monitors[1].unread += [Mark(scenes.ZERO + 120, "m", "etcd-node-lost", ("e1",))]
+        (paths.root / "current").mkdir(parents=True)
+        write_position(paths, Position("1", "mine", None, False, None, Expected(), "snapshot mine"))
+        with monkeypatch.context() as patch:
+            patch.setattr("labhelpers.lifecycle.snapshots.records.is_held", lambda _lab: True)
+            assert headline() == "The nodes are restarting for a snapshot."
     elif change == "goto":
         monitors[1].is_outdated = True
     else:
