@@ -110,7 +110,7 @@ def _ignored(patroni_settings: Settings) -> str:
     LazyText("Commits wait for one synchronous standby"),
     LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
     "patronictl edit-config --force -s …=true",
-    holds_until="task.never-alone",
+    holds_until="task.asynchronous-role",
 )
 def synchronous(lab: Lab) -> None:
     patroni_settings = Settings.from_config(lab.patroni.config())
@@ -140,26 +140,13 @@ def asynchronous_role(lab: Lab) -> None:
         raise NotDoneError(tr("with the value {level}, the commits of clicks still wait for the standby", level=level))
 
 
-@task(
-    "never-alone",
-    LazyText("The leader may not commit alone when no standby is left"),
-    LazyText("Patroni's synchronous mode has a strict variant, which is a second setting."),
-    "patronictl edit-config --force -s synchronous_mode_strict=…",
-)
-def never_alone(lab: Lab) -> None:
-    patroni_settings = Settings.from_config(lab.patroni.config())
-    expect_synchronous_mode(lab, patroni_settings)
-    if not patroni_settings.strict:
-        raise NotDoneError(tr("without a standby, the leader would commit alone") + _ignored(patroni_settings))
-
-
 CHAPTER = ChapterSpec(
     "11",
     opens_panel=True,
     requires=("start.nodes", "start.healthy", "start.rewind"),
     checks=(cluster_findings.alias("11.cluster"), home.alias("11.home"), settings),
     leaves_no_trace=True,
-    tasks=(synchronous, shared_tasks.STANDBY, asynchronous_role, never_alone),
+    tasks=(synchronous, shared_tasks.STANDBY, asynchronous_role),
     challenges=(
         Challenge(
             "waiting-application",

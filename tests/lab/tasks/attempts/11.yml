@@ -91,20 +91,3 @@ task.asynchronous-role:
       %%sql leader --as-postgres
       alter role clicks in database app set synchronous_commit = 'OFF'
     shows: null
-
-task.never-alone:
-  - name: nothing yet
-    shows: the leader would commit alone.
-  - name: strict as the mode
-    do: |
-      %%on pg-1 --user postgres
-      patronictl edit-config --force -s synchronous_mode=strict
-    shows: synchronous mode is off
-  - name: a wrong name
-    do: |
-      %%on pg-1 --user postgres
-      patronictl edit-config --force -s synchronous_mode=true -s strict_mode=true
-    shows: would commit alone (strict_mode does not change that
-    undo: |
-      %%on pg-1 --user postgres
-      patronictl edit-config --force -s strict_mode=null
