@@ -100,3 +100,9 @@ def fail_over(lab: Lab) -> str:
     leader = lab.patroni.wait_for_leader("pg-2", "pg-3", timeout=90)
     wait_for_sql(lab, leader, "not pg_is_in_recovery()")
     return leader
+
+
+def wait_for_health_checks(lab: Lab) -> None:
+    """Wait until chapter 17's HAProxy has marked the replicas down. A new process takes every node for up."""
+    marked_down = "curl -s 'localhost:7000/;csv' | grep -c '^leader-closes,pg-.*,DOWN'"
+    wait_until(lambda: lab.nodes["backup"].try_run(marked_down).stdout.strip() == "2", goal="health checks", timeout=30)

@@ -14,6 +14,7 @@ from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch17_client_routing.route_comparison import set_up
 from labhelpers.lab.lab import Lab
+from tests.lab.advice.cluster import wait_for_health_checks
 from tests.lab.advice.quotes import Command, Sentence, proves
 from tests.support.sql import psql
 
@@ -26,10 +27,8 @@ LOCK_SECONDS, ROWS = 10, 300_000
 
 
 def connect_through_haproxy(lab: Lab) -> psycopg.Connection[Any]:
-    """Connect to the leader. A new HAProxy process takes every node for up until it has checked it."""
+    wait_for_health_checks(lab)
     address, password = lab.topology.node("backup").address, lab.secret("app")
-    servers = "curl -s 'localhost:7000/;csv' | grep -c '^leader-closes,pg-.*,DOWN'"
-    wait_until(lambda: lab.nodes["backup"].try_run(servers).stdout.strip() == "2", goal="health checks", timeout=30)
     return psycopg.connect(host=address, port=SHUTDOWN_SESSIONS_PORT, user="app", password=password, connect_timeout=10)
 
 

@@ -5,10 +5,9 @@ from __future__ import annotations
 import psycopg
 
 from labhelpers import incidents
-from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch17_client_routing.route_comparison import set_up
 from labhelpers.lab.lab import Lab
-from tests.lab.advice.cluster import fail_over, is_acknowledged, make_synchronous, orders
+from tests.lab.advice.cluster import fail_over, is_acknowledged, make_synchronous, orders, wait_for_health_checks
 from tests.lab.advice.quotes import Command, proves
 
 SET_LOCAL = Command("17", "SET LOCAL")
@@ -19,8 +18,7 @@ PGBOUNCER_PORT = 6432
 def test_set_local_does_not_take_the_guarantee_from_the_pools_other_clients(lab: Lab) -> None:
     set_up(lab)
     make_synchronous(lab, strict=True)
-    marked_down = "curl -s 'localhost:7000/;csv' | grep -c '^leader-closes,pg-.*,DOWN'"
-    wait_until(lambda: lab.nodes["backup"].try_run(marked_down).stdout.strip() == "2", goal="HAProxy", timeout=30)
+    wait_for_health_checks(lab)
     pool = f"host={lab.topology.node('backup').address} port={PGBOUNCER_PORT} user=app password={lab.secret('app')}"
     incidents.inject(lab, "partition", "pg-1", "pg-2,pg-3")
 

@@ -14,7 +14,7 @@ from tests.support.sql import psql, wait_for_sql
 DELAY = r"/^postgresql:/a\  recovery_conf: {recovery_min_apply_delay: 1h}"
 
 
-def test_switchover_stops_if_the_candidate_does_not_stream_or_archiving_fails(lab: Lab) -> None:
+def test_planned_operation_stops_if_the_candidate_does_not_stream_or_archiving_fails(lab: Lab) -> None:
     with cluster_in_use(lab, mode=False) as cluster:
         leader, candidate, other = cluster.roles()
         runbook = Runbook(lab, "switchover", leader=leader, candidate=candidate)
@@ -26,6 +26,7 @@ def test_switchover_stops_if_the_candidate_does_not_stream_or_archiving_fails(la
         lab.nodes["backup"].run("chmod 0 /var/lib/pgbackrest/archive")
         runbook.variables["candidate"] = other
         runbook.assert_stops("Preconditions", because="WAL is archived")
+        Runbook(lab, "configuration-change", leader=leader).assert_stops("Preconditions", because="WAL is archived")
         assert not cluster.client.lost()
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.cluster import cluster_in_use
+from tests.lab.runbooks.cluster import Cluster, cluster_in_use
 from tests.lab.runbooks.database import Subscription, Tables, open_batch, wait_for_hang
 from tests.lab.runbooks.emergencies import LOSE_ETCD_DATA, ranking, recreate_etcd_users
 from tests.lab.runbooks.execute import Runbook, StoppedError
@@ -26,13 +26,20 @@ def _interrupt_when_it_hangs(lab: Lab, runbook: Runbook, heading: str, node: str
         lab.nodes[node].run("pkill -INT -x pg_ctl")  # Ctrl-C
 
 
+def _crash_during_a_batch(cluster: Cluster) -> Tables:
+    """Leave the third member behind, and crash the leader and its standby. Returns the tables as they were."""
+    lab, (leader, standby, stale) = cluster.lab, cluster.roles()
+    tables = Tables(lab, leader)
+    with open_batch(lab, leader, standby, stale):
+        cluster.make_stale(stale, leader)
+        crash(lab, leader, standby)
+    return tables
+
+
 def test_manual_failover_promotes_a_member_that_stays_starting(lab: Lab) -> None:
     with cluster_in_use(lab) as cluster:
         leader, standby, stale = cluster.roles()
-        tables = Tables(lab, leader)
-        with open_batch(lab, leader, standby, stale):
-            cluster.make_stale(stale, leader)
-            crash(lab, leader, standby)
+        tables = _crash_during_a_batch(cluster)
         lab.nodes.run([standby, stale], f"systemctl start {UNIT}")
         runbook = Runbook(lab, "manual-failover", survivors=f"{stale} {standby}", failed=leader)
         runbook.assert_stops("Preconditions", because="PostgreSQL runs as a replica")
@@ -58,10 +65,7 @@ def test_manual_failover_promotes_a_member_that_stays_starting(lab: Lab) -> None
 def test_etcd_is_restored_although_no_member_accepts_connections(lab: Lab) -> None:
     with cluster_in_use(lab) as cluster:
         leader, standby, stale = cluster.roles()
-        tables = Tables(lab, leader)
-        with open_batch(lab, leader, standby, stale):
-            cluster.make_stale(stale, leader)
-            crash(lab, leader, standby)
+        tables = _crash_during_a_batch(cluster)
         lab.nodes.run(["etcd"], LOSE_ETCD_DATA)
         runbook = Runbook(lab, "restore-etcd")
         runbook.run("Preconditions", "Stop Patroni and etcd")
