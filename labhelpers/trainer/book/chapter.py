@@ -223,14 +223,20 @@ def _group_tasks(soup: BeautifulSoup, language: Language) -> None:
             fold.unwrap()
             box.extend(terminal)
         own_cells = list(takewhile(lambda tag: "own" in tag.get_attribute_list("class"), box.find_previous_siblings()))
+        first_cell = own_cells[-1] if own_cells else box
+        questions = list(takewhile(_is_prediction, first_cell.find_previous_siblings()))  # the goal asks for them
         goal = soup.new_tag("div", attrs={"class": "prose"})
-        goal.extend(_goal_before(own_cells[-1] if own_cells else box))
+        goal.extend(_goal_before(questions[-1] if questions else first_cell))
         title = soup.new_tag("p", attrs={"class": "kind"})
         title.string = LazyText("Task {number}").translate(language, number=number)
         subtitle = soup.new_tag("p", attrs={"class": "kind worked"})
         subtitle.string = LazyText("Worked solution").translate(language)
-        for element in (subtitle, *own_cells, goal, title):
+        for element in (subtitle, *own_cells, *questions, goal, title):
             box.insert(0, element)
+
+
+def _is_prediction(cell: Tag) -> bool:
+    return "prediction" in cell.get_attribute_list("class")
 
 
 def _terminal_fold(soup: BeautifulSoup, solution: Tag, language: Language) -> list[Tag]:

@@ -33,6 +33,7 @@ def for_print(translation: Translation, chapter: ChapterHtml) -> str:
     with speaking(translation.language):
         for tag in list(_repetitions(soup, translation)):
             tag.extract()
+        _unfold_outputs(soup)
         answers = list(_take_answers(soup))
         if answers:
             ending = soup.new_tag("section", attrs={"class": "answers"})
@@ -73,6 +74,15 @@ def _repetitions(soup: BeautifulSoup, translation: Translation) -> Iterator[Tag]
     for cell in soup.select("section.code"):
         if cell["id"] in files:
             yield from cell.select(".listing + .outputs")
+
+
+def _unfold_outputs(soup: BeautifulSoup) -> None:
+    """Remove the fold around the beginning of a long output, unless its title says that lines were dropped."""
+    for summary in soup.select(".outputs details > summary"):
+        title = summary.get_text()
+        if summary.parent and title == tr("{count} earlier lines", count=title.partition(" ")[0]):
+            summary.parent.unwrap()
+            summary.extract()
 
 
 def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
