@@ -82,6 +82,11 @@ class IncidentSpec:
         return self.lab_only is None and NAMED_INCIDENTS[self.id].kind == "crash-postgres"
 
     @property
+    def can_end_by_itself(self) -> bool:
+        """True if the incident's end need not be a repair: the WAL writer also exits when PostgreSQL crashes."""
+        return self.is_left_to_patroni or self.id == "wal-writer"
+
+    @property
     def to_watch(self) -> str:
         """The things worth watching, as text in the user's language."""
         return ", ".join(str(_WATCH[key]) for key in self.watch)

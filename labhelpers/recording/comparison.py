@@ -16,6 +16,7 @@ import pandas as pd
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import seconds, tr
+from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.recording.analysis.audit import lost_commits
 from labhelpers.recording.analysis.invariants import dual_acknowledgement
 from labhelpers.recording.analysis.outage import Outage
@@ -153,7 +154,8 @@ def _repair_times(recording: Recording, faults: Sequence[Mark], since: float) ->
     """Return when these faults were undone, and when one of their nodes ran again after ``since``."""
     nodes = {node for fault in faults for node in fault.nodes}
     thaws = [change for change in recording.node_changes if change.node in nodes and change.state == "running"]
-    undo_times = [fault.until for fault in faults if fault.until is not None]
+    self_ending = {spec.id for spec in CATALOGUE.values() if spec.can_end_by_itself}
+    undo_times = [fault.until for fault in faults if fault.until is not None and fault.what not in self_ending]
     return undo_times + [change.at for change in thaws if change.at > since]
 
 

@@ -27,7 +27,7 @@ from labhelpers.incidents.prediction import Prediction, Settings, SimQuery, pred
 from labhelpers.recording.analysis.audit import Account, account_on
 from labhelpers.recording.analysis.invariants import Report, report
 from labhelpers.recording.analysis.outage import Outage, find_fault, measure_outage
-from labhelpers.recording.analysis.summary import note_outage, outage_finding, without_commit
+from labhelpers.recording.analysis.summary import measured_client, note_outage, outage_finding, without_commit
 from labhelpers.recording.archive import save_audit
 from labhelpers.recording.collectors.journal import IncidentFollower
 from labhelpers.recording.collectors.leader_key import KeyLog
@@ -344,6 +344,8 @@ class Session:
         """Return a translated summary of the outage and of the commit audits."""
         outage, recording = self.outage(), self.recording
         sentences = [outage.sentence()] if outage else []
+        if outage and outage.wrote_before and (client := measured_client(recording)):
+            sentences.append(tr("Measured with the client {client}.", client=client))
         sentences += [account.sentence() for account in self.accounts]
         if no_commit_sentence := without_commit(recording):
             sentences.append(no_commit_sentence)

@@ -15,7 +15,7 @@ class Outcome:
 
     Attributes:
         question: The question.
-        measured: The measured value with its unit; None if the answer follows without a measurement.
+        measured: The measured value with its unit; None if nothing was measured, or the answer is "none".
         right: The labels of the answers that fit; empty if none does.
     """
 

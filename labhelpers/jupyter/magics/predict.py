@@ -139,10 +139,11 @@ def _report_unplanned_run(args: OutcomeLine, measured: Any) -> None:
 
 def _report_of(args: OutcomeLine, quiz: question.Quiz | None, measured: Any) -> dict[str, object]:
     """Return the data from which the book reveals the outcome: the value, and the labels of the right answers."""
+    has_value = not args.known and question.measured_text(measured) != question.measured_text(None)
     return {
         "kind": "outcome",
         "name": args.key,
-        "measured": None if args.known else question.measured_text(measured, args.unit),
+        "measured": question.measured_text(measured, args.unit) if has_value else None,
         "right": [answer.label for answer in quiz.right_answers(measured)] if quiz else [],
     }
 

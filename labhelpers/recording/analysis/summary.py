@@ -10,7 +10,7 @@ from labhelpers.incidents.catalogue import CATALOGUE, title_of
 from labhelpers.lab import progress
 from labhelpers.recording.analysis.audit import lost_commits
 from labhelpers.recording.analysis.outage import find_fault
-from labhelpers.recording.records import Mark
+from labhelpers.recording.records import Mark, client_label
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -68,6 +68,7 @@ def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[
         "name": session.name,
         "title": title_of_fault(fault) if fault else session.name,
         "seconds": outage.waited_seconds,
+        "client": measured_client(session.recording),
         # A list, because a notebook's file sorts dictionaries.
         "phases": [[phase.title, phase.seconds] for phase in outage.phases],
         "predicted": interval,
@@ -81,6 +82,13 @@ def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[
         "sentence": outage.sentence(),
         **_timing_fields(timing),
     }
+
+
+def measured_client(recording: Recording) -> str | None:
+    """Return the label of the client whose outage a recording reports; None if there is no other client."""
+    if len(recording.clients) < 2:
+        return None
+    return client_label(min(recording.clients, key=lambda info: info.pinned_to is not None).client)
 
 
 def duration_finding(name: str, kind: str, seconds: float, timing: Timing | None) -> dict[str, Any]:

@@ -2,7 +2,7 @@
 
 The time axis starts just before an incident, and compresses long uneventful periods. A failover takes half a minute,
 and a reader may take ten before the repair: on a linear axis, the failover would shrink to a few pixels. For the
-same reason, it stretches a short split brain.
+same reason, it stretches a short split brain in which both nodes acknowledged commits.
 """
 
 from __future__ import annotations
@@ -191,7 +191,13 @@ def final_axis(chart_data: ChartData, begin: float | None = None, end: float | N
 
 
 def _stretched(axis: TimeAxis, chart_data: ChartData) -> TimeAxis:
-    periods = [(split.begin, split.end) for split in chart_data.split_brains if split.seconds < STRETCHED_SECONDS]
+    """Stretch the short split brains in which both nodes acknowledged commits. Any other would only distract."""
+    acknowledged = chart_data.writers.split_brains(lanes=())
+    periods = [
+        (split.begin, split.end)
+        for split in chart_data.split_brains
+        if split.seconds < STRETCHED_SECONDS and any(split.begin <= other.begin < split.end for other in acknowledged)
+    ]
     return replace(axis, stretched=tuple((begin, end) for begin, end in periods if axis.begin <= begin < axis.end))
 
 

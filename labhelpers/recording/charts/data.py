@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
@@ -32,6 +33,7 @@ from labhelpers.recording.stalls import UNOBSERVED_AFTER_SECONDS, Stall, Stalls,
 
 LAG_POINTS = 1200
 KEPT_MARKS = 100
+KEPT_NODE_CHANGES = 400
 KEPT_STALLS = 200
 
 
@@ -51,14 +53,17 @@ class ChartData:
         self.lease = LeaseCurve()
         self.addresses: dict[str, Stretches] = {}
         self.node_states: dict[str, NodeState] = {}
+        self.node_changes: deque[NodeChange] = deque(maxlen=KEPT_NODE_CHANGES)
         self.lag: dict[str, Thinned] = {}
         self.clients: dict[str, ClientStrip] = {}
         self.marks: dict[str, Mark] = {}
+        self.lost: list[Attempt] = []
         self._lost = {(account.client, sequence) for account in accounts for sequence in account.lost}
         self.writers = Writers()
         self._stalls = Stalls(KEPT_STALLS)
         self._frozen_marks: dict[str, Mark] = {}
         self._answering: set[str] = set()
+        self._leader_sample: MemberSample | None = None
 
     @property
     def members(self) -> tuple[str, ...]:
@@ -107,8 +112,7 @@ class ChartData:
             case Awake():
                 self._stalls.add(record)
             case Attempt():
-                self.writers.attempted(record)
-                self._strip(record.client).attempted(record, is_lost=(record.client, record.sequence) in self._lost)
+                self._attempted(record)
             case Mark():
                 self._marked(record)
 
@@ -116,6 +120,13 @@ class ChartData:
             self.end = max(self.end, record.finished if isinstance(record, Attempt) else record.at)
         if self.begin is None:
             self.begin = record.at
+
+    def _attempted(self, attempt: Attempt) -> None:
+        is_lost = attempt.outcome == "acknowledged" and (attempt.client, attempt.sequence) in self._lost
+        if is_lost:
+            self.lost.append(attempt)
+        self.writers.attempted(attempt)
+        self._strip(attempt.client).attempted(attempt, is_lost=is_lost)
 
     def _strip(self, client: str) -> ClientStrip:
         if client not in self.clients:
@@ -136,11 +147,24 @@ class ChartData:
             self.lag[sample.member].add(last_stretch.end, None)
         self._lane(sample.member).sampled(sample, self.key.holder)
         self.key.stretches.until(sample.at)
-        self.lag[sample.member].add(sample.at, None if sample.lag_bytes is None else float(sample.lag_bytes))
+        if sample.role == "leader":
+            self._leader_sample = sample
+        lag_bytes = self._lag_behind_halted_leader(sample) if sample.lag_bytes is None else sample.lag_bytes
+        self.lag[sample.member].add(sample.at, None if lag_bytes is None else float(lag_bytes))
+
+    def _lag_behind_halted_leader(self, sample: MemberSample) -> int | None:
+        """Return the lag behind a frozen or stopped leader, whose last position still holds. A failover loses it."""
+        leader = self._leader_sample
+        if leader is None or leader.location is None or sample.replayed is None or sample.timeline != leader.timeline:
+            return None
+        is_halted = self.node_states.get(leader.member) in ("frozen", "stopped")
+        return max(leader.location - sample.replayed, 0) if is_halted else None
 
     def _node_changed(self, change: NodeChange) -> None:
         old_state = self.node_states.get(change.node)
         self.node_states[change.node] = change.state
+        if old_state not in (None, change.state):
+            self.node_changes.append(change)
         if self.header is None or change.node in self.header.members:
             self._lane(change.node).node_changed(change.at, change.state)
         if change.state == "running":

@@ -7,13 +7,16 @@ from dataclasses import dataclass
 
 from labhelpers.common.i18n import in_seconds, number, plural, seconds, tr
 from labhelpers.recording.analysis.audit import Account, lost_commits
-from labhelpers.recording.analysis.outage import AFTERMATH_SECONDS, MARK_DELAY_SECONDS, Outage
+from labhelpers.recording.analysis.outage import AFTERMATH_SECONDS, LEAST_GAP_SECONDS, MARK_DELAY_SECONDS, Outage
 from labhelpers.recording.charts.axes import episode_starts
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.markers import mark_words
 from labhelpers.recording.charts.split_brain import WRITABLE
 from labhelpers.recording.charts.strips import WAITING_SECONDS
-from labhelpers.recording.records import Mark
+from labhelpers.recording.records import Mark, client_label
+
+NOT_PRIMARY = ("replica", "promoting", "starting", "down", "stopped")
+"""The states of a lane in which a leader has certainly ceased to be the primary."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,7 +24,7 @@ class Headline:
     """The translated sentences above a figure.
 
     Attributes:
-        findings: The sentences in large type: who leads, what clients noticed, and the time left on the lease.
+        findings: The sentences in large type: who leads, what clients noticed or lost, and the lease's time left.
         details: The sentences in small type below them.
     """
 
@@ -53,7 +56,7 @@ def live_headline(chart_data: ChartData) -> Headline:
         leader = _takeover(chart_data, since) or tr("{leader} holds the leader key.", leader=key.note)
     else:
         leader = tr("Nobody holds the leader key.") if key.what == "absent" else tr("etcd has no quorum.")
-    prediction = tuple(_prediction(fault)) if fault and _is_measured(chart_data, fault) else ()
+    prediction = tuple(_prediction(chart_data, fault)) if fault and _is_measured(chart_data, fault) else ()
     if not chart_data.clients:
         return Headline((leader, *_lease(chart_data)), prediction)
     details = (*prediction, *(_split_brain(chart_data, since) if len(writable) < 2 else ()))
@@ -64,6 +67,7 @@ def live_headline(chart_data: ChartData) -> Headline:
         writes = tr("No commit for {waited}.", waited=in_seconds(pauses[-1].seconds, 0))
     elif latest and chart_data.end - latest[0].end < AFTERMATH_SECONDS / 2:
         writes = writes or tr("Writes succeed.")
+    writes = writes and _with_client(writes, chart_data, since)
     return Headline((*filter(None, (leader, writes)), *_lease(chart_data)), details)
 
 
@@ -75,18 +79,13 @@ def final_headline(chart_data: ChartData, outage: Outage | None = None, accounts
         accounts: The commit audits; empty if the commits were not counted.
     """
     since, fault = _latest_fault(chart_data)
-    key = chart_data.key.stretches.last
-    leader = _takeover(chart_data, since)
-    if leader is None and key is not None and key.what == "held":
-        leader = tr("{leader} was still the leader.", leader=key.note)
-    elif leader is None and key is not None:
-        leader = tr("Nobody held the leader key.") if key.what == "absent" else tr("etcd had no quorum.")
-    findings = list(filter(None, (leader, _final_writes(chart_data, outage, since, fault))))
-    if findings and fault is not None and len(episode_starts(chart_data)) > 1:
+    leader, writes = _final_leader(chart_data, since), _final_writes(chart_data, outage, since, fault)
+    findings = list(filter(None, (leader, writes and _with_client(writes, chart_data, since))))
+    if findings and fault is not None and _has_earlier_effects(chart_data, since):
         findings.insert(0, mark_words(fault) + tr(":"))
-    details = [*_prediction(fault), *_split_brain(chart_data, chart_data.begin or 0.0)]
+    details = [*_prediction(chart_data, fault), *_split_brain(chart_data, chart_data.begin or 0.0)]
     if lost := lost_commits(accounts):
-        details.append(
+        findings.append(
             plural(
                 "{count} of {total} acknowledged commits was lost.",
                 "{count} of {total} acknowledged commits were lost.",
@@ -94,9 +93,46 @@ def final_headline(chart_data: ChartData, outage: Outage | None = None, accounts
                 total=number(sum(account.acknowledged for account in accounts)),
             )
         )
-    elif accounts:
-        details.append(tr("No acknowledged commit was lost."))
+    elif accounts:  # after a split brain, that is what a reader asks first
+        (findings if chart_data.split_brains else details).append(tr("No acknowledged commit was lost."))
     return Headline(tuple(findings) or (tr("Nothing was recorded."),), tuple(details))
+
+
+def _final_leader(chart_data: ChartData, since: float) -> str | None:
+    """Say who led in the end. A member was "still the leader" only if neither its lane nor the key's says otherwise."""
+    key = chart_data.key.stretches.last
+    if (takeover := _takeover(chart_data, since)) or key is None:
+        return takeover
+    if key.what != "held":
+        return tr("Nobody held the leader key.") if key.what == "absent" else tr("etcd had no quorum.")
+    if any(stretch.what == "absent" and stretch.end > since for stretch in chart_data.key.stretches):
+        return tr("{leader} lost the leader key and acquired it again.", leader=key.note)
+    lane = chart_data.lanes[key.note].stretches if key.note in chart_data.lanes else ()
+    states = [stretch.what for stretch in lane if stretch.end > since]
+    if states and states[-1] not in WRITABLE:
+        return tr("{leader} still held the leader key.", leader=key.note)
+    if any(state in NOT_PRIMARY for state in states):
+        return tr("{leader} became the primary again.", leader=key.note)
+    return tr("{leader} was still the leader.", leader=key.note)
+
+
+def _has_earlier_effects(chart_data: ChartData, since: float) -> bool:
+    """Return whether the lanes show an episode, a takeover or a pause that a headline from this time leaves out."""
+    starts = episode_starts(chart_data)
+    ends = [*(at for at, _ in chart_data.key.changes), *(pause.end for pause in chart_data.pauses)]
+    return len(starts) > 1 or any(start < at < since - MARK_DELAY_SECONDS for start in starts for at in ends)
+
+
+def _with_client(sentence: str, chart_data: ChartData, since: float) -> str:
+    """Name the main client in a sentence about its writes, if another client's longest pause was different."""
+    waits = []
+    for client in chart_data.clients.values():
+        pauses = [stretch for stretch in chart_data.strip_of(client) if stretch.what in ("interrupted", "waiting")]
+        waits.append(max((pause.seconds for pause in pauses if pause.end > since), default=0.0))
+    if chart_data.main_client is None or max(waits) - min(waits) < LEAST_GAP_SECONDS:
+        return sentence
+    name = tr("client {client}", client=client_label(chart_data.main_client.info.client))
+    return f"{sentence.removesuffix('.')} ({name}).".replace(") (", ", ")  # the sentence may have a parenthesis too
 
 
 def _latest_fault(chart_data: ChartData) -> tuple[float, Mark | None]:
@@ -150,12 +186,17 @@ def _is_measured(chart_data: ChartData, fault: Mark) -> bool:
     return bool(pauses) and (fault.measure == "last commit" or pauses[-1].what == "interrupted")
 
 
-def _prediction(fault: Mark | None) -> Iterator[str]:
+def _prediction(chart_data: ChartData, fault: Mark | None) -> Iterator[str]:
     if fault is None or fault.low_seconds is None or fault.high_seconds is None:
         return
     interval = f"{fault.low_seconds:g}–{fault.high_seconds:g}\u00a0s"
+    follows_another = any(start < fault.at for start in episode_starts(chart_data))  # the axis may count from that one
     if fault.measure == "last commit":
         yield tr("Simulated beforehand: writes stop {interval} after the last incident.", interval=interval)
+    elif fault.measure == "first commit" and follows_another:
+        yield tr("Simulated beforehand: writes resume {interval} after the last incident.", interval=interval)
+    elif fault.measure == "promotion" and follows_another:
+        yield tr("Simulated beforehand: a promotion {interval} after the last incident.", interval=interval)
     elif fault.measure == "first commit":
         yield tr("Simulated beforehand: writes resume after {interval}.", interval=interval)
     elif fault.measure == "promotion":

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from html import escape
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.common.i18n import plural, tr
+from labhelpers.common.i18n import number, plural, tr
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.outage import Outage
 from labhelpers.recording.charts.axes import ARROWS, ELLIPSIS, TimeAxis, final_axis
@@ -19,7 +20,7 @@ from labhelpers.recording.charts.markers import Marker, loss_words, mark_words, 
 from labhelpers.recording.charts.palette import FAINT, MARKER, MARKER_LINE, ON_SOLID, RED, SHADE, TEXT
 from labhelpers.recording.charts.shapes import annotation, line, rectangle, text_block
 from labhelpers.recording.charts.text_layout import FONT_PIXELS, spread, text_width
-from labhelpers.recording.charts.traces import bar_trace, client_bars
+from labhelpers.recording.charts.traces import bar_trace
 from labhelpers.recording.storage import Recording
 
 if TYPE_CHECKING:
@@ -126,10 +127,15 @@ def _axis_title(chart_data: ChartData, axis: TimeAxis, pixels: float) -> str:
     titles = []
     if chart_data.header is not None:
         time = chart_data.header.time_of_day(axis.zero)
-        if any(mark.at == axis.zero for mark in chart_data.shown_marks()):
-            titles += [tr("seconds since the incident, {time}", time=time), tr("seconds since the incident")]
-        else:
+        marks = [mark for mark in chart_data.shown_marks() if axis.zero <= mark.at <= axis.end]
+        if not marks or marks[0].at != axis.zero:
             titles.append(f"{tr('seconds since')} {time}")
+        elif any(mark.is_incident for mark in marks[1:]):
+            title = tr("seconds since the first incident")
+            titles += [f"{title}, {time}", title]
+        else:
+            title = tr("seconds since the incident")
+            titles += [f"{title}, {time}", title]
     return next((title for title in titles if text_width(title) <= pixels + 2 * RIGHT_MARGIN), tr("seconds"))
 
 
@@ -143,7 +149,7 @@ def _headings(bands: Sequence[Band], left: int) -> list[dict[str, Any]]:
 
 def _legend(chart_data: ChartData, axis: TimeAxis, most: int) -> tuple[list[Marker], list[str]]:
     """Return the markers for which there is room, which are the first and the latest ones, and the legend's entries."""
-    markers = [marker for marker in markers_of(chart_data) if axis.begin <= marker.at <= axis.end]
+    markers = [marker for marker in markers_of(chart_data, axis.zero) if axis.begin <= marker.at <= axis.end]
     omitted = max(len(markers) - most, 0)
     del markers[1 : 1 + omitted]
     entries = [
@@ -151,14 +157,15 @@ def _legend(chart_data: ChartData, axis: TimeAxis, most: int) -> tuple[list[Mark
         for mark in chart_data.shown_marks()
         if mark.is_incident and mark.at < axis.begin < (mark.until or float("inf"))
     ]
-    for number, marker in enumerate(markers, start=1):
-        entries.append(f"<b>{number}</b>\u00a0{escape(marker.text, quote=False)}")
+    for position, marker in enumerate(markers, start=1):
+        entries.append(f"<b>{position}</b>\u00a0{escape(marker.text, quote=False)}")
     if omitted:
         entries.append(plural("{count} event has no marker", "{count} events have no marker", omitted))
     if any(split.end > axis.begin and split.begin < axis.end for split in chart_data.split_brains):
         entries.append(tr("red frame: split brain"))
-    losses = [bar.stretch.note for bar in client_bars(chart_data, axis) if bar.stretch.what == "lost"]
-    entries += [tr("purple: {loss}", loss=escape(loss_words(node), quote=False)) for node in sorted(set(losses))]
+    losses = Counter(commit.node or "" for commit in chart_data.lost if axis.begin <= commit.finished <= axis.end)
+    for node, count in sorted(losses.items()):
+        entries.append(tr("purple: {loss}", loss=escape(loss_words(node), quote=False)) + f" ({number(count)})")
     if axis.compressed:
         entries.append(f"<b>{ELLIPSIS}</b>\u00a0{tr('time compressed')}")
     if axis.stretched:
@@ -173,9 +180,9 @@ def _numbers(markers: Sequence[Marker], axis: TimeAxis, pixels: float) -> list[d
     box = {"bgcolor": MARKER, "width": 17, "height": 16, "borderpad": 0, "ay": -17}
     arrow = {"showarrow": True, "arrowhead": 0, "arrowwidth": 1, "arrowcolor": FAINT}
     return [
-        annotation(axis.position(marker.at), 1, "paper", str(number), ON_SOLID, ax=round(shift, 1), **box, **arrow)
+        annotation(axis.position(marker.at), 1, "paper", str(position), ON_SOLID, ax=round(shift, 1), **box, **arrow)
         | {"hovertext": escape(marker.text, quote=False)}
-        for number, (marker, shift) in enumerate(zip(markers, shifts, strict=True), start=1)
+        for position, (marker, shift) in enumerate(zip(markers, shifts, strict=True), start=1)
     ]
 
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import in_seconds, plural, tr
-from labhelpers.recording.analysis.outage import MAX_ACTION_SECONDS
+from labhelpers.recording.analysis.outage import MARK_DELAY_SECONDS, MAX_ACTION_SECONDS
 from labhelpers.recording.charts.axes import CONSEQUENCE_SECONDS
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.records import Mark
@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 PROMOTION_SECONDS = 60.0
 """A member that becomes the primary this soon after it took the leader key was promoted because of that."""
+TOGETHER_SECONDS = 1.0
+"""Freezes, thaws or repairs within this time count as simultaneous, as after one command."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -43,12 +45,20 @@ def mark_words(mark: Mark) -> str:
         return mark.label
     nodes = " ".join(mark.nodes)
     if _is_freeze(mark):
-        return plural("{nodes} frozen", "{nodes} frozen", len(mark.nodes), nodes=nodes)
+        return _frozen_words(mark.nodes)
     if mark.origin == "node-state":
         return plural("{nodes} stopped", "{nodes} stopped", len(mark.nodes), nodes=nodes)
     spec = _incident(mark)
     title = str(spec.title) if spec else mark.what
     return f"{nodes}{tr(':')} {title}" if nodes else title
+
+
+def _frozen_words(nodes: Sequence[str]) -> str:
+    return plural("{nodes} frozen", "{nodes} frozen", len(nodes), nodes=" ".join(nodes))
+
+
+def _thawed_words(nodes: Sequence[str]) -> str:
+    return plural("{nodes} thawed", "{nodes} thawed", len(nodes), nodes=" ".join(nodes))
 
 
 def _is_freeze(mark: Mark) -> bool:
@@ -68,22 +78,33 @@ def _incident(mark: Mark) -> IncidentSpec | None:
     return CATALOGUE.get(mark.what)
 
 
-def markers_of(chart_data: ChartData) -> list[Marker]:
-    """List the events of a recording. A change of the leader key also gives its delay after the incident.
+def markers_of(chart_data: ChartData, zero: float | None = None) -> list[Marker]:
+    """List the events of a recording, in time order.
 
-    Returns:
-        The markers, in time order.
+    Args:
+        zero: The time from which the axis counts. With it, a change of the leader key that follows an incident also
+            gives its time on that axis.
     """
     marks = chart_data.shown_marks()
-    markers = [Marker(mark.at, mark_words(mark)) for mark in marks]
-    markers += [marker for mark in marks if (marker := _end_marker(mark, chart_data))]
+    freezes = [mark for mark in marks if mark.nodes and _is_freeze(mark)]
+    markers = [Marker(mark.at, mark_words(mark)) for mark in marks if mark.label or mark not in freezes]
+    ends = [marker for mark in marks if mark not in freezes and (marker := _end_marker(mark))]
+    markers += [Marker(at, text) for at, texts in _together((end.at, end.text) for end in ends) for text in texts]
+    markers += _freezes_and_thaws(freezes, chart_data)
     for marker in _leader_changes(chart_data):
-        if (cause := _cause(marks, marker.at)) and not chart_data.seen_late(marker.at):
-            delay = in_seconds(marker.at - cause.at)
-            marker = Marker(marker.at, tr("{event} after {delay}", event=marker.text, delay=delay))
+        if zero is not None and (cause := _cause(marks, marker.at)) and not chart_data.seen_late(marker.at):
+            marker = _with_time(marker, cause, zero)
         markers.append(marker)
     markers += [*_duplicates(chart_data), *_stalls(chart_data)]
     return sorted(set(markers))
+
+
+def _with_time(marker: Marker, cause: Mark, zero: float) -> Marker:
+    """Add a marker's time on the axis. "After" would be read as counting from the latest incident."""
+    time = in_seconds(marker.at - zero)
+    if cause.at == zero:
+        return Marker(marker.at, tr("{event} after {delay}", event=marker.text, delay=time))
+    return Marker(marker.at, tr("{event} at {time}", event=marker.text, time=time))
 
 
 def loss_words(node: str) -> str:
@@ -99,17 +120,56 @@ def _cause(marks: list[Mark], at: float) -> Mark | None:
     return None if mark.until is not None and mark.until < at and _is_freeze(mark) else mark
 
 
-def _end_marker(mark: Mark, chart_data: ChartData) -> Marker | None:
+def _end_marker(mark: Mark) -> Marker | None:
     """Return the marker of an incident's end, unless it goes on or nothing was undone."""
-    nodes, at = " ".join(mark.nodes), mark.until
-    if at is None or ((spec := _incident(mark)) is not None and spec.is_left_to_patroni):
+    nodes, spec = " ".join(mark.nodes), _incident(mark)
+    if mark.until is None or (spec is not None and spec.is_left_to_patroni):
         return None
-    if not _is_freeze(mark):
-        return Marker(at, f"{nodes}{tr(':')} {tr('healed')}" if nodes else tr("healed"))
+    end = tr("{incident} ended", incident=spec.title) if spec is not None and spec.can_end_by_itself else tr("healed")
+    return Marker(mark.until, f"{nodes}{tr(':')} {end}" if nodes else end)
+
+
+def _freezes_and_thaws(marks: Iterable[Mark], chart_data: ChartData) -> list[Marker]:
+    """Mark each node at its own time: a mark lasts from the first of its freezes to the last of its thaws."""
+    freezes, thaws = set(), set()
+    for mark in marks:
+        for node in mark.nodes:
+            frozen_at = _frozen_at(node, mark, chart_data)
+            if not mark.label:
+                freezes.add((frozen_at, node))
+            if (thawed_at := _thawed_at(node, frozen_at, mark, chart_data)) is not None:
+                thaws.add((thawed_at, node))
+    return [
+        *(Marker(at, _frozen_words(nodes)) for at, nodes in _together(freezes)),
+        *(Marker(at, _thawed_words(nodes)) for at, nodes in _together(thaws)),
+    ]
+
+
+def _frozen_at(node: str, mark: Mark, chart_data: ChartData) -> float:
+    earliest, latest = mark.at - MARK_DELAY_SECONDS, mark.until or float("inf")
+    changes = (change for change in chart_data.node_changes if change.node == node and earliest <= change.at <= latest)
+    first = next(changes, None)
+    return first.at if first and first.state == "frozen" and not chart_data.seen_late(first.at) else mark.at
+
+
+def _thawed_at(node: str, frozen_at: float, mark: Mark, chart_data: ChartData) -> float | None:
+    changes = (change for change in chart_data.node_changes if change.node == node and change.at > frozen_at)
+    times = [change.at for change in changes if change.state == "running"]
+    at = min(times if mark.until is None else [*times, mark.until], default=None)
+    if at is None:
+        return None
     # A thaw is noticed a moment late, but a node that acknowledges a commit is running.
-    earliest = max(mark.at, at - MAX_ACTION_SECONDS)
-    at = min((chart_data.writers.resumed_at(node, earliest, at) or at for node in mark.nodes), default=at)
-    return Marker(at, plural("{nodes} thawed", "{nodes} thawed", len(mark.nodes), nodes=nodes))
+    return chart_data.writers.resumed_at(node, max(frozen_at, at - MAX_ACTION_SECONDS), at) or at
+
+
+def _together(events: Iterable[tuple[float, str]]) -> list[tuple[float, list[str]]]:
+    """Group the names of simultaneous events, each once, under the time of the first."""
+    groups: list[tuple[float, set[str]]] = []
+    for at, name in sorted(events):
+        if not groups or at - groups[-1][0] > TOGETHER_SECONDS:
+            groups.append((at, set()))
+        groups[-1][1].add(name)
+    return [(at, sorted(names)) for at, names in groups]
 
 
 def _leader_changes(chart_data: ChartData) -> Iterator[Marker]:

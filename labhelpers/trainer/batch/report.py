@@ -41,8 +41,10 @@ class ReportItem(msgspec.Struct, frozen=True):
         passed: True if the check passed.
         findings: The problems that the check found.
         seconds: The duration of the outage.
+        client: The client that waited so long, if there were several.
         phases: The outage's phases, each with its seconds.
         predicted: The bounds of the predicted duration, in seconds.
+        measure: The event whose time was predicted, such as ``promotion``.
         measured: The seconds that are compared with the prediction.
         as_predicted: True if the measurement matches the prediction.
         lost: The number of lost commits.
@@ -54,8 +56,10 @@ class ReportItem(msgspec.Struct, frozen=True):
     passed: bool = False
     findings: tuple[str, ...] = ()
     seconds: float | None = None
+    client: str | None = None
     phases: tuple[tuple[str, float], ...] = ()
     predicted: tuple[float, float] | None = None
+    measure: str | None = None
     measured: float | None = None
     as_predicted: bool | None = None
     lost: int | None = None

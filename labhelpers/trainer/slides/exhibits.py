@@ -24,7 +24,7 @@ PAGE_WIDTH = 1160
 CHART_SCALE = PAGE_WIDTH / WIDTH
 """It makes a chart's labels of 12 pixels half as large as the slide's text."""
 LEAST_PLOT_PIXELS = 215
-CAPTION_LINE_PIXELS, CAPTION_CHARACTERS = 27, 105
+CAPTION_LINE_PIXELS, CAPTION_CHARACTERS, ENTRY_GAP_CHARACTERS = 27, 105, 3
 TERMINAL_FONT_PIXELS = range(26, 16, -1)
 WRAPPED_COMMAND_PIXELS = 22
 """A long command shrinks the font to this size, and then wraps."""
@@ -81,9 +81,10 @@ def _chart(figure: Mapping[str, Any], summary: str, height: int) -> str:
     layout = figure["layout"]
     blocks = [note for note in layout.get("annotations", ()) if note["xref"] == note["yref"] == "paper"]
     labels = [note for note in layout.get("annotations", ()) if note not in blocks]
-    headline = _caption([note for note in blocks if note["font"]["size"] == HEADLINE_PIXELS], " ")
-    legend = _caption([note for note in blocks if note["y"] == 0], " &emsp; ")
-    lines = sum(-(-len(re.sub("<[^>]*>|&emsp;", "", text)) // CAPTION_CHARACTERS) for text in (headline, legend))
+    headline = " ".join(_phrases([note for note in blocks if note["font"]["size"] == HEADLINE_PIXELS]))
+    entries = _phrases([note for note in blocks if note["y"] == 0])
+    legend = " ".join(f'<span class="entry">{entry}</span>' for entry in entries)
+    lines = _line_count(headline.split(), 1) + _line_count(entries, ENTRY_GAP_CHARACTERS)
     margin = {**layout["margin"], "t": 2 * MARKERS_PIXELS - 3 if labels else PADDING, "b": TIME_AXIS_PIXELS - 4}
     room = (height - lines * CAPTION_LINE_PIXELS) / CHART_SCALE - margin["t"] - margin["b"]
     usual = layout["height"] - layout["margin"]["t"] - layout["margin"]["b"]
@@ -94,10 +95,22 @@ def _chart(figure: Mapping[str, Any], summary: str, height: int) -> str:
     return f'<div class="chart"><p class="headline">{headline}</p>{svg}<p>{legend}</p></div>'
 
 
-def _caption(blocks: Sequence[Mapping[str, Any]], separator: str) -> str:
-    lines = (line for block in blocks for line in block["text"].split("<br>"))
+def _phrases(blocks: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Return the lines of a chart's texts as HTML; of its legend, the entries."""
+    phrases = (phrase for block in blocks for phrase in re.split("<br>|\u00a0{4}", block["text"]))
     other_tag = r'<(?!/?b>|/span>|span style="color:#\w{6}">)'
-    return separator.join(re.sub(other_tag, "&lt;", line).replace("\u00a0" * 4, separator) for line in lines)
+    return [re.sub(other_tag, "&lt;", phrase) for phrase in phrases]
+
+
+def _line_count(phrases: Sequence[str], gap_characters: int) -> int:
+    """Estimate the lines of a caption that breaks only between these phrases."""
+    count, room = 0, 0
+    for phrase in phrases:
+        length = len(re.sub("<[^>]*>", "", phrase))
+        if length > room:
+            count, room = count + 1, CAPTION_CHARACTERS
+        room -= length + gap_characters
+    return count
 
 
 def _terminal(commands: Sequence[Listing], texts: Sequence[str], height: int, options: Mapping[str, str]) -> str | None:

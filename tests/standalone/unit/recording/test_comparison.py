@@ -214,3 +214,11 @@ def test_comparison_keeps_the_arrow_with_the_old_leader_and_emphasizes_only_loss
     assert 'nowrap">pg-2 →</span> <span' in html
     assert html.count("</b>") == 1 and ">20</b>" in html
     assert "</b>" not in Comparison({"timeline": ["3"]})._repr_html_()
+
+
+def test_wal_writer_that_exits_with_postgresql_is_no_repair() -> None:
+    job = Mark(Z + 5, "job", "wal-writer", ("pg-1",), until=Z + 25)
+    takeover = [KeyEvent(Z + 26, "absent", None, 2), KeyEvent(Z + 27, "held", "pg-2", 3)]
+    table = compare(session(job, *takeover, *commits("pg-1", 0, 20), *commits("pg-2", 28, 40)))
+    assert table["leader"].tolist() == ["pg-1 → pg-2"]
+    assert "who writes" not in table

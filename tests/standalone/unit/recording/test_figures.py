@@ -110,7 +110,11 @@ def test_unmeasured_outage_is_not_shown_as_no_outage(recording: Recording, outag
     ("seconds", "present", "past"),
     [
         (15, "pg-1 holds the leader key. Writes succeed.", "pg-1 was still the leader. Writes did not stop."),
-        (45, "pg-1 holds the leader key. No commit for 25 s.", "pg-1 was still the leader. Writes had not resumed."),
+        (
+            45,
+            "pg-1 holds the leader key. No commit for 25 s.",
+            "pg-1 still held the leader key. Writes had not resumed.",
+        ),
         (50, "Nobody holds the leader key. No commit for 30 s.", "Nobody held the leader key. Writes had not resumed."),
         (60, "pg-2 took over. Writes stopped for 32.2 s.", "pg-2 took over. Writes stopped for 32.2 s."),
     ],
@@ -216,7 +220,7 @@ def test_chart_shows_who_holds_the_virtual_ip_and_that_callbacks_were_not_simula
 def test_leader_key_expiry_is_not_timed_from_an_old_or_ended_incident(thawed_at: float | None, gone_at: float) -> None:
     mark = Mark(Z + 5, "m", "replica-frozen", ("pg-3",), until=thawed_at)
     keys = [KeyEvent(Z, "held", "pg-1"), KeyEvent(gone_at, "absent")]
-    assert markers_of(chart_data_of([scenes.header(), mark, *keys]))[-1].text == "leader key gone"
+    assert markers_of(chart_data_of([scenes.header(), mark, *keys]), mark.at)[-1].text == "leader key gone"
 
 
 def test_events_are_numbered_markers_with_a_legend(recording: Recording, outage: Outage) -> None:

@@ -251,7 +251,7 @@ def test_chart_shows_no_outage_for_a_stall_and_no_time_for_late_events() -> None
     digest = drawn()
     bars = client_bars(digest, TimeAxis(Z, Z + 110, Z))
     assert [bar.labels[0] for bar in bars if bar.stretch.what != "writing"] == ["no commit for 3.5 s"]
-    markers = markers_of(digest)
+    markers = markers_of(digest, Z + 10)
     assert {"nothing recorded for 90.0 s", "leader key gone", "pg-2 took the leader key"} <= {m.text for m in markers}
     assert [(marker.at, marker.text) for marker in markers if "frozen" in marker.text] == [(Z + 10, "pg-1 frozen")]
 

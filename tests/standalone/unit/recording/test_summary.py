@@ -15,7 +15,7 @@ from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab import progress
 from labhelpers.recording.analysis.outage import find_fault, measure_outage
 from labhelpers.recording.analysis.summary import note_outage, outage_finding, title_of_fault
-from labhelpers.recording.records import Mark, Record
+from labhelpers.recording.records import ClientInfo, Mark, Record
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.settings import Timing
 from tests.support import scenes
@@ -104,3 +104,9 @@ def test_a_fault_has_the_catalogues_name_or_the_one_it_was_given() -> None:
     assert title_of_fault(Mark(1.0, "a", "switchover")) == "Switchover"
     assert title_of_fault(Mark(1.0, "a", "my-own", (), "Unplugged", "Débranché")) == "Unplugged"
     assert title_of_fault(Mark(1.0, "a", "my-own")) == "my-own"
+
+
+def test_outage_names_its_client_only_if_there_are_several() -> None:
+    records = scenes.frozen_primary()
+    findings = [outage_finding(session([*others, *records])) for others in ([], [ClientInfo(0, "at-pg-1", "pg-1")])]
+    assert [finding and finding["client"] for finding in findings] == [None, "app-1"]

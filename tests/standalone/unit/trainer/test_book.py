@@ -379,6 +379,13 @@ def test_goal_below_a_heading_is_part_of_its_task(runs: Path) -> None:
     assert first(page, ".task > .prose").get_text() == "Is pg-1 a replica?"
 
 
+def test_goal_above_a_prediction_is_part_of_its_task() -> None:
+    notebook = nbformat.read(notebooks_directory() / "en" / "16_lag_and_slots.ipynb", as_version=4)
+    page = BeautifulSoup(render_chapter(notebook, "en", "16.html", {}, "99.html").html, "html.parser")
+    task = first(page, ".task:has(> .prediction)")
+    assert "Make it the leader" in first(task, ".prose").get_text()
+
+
 def test_prediction_has_no_answer_filled_in_and_knows_the_right_one(book: Book) -> None:
     page = soup(book, "en/05_switchover.html")
     labels = page.select(".prediction label")
@@ -390,20 +397,23 @@ def test_prediction_has_no_answer_filled_in_and_knows_the_right_one(book: Book) 
     assert "The answer: longer Measured: 26.7 s" in " ".join(first(page, ".outcome").get_text().split())
 
 
-def test_book_reads_what_the_magic_reports_as_the_outcome(monkeypatch: pytest.MonkeyPatch) -> None:
-    body = "question: Is it lost?\nanswers:\n  - no: value == 0\n  - yes: value > 0"
+@pytest.mark.parametrize(("expression", "measured"), [("--unit s 2.5", "2.5 s"), ("None", None), ("[]", None)])
+def test_book_reads_what_the_magic_reports_as_the_outcome(
+    monkeypatch: pytest.MonkeyPatch, expression: str, measured: str | None
+) -> None:
+    body = "question: Is it lost?\nanswers:\n  - no: value == 0\n  - yes: value != 0"
     outputs: list[dict[str, Any]] = []
     monkeypatch.setattr("IPython.display.display", lambda *_, metadata, **__: outputs.append({"metadata": metadata}))
     session = NotebookSession()
     session.predictions["lost"] = parse_question("lost", body)
     magics: Any = PredictionMagics(None, session)
-    magics.outcome("lost --unit s 2.5")
+    magics.outcome(f"lost {expression}")
     cells: list[dict[str, Any]] = [
         {"cell_type": "code", "source": f"%%predict lost  # caption\n{body}", "outputs": []},
         {"cell_type": "code", "source": "%outcome", "outputs": [{"output_type": "display_data", **outputs[0]}]},
     ]
     question = Question("lost", "Is it lost?", ("no", "yes"))
-    assert Predictions(cells).outcome_of(question) == Outcome(question, "2.5 s", ("yes",))
+    assert Predictions(cells).outcome_of(question) == Outcome(question, measured, ("yes",))
 
 
 @pytest.mark.parametrize("first_line", ["%load_ext", "%task", "%outcome", "experiment.adjust"])
@@ -468,6 +478,18 @@ def test_each_case_study_of_the_course_has_its_answer_marked() -> None:
 def test_handout_does_not_repeat_a_solution_for_the_terminal(book: Book) -> None:
     assert "psql" in soup(book, "en/05_switchover.html").get_text()
     assert "psql" not in soup(book, "en/handout.html").get_text()
+
+
+def test_handout_prints_a_long_output_without_the_title_of_its_fold(runs: Path, course: Path, tmp_path: Path) -> None:
+    notebook = nbformat.read(runs / "one" / "05_switchover.ipynb", as_version=4)
+    folded = "<details><summary>29 earlier lines</summary><pre>the first rule</pre></details><pre>the last rule</pre>"
+    next(cell for cell in notebook.cells if cell.source.startswith("%%on")).outputs = [
+        nbformat.v4.new_output("display_data", data={"text/html": folded}),
+    ]
+    nbformat.write(notebook, runs / "one" / "05_switchover.ipynb")
+    book = build_book(Selection(["05"], ["en"], notebooks=course), [runs], tmp_path / "book")
+    text = soup(book, "en/handout.html").get_text()
+    assert [text.count(part) for part in ("earlier lines", "the first rule", "the last rule")] == [0, 1, 1]
 
 
 def test_previous_and_next_follow_the_course(book: Book) -> None:

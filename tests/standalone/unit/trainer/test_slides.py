@@ -13,13 +13,17 @@ from labhelpers.common.errors import UsageError
 from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.generator import generate
 from labhelpers.course.authoring.source import parse_chapter
+from labhelpers.recording.analysis.audit import account_for
+from labhelpers.recording.charts.embedding import bundle
+from labhelpers.recording.charts.incident import incident_figure
+from labhelpers.recording.storage import Recording
 from labhelpers.trainer.selection import Selection
 from labhelpers.trainer.slides import Decks, build, make_decks
 from labhelpers.trainer.slides.build import FILES
 from labhelpers.trainer.slides.exhibits import exhibit
 from labhelpers.trainer.slides.lesson import lesson_of
 from labhelpers.trainer.slides.notes import notes_of
-from tests.support import executed_course
+from tests.support import executed_course, scenes
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 
@@ -216,6 +220,15 @@ def test_answer_has_what_the_run_measured(decks: Decks) -> None:
         "nobody",
         "Measured: 26.7 s",
     )
+
+
+def test_chart_keeps_the_number_of_lost_commits_and_each_entry_of_its_legend_whole() -> None:
+    recording = Recording(scenes.frozen_primary(end=60))
+    account = account_for("app-1", recording.attempts[:10], {"pg-2": {}}, "pg-2")
+    cell = {"source": "", "outputs": [{"data": bundle(incident_figure(recording, None, [account]), "")}]}
+    chart = BeautifulSoup(exhibit(cell, 500, {}) or "", "html.parser")
+    assert "10 of 10 acknowledged commits were lost." in chart.select(".headline")[0].get_text()
+    assert chart.select(".entry")[0].get_text() == "1\u00a0pg-1 frozen"
 
 
 def test_chart_comes_from_the_executed_notebook(decks: Decks) -> None:

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
+from typing import Any
 
 import pytest
+from bs4 import BeautifulSoup
 
 from labhelpers.course.execution.results import CellRecord, ChapterRecord, Outcome, RunRecord
-from labhelpers.trainer.batch.report import write_summary
+from labhelpers.trainer.batch.report import report_html, write_summary
 from labhelpers.trainer.batch.resume import RunRequest
 from labhelpers.trainer.batch.statistics import nearest_rank, summarise
+from tests.support import sweeps
 
 
 def chapter(
@@ -93,3 +96,11 @@ def test_summary_is_written_as_html_and_json(tmp_path: Path) -> None:
     assert document["causes"][0]["reason"] == "<b> # s" and document["percentiles"] == "nearest rank"
     page = (tmp_path / "summary.html").read_text(encoding="utf-8")
     assert "30,0 s" in page and "run-2/report.html" in page and "&lt;b&gt; #" in page
+
+
+def test_report_names_the_client_and_the_event_of_its_times(tmp_path: Path) -> None:
+    prediction: dict[str, Any] = {"measure": "promotion", "predicted": [14, 22], "measured": 19.0, "as_predicted": True}
+    outage = sweeps.outage(28.0, client="multi-host", lost=0, **prediction)
+    page = BeautifulSoup(report_html(run(sweeps.chapter(outage)), tmp_path), "html.parser")
+    cells = [" ".join(cell.get_text(" ").split()) for cell in page.select("td.number")]
+    assert {"28.0 s client multi-host", "19.0 s promotion"} <= set(cells)
