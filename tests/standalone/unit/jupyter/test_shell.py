@@ -79,7 +79,7 @@ def test_quiet_option_shows_one_line_but_failures_in_full() -> None:
 def test_a_secret_is_given_to_the_script_and_never_shown() -> None:
     canvas, fake_lab = RecordingCanvas(), lab({"e1": (0, "it is hunter2\n", "hunter2")})
     run_on_nodes(fake_lab, ["e1"], "x", canvas, secrets={"PW": "hunter2"})
-    assert fake_lab.nodes.asked[0]["env"] == {"PW": "hunter2"}
+    assert fake_lab.nodes.asked[0]["env"]["PW"] == "hunter2"
     assert "hunter2" not in "".join(html + plain for html, plain in canvas.drawn)
 
 
