@@ -7,7 +7,7 @@ import pytest
 
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place, take_backup, wait_for_order
-from tests.lab.advice.quotes import Command, Sentence, proves
+from tests.lab.advice.quotes import Cell, Command, Sentence, proves
 from tests.lab.advice.shop import PORT, create_shop
 from tests.support.instance import DATA, VERSION
 from tests.support.production_cluster import as_postgres
@@ -17,6 +17,8 @@ REPAIR_FIRST = Sentence("09", "Repair archiving before a switchover")
 NEW_BACKUP = Sentence("09", "take a new backup")
 ARCHIVE_MODE_OFF = Command("10", "--archive-mode=off")
 WHOLE_TABLES = Sentence("10", "export whole tables")
+STOP_APPLICATION = Sentence("10", "The recovery would undo a `nologin`")
+RELOAD = Cell("10", "select * from late_orders except select * from orders")
 NO_WORKERS = Command("10", "max_logical_replication_workers=0")
 CHECK = "pgbackrest --stanza main check"
 """Also waits until the leader's WAL so far is in the archive."""
@@ -112,6 +114,32 @@ def test_only_an_export_of_the_whole_table_has_the_order_that_was_committed_late
 
     assert recovered | orders(lab, "pg-1") == {1, 2, 3}
     assert recovered | filtered == {1, 3}  # the control
+
+
+@proves(STOP_APPLICATION)
+def test_control_a_role_that_was_blocked_after_the_target_logs_in_after_the_recovery(lab: Lab) -> None:
+    place(lab, "pg-1", [1])
+    target = psql(lab, "pg-1", "select now() from pg_sleep(1)")  # pgBackRest compares whole seconds
+    psql(lab, "pg-1", "alter user app nologin")
+    as_postgres(lab, "pg-1", CHECK)
+    start_a_copy(lab, f"--type=time --target='{target}' --target-action=promote {ARCHIVE_MODE_OFF.text}")
+    may_log_in = "select rolcanlogin from pg_roles where rolname = 'app'"
+    assert [psql(lab, node, may_log_in) for node in ("pg-1", "backup")] == ["f", "t"]
+
+
+@proves(RELOAD)
+def test_reload_refuses_to_drop_a_saved_order_whose_number_was_given_again(lab: Lab) -> None:
+    psql(
+        lab, "pg-1", "drop table orders; create table orders (id int generated always as identity primary key, at date)"
+    )
+    psql(lab, "pg-1", "insert into orders (at) values ('2030-01-02')")
+    as_postgres(lab, "pg-1", "echo 1,2030-01-01 > late_orders.csv")
+
+    advised = lab.nodes["pg-1"].try_run(RELOAD.script, user="postgres", login=True)
+    assert advised.failed and "duplicate key" in advised.stderr
+
+    as_postgres(lab, "pg-1", RELOAD.script.replace("except select * from orders", "on conflict do nothing"))
+    assert psql(lab, "pg-1", "select at from orders") == "2030-01-02"  # the control succeeds without the saved order
 
 
 @proves(NO_WORKERS)

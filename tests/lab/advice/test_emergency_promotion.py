@@ -10,20 +10,21 @@ from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place, wait_for_order
-from tests.lab.advice.quotes import Sentence, proves
+from tests.lab.advice.quotes import Command, Sentence, proves
 from tests.support.instance import DATA, UNIT, VERSION
 from tests.support.sql import wait_for_sql
 
 PROMOTED_NODE_FIRST = Sentence("06", "start Patroni on that node first")
 FORMER_LEADER = Sentence("06", "start PostgreSQL on the former leader")
+DISABLE = Command("06", "systemctl disable --now")
 ORDERS = set(range(200))
 
 
-def promote_by_hand(lab: Lab, node: str = "pg-2", keys: Collection[int] = ORDERS) -> None:
+def promote_by_hand(lab: Lab, node: str = "pg-2", keys: Collection[int] = ORDERS, stop: str = DISABLE.text) -> None:
     """Commit orders on a node while etcd is down. Return when etcd is back, and the old leader key has expired."""
     instance = f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main"
     with incidents.incident(lab, "dcs-lost"):
-        lab.nodes.run(["postgres"], f"systemctl stop {UNIT}", timeout=120)
+        lab.nodes.run(["postgres"], f"{stop} {UNIT}", timeout=120)
         lab.nodes[node].run(f"{instance} start && {{ test ! -e {DATA}/standby.signal || {instance} promote; }}")
         place(lab, node, keys)
     wait_until(lab.etcd.has_quorum, goal="etcd's quorum", timeout=60)
@@ -31,14 +32,22 @@ def promote_by_hand(lab: Lab, node: str = "pg-2", keys: Collection[int] = ORDERS
 
 
 def start_patroni(lab: Lab, first: str) -> None:
-    lab.nodes[first].run(f"systemctl start {UNIT}")
+    lab.nodes[first].run(f"systemctl enable --now {UNIT}")
     lab.patroni.wait_for_leader(first, timeout=90)
-    lab.nodes.run(["postgres"], f"systemctl start {UNIT}")
+    lab.nodes.run(["postgres"], f"systemctl enable --now {UNIT}")
 
 
-@proves(PROMOTED_NODE_FIRST)
+def reboot(lab: Lab, node: str) -> None:
+    lab.containers.kill(node)
+    lab.containers.start(node)
+    has_booted = "systemctl is-system-running | grep -E 'running|degraded'"
+    wait_until(lambda: lab.nodes.try_run([node], has_booted)[0].ok, goal=f"{node} to boot", timeout=90)
+
+
+@proves(PROMOTED_NODE_FIRST, DISABLE)
 def test_the_orders_survive_if_patroni_starts_on_the_promoted_node_first(lab: Lab) -> None:
     promote_by_hand(lab)
+    reboot(lab, "pg-1")
     start_patroni(lab, first="pg-2")
     lab.patroni.wait_for_healthy(timeout=120)
     place(lab, "pg-2", [1000])
@@ -54,6 +63,15 @@ def test_control_the_former_leader_takes_over_without_the_orders(lab: Lab) -> No
     wait_for_sql(lab, "pg-2", "pg_is_in_recovery()")
     wait_for_sql(lab, "pg-1", "not pg_is_in_recovery()")
     assert orders(lab, "pg-1") == set()
+
+
+@proves(DISABLE)
+def test_control_a_reboot_starts_a_patroni_that_was_only_stopped_and_a_second_primary(lab: Lab) -> None:
+    promote_by_hand(lab, stop="systemctl stop")
+    reboot(lab, "pg-1")
+    wait_for_sql(lab, "pg-1", "not pg_is_in_recovery()")
+    for node in ("pg-1", "pg-2"):
+        place(lab, node, [1000])
 
 
 @proves(FORMER_LEADER)
