@@ -39,6 +39,7 @@ name: pg-1  # this member
 # readwrite on the prefix /postgresql-common/17-main/, and no other: the whole namespace would include the other
 # clusters in it (chapter 22). A major upgrade changes the scope, and needs the same permission on the new one.
 # Also put a firewall in front of both: etcd's passwords do not protect port 2380, nor 2379 before 3.5.28 and 3.6.9.
+# Only etcd's own members may reach port 2380, not the PostgreSQL nodes.
 etcd3:
   hosts: e1:2379,e2:2379,e3:2379
   protocol: https
@@ -115,7 +116,8 @@ bootstrap:
         wal_log_hints: "on"
         # How long commits wait for a standby that the network has cut off. The default is 60 s.
         wal_sender_timeout: 30s
-        # Ends the session of a lost client or proxy, with its locks, after a minute instead of two hours (chapter 25).
+        # Ends the idle session of a lost client or proxy, with its locks, after a minute instead of two hours
+        # (chapter 25). If the client was waiting for an answer, Linux retransmits that for about 15 minutes.
         tcp_keepalives_idle: 30
         tcp_keepalives_interval: 10
         tcp_keepalives_count: 3

@@ -1,4 +1,4 @@
-"""Chapter 22: a machine outside the cluster writes to etcd without a password, although authentication is enabled."""
+"""Chapter 22: a machine that is no member writes to etcd without a password, although authentication is enabled."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from labhelpers.lab.lab import Lab
 from tests.lab.advice.quotes import Cell, Sentence, proves
 
 USERS = Cell("22", "etcdctl user add root:root-pass")
-FIREWALL = Sentence("22", "Admit only the cluster's own machines to both ports.")
+FIREWALL = Sentence("22", "Admit only etcd's members to port 2380, and only them and their clients to 2379.")
 ETCDCTL = "etcdctl --user root:root-pass --dial-timeout 20s"
 KEY = b"intruder"
 
@@ -25,7 +25,7 @@ def put(lab: Lab, *, nested: bool = True) -> None:
 
 
 def propose(lab: Lab) -> None:
-    """Forward a write as a peer would. The fields are those of etcd's ``raft.proto`` and ``raft_internal.proto``."""
+    """Forward a write from a PostgreSQL node as a peer would, in etcd's ``raft.proto`` and ``raft_internal.proto``."""
     [endpoint] = json.loads(lab.nodes["e1"].run(f"{ETCDCTL} endpoint status -w json").stdout)
     header = endpoint["Status"]["header"]
     as_root = field(1, 1) + field(2, b"root") + field(3, 10**6)
@@ -33,7 +33,7 @@ def propose(lab: Lab) -> None:
     proposal = field(1, 2) + field(2, header["member_id"]) + field(7, field(4, request))
     headers = f"-H 'X-Etcd-Cluster-ID: {header['cluster_id']:x}' -H 'X-Server-Version: 3.5.0'"
     curl = f"curl -s -m 5 {headers} --data-binary @- http://e1:2380/raft"
-    lab.nodes["backup"].try_run(f"base64 -d | {curl}", input=base64.b64encode(proposal).decode())
+    lab.nodes["pg-2"].try_run(f"base64 -d | {curl}", input=base64.b64encode(proposal).decode())
 
 
 def field(number: int, value: int | bytes) -> bytes:
@@ -64,8 +64,12 @@ def test_a_firewall_keeps_out_a_write_that_bypasses_authentication(lab: Lab, wri
     write(lab)
     assert was_written(lab)  # the control
 
-    machines = ", ".join(lab.topology.node(node).address for node in (*lab.topology.etcd, *lab.topology.postgres))
-    rule = f"tcp dport {{ 2379, 2380 }} ip saddr != {{ 127.0.0.1, {machines} }} drop"
-    lab.nodes.run(["etcd"], f"nft 'table ip etcd {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}'")
+    def admit(port: int, nodes: tuple[str, ...]) -> str:
+        addresses = ", ".join(lab.topology.node(node).address for node in nodes)
+        return f"tcp dport {port} ip saddr != {{ 127.0.0.1, {addresses} }} drop;"
+
+    rules = admit(2380, lab.topology.etcd) + admit(2379, (*lab.topology.etcd, *lab.topology.postgres))
+    lab.nodes.run(["etcd"], f"nft 'table ip etcd {{ chain input {{ type filter hook input priority 0; {rules} }}; }}'")
     write(lab)
     assert not was_written(lab)
+    lab.patroni.wait_for_healthy()
