@@ -22,6 +22,11 @@ CONFIGURE = f"""\
 pg_createconfig_patroni --port={PORT} {VERSION} shop
 sed -i 's/ttl: 30/ttl: 20/; s/loop_wait: 10/loop_wait: 2/; s/retry_timeout: 10/retry_timeout: 8/' \\
   /etc/patroni/{VERSION}-shop.yml"""
+ARCHIVE = f"""\
+set -e
+pg_conftool {VERSION} shop set archive_mode on
+pg_conftool {VERSION} shop set archive_command 'cp %p /var/tmp/%f'
+pg_ctlcluster {VERSION} shop restart"""
 
 
 def prepare_shop(lab: Lab) -> Lab:
@@ -73,10 +78,7 @@ def test_control_the_server_returns_as_a_second_primary(lab: Lab) -> None:
 @pytest.mark.parametrize("copies_all", [True, False], ids=["advice", "control"])
 def test_the_new_leader_archives_only_if_all_parameters_were_copied(lab: Lab, copies_all: bool) -> None:
     shop = prepare_shop(lab)
-    lab.nodes["pg-1"].run(f"""set -e
-        pg_conftool {VERSION} shop set archive_mode on
-        pg_conftool {VERSION} shop set archive_command 'cp %p /var/tmp/%f'
-        pg_ctlcluster {VERSION} shop restart""")
+    as_postgres(lab, "pg-1", ARCHIVE)
     as_postgres(lab, "pg-1", f"PGPASSWORD=unused patroni --generate-config --dsn port={PORT} > shop_generated.yml")
     add = f"sed -i '/^      parameters:/r /dev/stdin' /etc/patroni/{VERSION}-shop.yml"
     if copies_all:
