@@ -5,6 +5,7 @@ The kernels' messages are watched and not the page, because JupyterLab draws onl
 
 from __future__ import annotations
 
+import re
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
@@ -25,8 +26,10 @@ WATCH_KERNELS = r"""window.WebSocket = class extends WebSocket {
         });
     }
 }"""
-NODE_PACKAGES = "/usr/lib/python3/dist-packages/"
-"""A traceback from there is Patroni's own, in a log that a cell has read on a node."""
+HARMLESS = ("/usr/lib/python3/dist-packages/", "KeyboardInterrupt")
+"""The signs of Patroni's own traceback, in a log that a cell has read on a node, and of the interrupt with which
+Jupyter begins to shut a busy kernel down."""
+COLOUR = re.compile(r"\\u001b\[[\d;]*m")
 
 _tracebacks: list[str] = []
 
@@ -35,8 +38,8 @@ def watch(context: BrowserContext) -> None:
     """Collect the tracebacks that kernels send to the pages of a browser context."""
 
     def report(text: str) -> None:
-        if NODE_PACKAGES not in text:
-            _tracebacks.append(text.replace("\\n", "\n"))
+        if not any(sign in text for sign in HARMLESS):
+            _tracebacks.append(COLOUR.sub("", text).replace("\\n", "\n"))
 
     context.expose_function("reportTraceback", report)
     context.add_init_script(WATCH_KERNELS)
@@ -51,10 +54,13 @@ def expected_traceback(page: Page, text: str) -> Iterator[None]:
     _tracebacks[:] = [traceback for traceback in _tracebacks if text not in traceback]
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup() -> None:
+    _tracebacks.clear()
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call() -> Generator[None, None, None]:
-    try:
-        yield
-        assert not _tracebacks, f"An output shows a traceback:\n{_tracebacks[0][:3000]}"
-    finally:
-        _tracebacks.clear()
+    yield
+    if _tracebacks:
+        pytest.fail(f"An output shows a traceback:\n{_tracebacks[0][-3000:]}", pytrace=False)

@@ -133,7 +133,8 @@ def test_reload_during_a_button_action_does_not_repeat_the_action(trainee: Train
 def test_failed_hidden_cell_can_be_retried(trainee: Trainee, folder: Path) -> None:
     for name in ("broken", "recovered"):
         (folder / name).touch()
-    cell = trainee.stop("failed", "AssertionError")
+    with expected_traceback(trainee.page, "AssertionError"):
+        cell = trainee.stop("failed", "AssertionError")
     (folder / "broken").unlink()
     trainee.finish(cell, "Try again")
     expect(cell.locator(".jp-OutputArea")).to_have_text("It has recovered")
@@ -174,7 +175,8 @@ def test_a_solution_that_fails_leaves_the_card_open_and_no_error_afterwards(trai
     (folder / "broken").touch()
     for button in ("Show solution", "Run it for me"):
         card.get_by_role("button", name=button).click()
-    expect(trainee.notebook).to_contain_text("AssertionError")
+    with expected_traceback(trainee.page, "AssertionError"):
+        expect(trainee.notebook).to_contain_text("AssertionError")
     (folder / "broken").unlink()
     trainee.finish(card, "Run it for me")
     expect(trainee.notebook).not_to_contain_text("AssertionError")
