@@ -22,6 +22,7 @@ def test_planned_operation_stops_if_the_candidate_does_not_stream_or_archiving_f
         receiver = psql(lab, candidate, "select pid from pg_stat_wal_receiver")
         lab.nodes[candidate].run(f"kill -STOP {receiver}")  # both sides go on reporting `streaming`
         runbook.assert_stops("Switch over", because=f"{candidate} has received the checkpoint")
+        lab.nodes[candidate].run(f"kill -CONT {receiver}")
 
         lab.nodes["backup"].run("chmod 0 /var/lib/pgbackrest/archive")
         runbook.variables["candidate"] = other
