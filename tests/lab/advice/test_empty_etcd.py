@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import time
+
 import pytest
 
 from labhelpers import incidents
+from labhelpers.common.waiting import wait_until
+from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place
 from tests.lab.advice.quotes import Sentence, proves
-from tests.support.instance import UNIT
+from tests.support.instance import SCOPE, UNIT
 from tests.support.sql import psql, wait_for_sql
 
 STOP_FIRST = Sentence("22", "Patroni is stopped on any member that was not streaming from it.")
@@ -33,7 +37,22 @@ def diverge(lab: Lab) -> str:
         wait_for_sql(lab, "pg-1", "pg_is_in_recovery()")
     wait_for_sql(lab, leader, "not pg_is_in_recovery()")
     wait_for_sql(lab, "pg-1", "current_setting('primary_conninfo') <> ''")
+    wait_until_known(lab, "pg-1")
+    position = psql(lab, leader, "select pg_current_wal_lsn()")
+    wait_for_sql(lab, "pg-1", f"pg_last_wal_replay_lsn() > '{position}'")
     return leader
+
+
+def wait_until_known(lab: Lab, node: str) -> None:
+    """Wait until every Patroni has read the member's key, which had expired: only known members are compared."""
+    key = patroni_key(SCOPE, f"members/{node}")
+    wait_until(lambda: lab.etcd.get(key), goal=f"the key of {node}", timeout=60)
+    written_at = time.time()
+
+    def has_read_since(member: str) -> bool:
+        return bool((lab.patroni.node_status(member) or {}).get("dcs_last_seen", 0) > written_at + 1)
+
+    wait_until(lambda: all(map(has_read_since, lab.topology.postgres)), goal="an HA loop cycle", timeout=60)
 
 
 @proves(STOP_FIRST)
