@@ -86,7 +86,8 @@ def markers_of(chart_data: ChartData, zero: float | None = None) -> list[Marker]
             gives its time on that axis.
     """
     marks = chart_data.shown_marks()
-    freezes = [mark for mark in marks if mark.nodes and _is_freeze(mark)]
+    # A simulated run's marks have a label and no end, and must not be looked up: see _incident.
+    freezes = [mark for mark in marks if mark.nodes and (mark.until is not None or not mark.label) and _is_freeze(mark)]
     markers = [Marker(mark.at, mark_words(mark)) for mark in marks if mark.label or mark not in freezes]
     ends = [marker for mark in marks if mark not in freezes and (marker := _end_marker(mark))]
     markers += [Marker(at, text) for at, texts in _together((end.at, end.text) for end in ends) for text in texts]
@@ -122,9 +123,9 @@ def _cause(marks: list[Mark], at: float) -> Mark | None:
 
 def _end_marker(mark: Mark) -> Marker | None:
     """Return the marker of an incident's end, unless it goes on or nothing was undone."""
-    nodes, spec = " ".join(mark.nodes), _incident(mark)
-    if mark.until is None or (spec is not None and spec.is_left_to_patroni):
+    if mark.until is None or ((spec := _incident(mark)) is not None and spec.is_left_to_patroni):
         return None
+    nodes = " ".join(mark.nodes)
     end = tr("{incident} ended", incident=spec.title) if spec is not None and spec.can_end_by_itself else tr("healed")
     return Marker(mark.until, f"{nodes}{tr(':')} {end}" if nodes else end)
 
