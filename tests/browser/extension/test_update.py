@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+import time
 from pathlib import Path
 
 import pytest
@@ -22,8 +24,10 @@ def test_browser_gets_each_new_version(browser: Browser, tmp_path: Path, monkeyp
     package.write_text(manifest.replace("src/", "static/"))
     with serving_without_lab(tmp_path) as server, page_of(browser) as page:
         for version, folder in enumerate(["static", "src", "src"], start=1):
-            with (package.with_name(folder) / "flow.js").open("a") as module:
-                module.write(f"window.version = {version};\n")
+            module = package.with_name(folder) / "flow.js"
+            module.write_text(f"{module.read_text()}window.version = {version};\n")
+            modified = time.time() - 60 + version  # Last-Modified counts whole seconds, and a page may load in less
+            os.utime(module, (modified, modified))
             page.goto(server.url("lab"))
             await_in_page(page, "window.version")
             assert page.evaluate("window.version") == version
