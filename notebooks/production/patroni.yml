@@ -11,6 +11,7 @@
 #   5. Run "systemctl edit patroni@.service", which also covers the next major version's unit, and add (chapter 12):
 #        [Service]
 #        Restart=always
+#        OOMPolicy=continue
 #        ExecStartPre=-+/usr/sbin/modprobe softdog
 #        ExecStartPre=-+/usr/bin/chown postgres /dev/watchdog
 #   6. Drop the empty instance that Debian's package has created. If yours has data, see chapter 18 instead. Before

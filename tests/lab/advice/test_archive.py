@@ -16,8 +16,8 @@ from tests.support.sql import psql, wait_for_sql
 REPAIR_FIRST = Sentence("09", "Repair archiving before a switchover")
 NEW_BACKUP = Sentence("09", "take a new backup")
 ARCHIVE_MODE_OFF = Command("10", "--archive-mode=off")
-WHOLE_TABLES = Sentence("10", "export whole tables")
-STOP_APPLICATION = Sentence("10", "Blocking its login in PostgreSQL is not enough")
+WHOLE_TABLES = Sentence("10", "export the changed tables whole")
+STOP_APPLICATION = Sentence("10", "Blocking the application's login in PostgreSQL is not enough")
 RELOAD = Cell("10", "select * from late_orders except select * from orders")
 NO_WORKERS = Command("10", "max_logical_replication_workers=0")
 CHECK = "pgbackrest --stanza main check"

@@ -19,7 +19,7 @@ from tests.lab.advice.quotes import Command, Sentence, proves
 from tests.support.sql import psql
 
 HARD_STOP = Command("17", "hard-stop-after")
-RAISE_TIMEOUT = Sentence("17", "Raise `tcp_user_timeout` above your longest wait for a lock")
+RAISE_TIMEOUT = Sentence("17", "raise it above your longest wait for a lock")
 LAB_TIMEOUT = Command("17", "tcp_user_timeout=3000")
 HAPROXY_CFG = "/etc/haproxy/haproxy.cfg"
 SHUTDOWN_SESSIONS_PORT = 5001
