@@ -11,6 +11,7 @@ from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import Cluster, cluster_in_use
 from tests.lab.runbooks.execute import Runbook, StoppedError
 from tests.lab.runbooks.reboots import reboot_and_fail_over
+from tests.lab.runbooks.unfriendly_cluster import lead_from
 from tests.support.instance import DATA, UNIT
 from tests.support.production_cluster import as_postgres
 from tests.support.sql import psql, wait_for_sql
@@ -197,3 +198,17 @@ def test_paused_leader_is_started_before_the_resume_and_leaves_no_gap(cluster: C
     runbook.run("Find the cause", "If archiving fails", "Archive the WAL of earlier timelines", "Check the archive")
     assert cluster.roles()[0] == FULL
     assert not cluster.client.lost()
+
+
+def test_slot_that_only_a_former_leader_has_is_dropped_there(lab: Lab) -> None:
+    lab.patroni.patch_config({"ignore_slots": [{"name": "warehouse"}]})
+    lab.patroni.wait_for_leader(FULL)
+    lab.nodes[FULL].run(f"until grep -q warehouse {DATA}/patroni.dynamic.json; do sleep 0.5; done")
+    psql(lab, FULL, "select pg_create_logical_replication_slot('warehouse', 'test_decoding', failover => true)")
+    lead_from(lab, "pg-3")
+
+    runbook = Runbook(lab, "full-wal-disk", leader="pg-3", slot="warehouse")
+    assert "warehouse" in runbook.run("Preconditions")[FULL]
+    runbook.assert_stops("If a slot retains the WAL", because="you have set slot")
+    psql(lab, FULL, "select pg_drop_replication_slot('warehouse')")
+    assert "warehouse" not in runbook.run("Preconditions")[FULL]

@@ -36,7 +36,7 @@ from tests.lab.runbooks.reboots import reboot_and_fail_over
 from tests.lab.runbooks.writing_client import WritingClient
 from tests.support.instance import BIN, CONFIG, UNIT, VERSION
 from tests.support.production_cluster import as_postgres, grant_scope, repository_stanza
-from tests.support.sql import psql
+from tests.support.sql import psql, wait_for_sql
 
 PORT = 5433
 CONSUMED = "/var/lib/postgresql/consumed_changes"
@@ -91,6 +91,10 @@ pgbackrest --stanza shop --no-online stanza-create
 START_CONSUMER = f"""
 systemd-run --collect --unit consumer --uid postgres {BIN}/pg_recvlogical -p {PORT} -d app \
   --slot {LOGICAL_SLOT} --start --file {CONSUMED} --fsync-interval 1 --status-interval 1
+"""
+START_CASCADING_STANDBY = f"""
+systemd-run --collect --unit cascade --uid postgres -p RuntimeDirectory=cascade -E PGPASSWORD \
+  {BIN}/pg_receivewal -p {PORT} -U replicator -D /run/cascade
 """
 SLOT_LACKS_WAL = f"""
 . /root/runbook.sh && use_instance {VERSION}-shop {PORT}
@@ -148,6 +152,11 @@ def _assert_first_step_stops(lab: Lab, shop: Lab) -> None:
     stopped.run(f"echo 'recovery_min_apply_delay = 1h' >> {settings}")
     assert_stops("not a delayed replica")
     stopped.run(f"sed -i /apply_delay/d {settings}")
+    login = yaml.safe_load(lab.nodes["pg-3"].read(CONFIG))["postgresql"]["authentication"]["replication"]
+    lab.nodes["pg-3"].run(START_CASCADING_STANDBY, env={"PGPASSWORD": login["password"]})
+    wait_for_sql(shop, "pg-3", "count(*) = 1 from pg_stat_replication")
+    assert_stops("no other standby")
+    lab.nodes["pg-3"].run("systemctl stop cascade")
     psql(shop, "pg-2", "create subscription feed connection '' publication feed with (connect = off, slot_name = none)")
     assert_stops("no subscription")
     psql(shop, "pg-2", "drop subscription feed")

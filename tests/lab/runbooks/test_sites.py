@@ -247,3 +247,26 @@ def test_standby_site_is_promoted_after_most_etcd_members_were_lost_with_paris(l
     commit_prepared_transaction(lab, "pg-3")
     runbook.run("Verification")
     tables.assert_only_unlogged_rows_lost("pg-3")
+
+
+@pytest.mark.parametrize("is_cut_off", [True, False], ids=["as the page says", "control"])
+def test_promoted_site_restarts_only_if_the_lost_site_cannot_archive(lab: Lab, is_cut_off: bool) -> None:
+    """Paris returns without a client, and promotes a member. Lyon then follows the newest timeline of the archive."""
+    _build_lyon(lab)
+    crash(lab, "pg-1", "pg-2")
+    Runbook(lab, "promote-standby-site", fenced="yes").run("Promote", "Verification")
+    if is_cut_off:
+        lab.nodes["pg-1"].run(f"ip route add unreachable {lab.topology.node('backup').address}")
+    lab.nodes["pg-1"].run(f"systemctl start {UNIT}")
+    wait_for_sql(lab, "pg-1", "not pg_is_in_recovery()")
+    attempt = "last_failed_wal" if is_cut_off else "last_archived_wal"
+    psql(lab, "pg-1", "select pg_switch_wal() from pg_create_restore_point('returned')")
+    wait_for_sql(lab, "pg-1", f"{attempt} is not null from pg_stat_archiver")
+
+    psql(lab, "pg-3", "create table after_the_promotion as select 1")
+    lab.nodes["pg-3"].run(f"systemctl restart {UNIT}")
+    if is_cut_off:
+        wait_for_sql(lab, "pg-3", "not pg_is_in_recovery() from after_the_promotion")
+    else:
+        refusal = "grep -q 'FATAL: *requested timeline' /var/log/postgresql/*.log"
+        wait_until(lambda: lab.nodes["pg-3"].try_run(refusal).ok, goal="Lyon to refuse the timeline", timeout=60)
