@@ -19,11 +19,10 @@ select pg_is_in_recovery(),
        case when pg_is_in_recovery() then null else (pg_current_wal_lsn() - '0/0')::bigint end,
        (pg_last_wal_replay_lsn() - '0/0')::bigint,
        case when pg_is_in_recovery() then pg_is_wal_replay_paused() end,
-       case when pg_is_in_recovery()
-            then coalesce((select received_tli from pg_stat_wal_receiver),
-            (pg_control_checkpoint()).timeline_id) else ('x' || substr(pg_walfile_name(pg_current_wal_lsn()),
-            1, 8))::bit(32)::int end
+       case when pg_is_in_recovery() then (select received_tli from pg_stat_wal_receiver)
+            else ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int end
 """
+"""Without a WAL receiver, a replica's timeline is unknown: its last restartpoint may be on an earlier one."""
 TIMEOUT_SECONDS = 0.8
 
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import signal
 import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from contextlib import closing
 from itertools import pairwise
 from pathlib import Path
 
@@ -22,10 +24,11 @@ from labhelpers.recording import experiment
 from labhelpers.recording.analysis.audit import account_on, read_rows
 from labhelpers.recording.charts.embedding import LARGEST_BYTES, bundle
 from labhelpers.recording.charts.incident import incident_figure
+from labhelpers.recording.collectors.postgres import PostgresProbe
 from labhelpers.recording.lock import end_recording
 from labhelpers.recording.records import TABLE, Attempt
 from labhelpers.simulation.settings import PROMOTION_SECONDS
-from tests.support.cluster_lab import cluster_lab, command, ensure_app
+from tests.support.cluster_lab import cluster_lab, command, ensure_app, replica_of, sql
 from tests.support.recount import lost_and_acknowledged
 
 RESOLUTION_SECONDS = 0.1
@@ -317,3 +320,25 @@ def test_recording_ends_before_goto_and_reports_no_lost_commits(lab: Lab) -> Non
     lab.postgres.query(leader, f"truncate {TABLE}")  # what a goto does to its rows
     assert session.account() == [account]
     session.stop()
+
+
+def test_replica_without_a_wal_receiver_has_no_timeline_rather_than_an_old_one(lab: Lab) -> None:
+    node = replica_of(lab)
+
+    def probed_timeline() -> int | None:
+        with closing(PostgresProbe(node, lab.postgres.conninfo([node]))) as probe:
+            sample = wait_until(lambda: asyncio.run(probe.sample(None)), goal=f"an answer of {node}", timeout=10)
+        return sample.timeline
+
+    def alter_system(action: str) -> None:
+        lab.nodes[node].run(f"psql -Xc \"alter system {action}\" -c 'select pg_reload_conf()'", user="postgres")
+
+    assert probed_timeline()
+    with incidents.incident(lab, "patroni-frozen", node):
+        alter_system("set primary_conninfo = ''")
+        try:
+            receivers = "select count(*) from pg_stat_wal_receiver"
+            wait_until(lambda: sql(lab, node, receivers) == "0", goal="the end of the WAL receiver", timeout=30)
+            assert probed_timeline() is None
+        finally:
+            alter_system("reset primary_conninfo")
