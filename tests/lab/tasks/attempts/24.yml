@@ -29,7 +29,7 @@ task.slots-synchronised:
     shows: hot_standby_feedback is off on pg-2
     undo: |
       %%on pg-1 pg-3 --user postgres
-      psql -c 'alter system reset hot_standby_feedback'
+      psql -c 'alter system reset hot_standby_feedback' -c 'select pg_reload_conf()'
   - name: ignore_slots under postgresql
     do: |
       %%on pg-2 --user postgres
