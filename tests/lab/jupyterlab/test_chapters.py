@@ -240,6 +240,8 @@ def test_failover_chapter_survives_a_reload_and_a_restart_while_the_leader_is_fr
     trainee.give_up(trainee.task(1))
     save(trainee.page)  # the browser would ask before it drops changes
     trainee.page.reload()
+    # Until the page has checked the lab, it offers to run the step that the file names.
+    expect(trainee.cells("running", "open")).to_be_visible(timeout=PATIENCE_MILLISECONDS)
     trainee.task(2)
     expect(trainee.notebook).to_contain_text("no prediction was made")
     trainee.restart_kernel()
