@@ -12,11 +12,11 @@ from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place, wait_for_order
 from tests.lab.advice.quotes import Cell, Sentence, proves
 from tests.lab.advice.shop import PORT, create_shop
-from tests.lab.runbooks.database import open_batch
-from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support.instance import CONFIG, DATA, EDITION, SCOPE, UNIT, VERSION
 from tests.support.production_cluster import as_postgres
+from tests.support.production_database import open_batch
 from tests.support.sql import psql, wait_for_sql
+from tests.support.writing_client import TABLE, WritingClient
 
 REBUILD = Sentence("21", "delete its data on all nodes and its keys in etcd")
 BUILD_LYON = Cell("21", "host: pg-1,pg-2\n")

@@ -13,9 +13,9 @@ from labhelpers.course.chapters.ch25_virtual_ip import HOST_NUMBERS
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, Baseline
 from tests.lab.runbooks.consumer import Consumer
-from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support.instance import CONFIG, UNIT
 from tests.support.sql import psql, wait_for_sql
+from tests.support.writing_client import TABLE, WritingClient
 
 
 class Cluster(Baseline):

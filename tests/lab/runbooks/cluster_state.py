@@ -10,8 +10,8 @@ from typing import Any
 
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support.sql import psql, wait_for_sql
+from tests.support.writing_client import TABLE, WritingClient
 
 LOGICAL_SLOT = "cdc"
 SETTINGS = """

@@ -11,7 +11,13 @@ import yaml
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import Cluster
 from tests.lab.runbooks.cluster_state import LOGICAL_SLOT
-from tests.lab.runbooks.database import (
+from tests.lab.runbooks.execute import Runbook, StoppedError
+from tests.lab.runbooks.maintenance import RAISED_CONNECTIONS, configuration_change
+from tests.lab.runbooks.reboots import boot
+from tests.lab.runbooks.rescue import RESCUED, restore_lost_rows
+from tests.lab.runbooks.unfriendly_cluster import crash
+from tests.support.instance import CONFIG, DATA, SCOPE, UNIT
+from tests.support.production_database import (
     Subscription,
     Tables,
     commit_prepared_transaction,
@@ -19,14 +25,8 @@ from tests.lab.runbooks.database import (
     prepare_transaction,
     surviving_database,
 )
-from tests.lab.runbooks.execute import Runbook, StoppedError
-from tests.lab.runbooks.maintenance import RAISED_CONNECTIONS, configuration_change
-from tests.lab.runbooks.reboots import boot
-from tests.lab.runbooks.rescue import RESCUED, restore_lost_rows
-from tests.lab.runbooks.unfriendly_cluster import crash
-from tests.lab.runbooks.writing_client import TABLE
-from tests.support.instance import CONFIG, DATA, SCOPE, UNIT
 from tests.support.sql import psql, wait_for_sql
+from tests.support.writing_client import TABLE
 
 ETCDCTL = ". /root/etcdctl.env; etcdctl"
 LOSE_ETCD_DATA = (

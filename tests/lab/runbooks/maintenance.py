@@ -8,14 +8,14 @@ import time
 from labhelpers.common.waiting import wait_until
 from labhelpers.lifecycle.playbook import APT_OPTIONS
 from tests.lab.runbooks.cluster import Cluster
-from tests.lab.runbooks.database import UNLOGGED_NOTE, open_batch, surviving_database
 from tests.lab.runbooks.execute import Runbook
 from tests.lab.runbooks.reboots import boot
 from tests.lab.runbooks.unfriendly_cluster import PARAMETERS
-from tests.lab.runbooks.writing_client import WritingClient
 from tests.support.instance import BIN, CONFIG, DATA, VERSION
 from tests.support.production_cluster import TLS
+from tests.support.production_database import UNLOGGED_NOTE, open_batch, surviving_database
 from tests.support.sql import psql
+from tests.support.writing_client import WritingClient
 
 RAISED_CONNECTIONS = 200
 

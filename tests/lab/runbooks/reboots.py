@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.actions import wait_until_reachable
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.writing_client import WritingClient
 from tests.support.sql import psql, wait_for_sql
+from tests.support.writing_client import WritingClient
 
 
 def boot(lab: Lab, *nodes: str) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import shlex
 
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support.sql import psql
+from tests.support.writing_client import TABLE, WritingClient
 
 RESCUED = "/srv/rescued"
 

@@ -24,19 +24,19 @@ from tests.lab.runbooks.cluster_state import (
     peek_logical_slot,
     row_numbers,
 )
-from tests.lab.runbooks.database import (
+from tests.lab.runbooks.execute import Runbook, paste
+from tests.lab.runbooks.reboots import reboot_and_fail_over
+from tests.support.instance import BIN, CONFIG, UNIT, VERSION
+from tests.support.production_cluster import as_postgres, grant_scope, repository_stanza
+from tests.support.production_database import (
     UNLOGGED_NOTE,
     Tables,
     commit_prepared_transaction,
     open_batch,
     prepare_transaction,
 )
-from tests.lab.runbooks.execute import Runbook, paste
-from tests.lab.runbooks.reboots import reboot_and_fail_over
-from tests.lab.runbooks.writing_client import WritingClient
-from tests.support.instance import BIN, CONFIG, UNIT, VERSION
-from tests.support.production_cluster import as_postgres, grant_scope, repository_stanza
 from tests.support.sql import psql, wait_for_sql
+from tests.support.writing_client import WritingClient
 
 PORT = 5433
 CONSUMED = "/var/lib/postgresql/consumed_changes"

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from labhelpers.lab.lab import Lab
-from tests.lab.runbooks.database import LOG
 from tests.lab.runbooks.execute import Runbook
-from tests.lab.runbooks.writing_client import TABLE
 from tests.support.instance import DATA, UNIT
+from tests.support.production_database import LOG
 from tests.support.sql import psql, wait_for_sql
+from tests.support.writing_client import TABLE
 
 LEADER, ORPHAN, REPLICA = "pg-2", "pg-1", "pg-3"
 

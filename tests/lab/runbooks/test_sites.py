@@ -18,7 +18,14 @@ from psycopg.conninfo import make_conninfo
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, SLOTS, Baseline, changes, primary_state, row_numbers
-from tests.lab.runbooks.database import (
+from tests.lab.runbooks.emergencies import ranking, recreate_etcd_users
+from tests.lab.runbooks.execute import Runbook, StoppedError
+from tests.lab.runbooks.reboots import boot
+from tests.lab.runbooks.rescue import restore_lost_rows
+from tests.lab.runbooks.unfriendly_cluster import crash, stop_receiving
+from tests.support.instance import DATA, SCOPE, UNIT, VERSION
+from tests.support.production_cluster import grant_scope
+from tests.support.production_database import (
     UNLOGGED_NOTE,
     Subscription,
     Tables,
@@ -27,15 +34,8 @@ from tests.lab.runbooks.database import (
     prepare_transaction,
     wait_for_hang,
 )
-from tests.lab.runbooks.emergencies import ranking, recreate_etcd_users
-from tests.lab.runbooks.execute import Runbook, StoppedError
-from tests.lab.runbooks.reboots import boot
-from tests.lab.runbooks.rescue import restore_lost_rows
-from tests.lab.runbooks.unfriendly_cluster import crash, stop_receiving
-from tests.lab.runbooks.writing_client import TABLE, WritingClient
-from tests.support.instance import DATA, SCOPE, UNIT, VERSION
-from tests.support.production_cluster import grant_scope
 from tests.support.sql import psql, wait_for_sql
+from tests.support.writing_client import TABLE, WritingClient
 
 STANDBY_CLUSTER = {"host": "pg-2,pg-1", "port": 5432, "primary_slot_name": "lyon"}
 

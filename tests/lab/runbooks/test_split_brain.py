@@ -10,9 +10,9 @@ from tests.lab.runbooks.cluster import Cluster, cluster_in_use
 from tests.lab.runbooks.execute import Runbook, StoppedError, paste
 from tests.lab.runbooks.rescue import RESCUED, only_on_orphan, restore_lost_rows
 from tests.lab.runbooks.unfriendly_cluster import crash
-from tests.lab.runbooks.writing_client import TABLE
 from tests.support.instance import DATA, SCOPE, UNIT
 from tests.support.sql import psql, wait_for_sql
+from tests.support.writing_client import TABLE
 
 USERS = 'public."Users"'
 SCHEMA = f"create sequence unowned; create table {USERS} (id bigint primary key default nextval('unowned'), name text)"

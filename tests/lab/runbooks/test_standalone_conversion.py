@@ -17,20 +17,20 @@ import yaml
 
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, changes, peek_logical_slot, primary_state, row_numbers
-from tests.lab.runbooks.database import (
+from tests.lab.runbooks.execute import Runbook
+from tests.lab.runbooks.reboots import reboot_and_fail_over
+from tests.lab.runbooks.unfriendly_cluster import FASTER, PARAMETERS
+from tests.support.instance import CONFIG, UNIT, VERSION
+from tests.support.production_cluster import grant_scope
+from tests.support.production_database import (
     UNLOGGED_NOTE,
     Subscription,
     Tables,
     commit_prepared_transaction,
     prepare_transaction,
 )
-from tests.lab.runbooks.execute import Runbook
-from tests.lab.runbooks.reboots import reboot_and_fail_over
-from tests.lab.runbooks.unfriendly_cluster import FASTER, PARAMETERS
-from tests.lab.runbooks.writing_client import TABLE, WritingClient
-from tests.support.instance import CONFIG, UNIT, VERSION
-from tests.support.production_cluster import grant_scope
 from tests.support.sql import psql, wait_for_sql
+from tests.support.writing_client import TABLE, WritingClient
 
 ARCHIVE = "/var/lib/postgresql/shop_archive"
 SHOP_PARAMETERS = PARAMETERS | FASTER | {"archive_mode": "on", "archive_command": f"cp %p {ARCHIVE}/%f"}

@@ -8,13 +8,13 @@ import pytest
 
 from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import Cluster, cluster_in_use
-from tests.lab.runbooks.database import Subscription, Tables, open_batch, wait_for_hang
 from tests.lab.runbooks.emergencies import LOSE_ETCD_DATA, ranking, recreate_etcd_users
 from tests.lab.runbooks.execute import Runbook, StoppedError
 from tests.lab.runbooks.rescue import only_on_orphan
 from tests.lab.runbooks.unfriendly_cluster import crash
 from tests.support.instance import SCOPE, UNIT
 from tests.support.production_cluster import as_postgres
+from tests.support.production_database import Subscription, Tables, open_batch, wait_for_hang
 from tests.support.sql import psql, wait_for_sql
 
 ISOLATED_LOG = f"/var/lib/postgresql/{SCOPE}-isolated.log"

@@ -14,11 +14,11 @@ from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.packages import DIRECTORY, provide
 from tests.lab.runbooks.cluster_state import LOGICAL_SLOT
 from tests.lab.runbooks.execute import install_functions
-from tests.lab.runbooks.writing_client import TABLE, WritingClient
 from tests.support import production_cluster
 from tests.support.instance import DATA, SCOPE, UNIT
 from tests.support.production_cluster import as_postgres
 from tests.support.sql import psql
+from tests.support.writing_client import TABLE, WritingClient
 
 PARAMETERS = {
     "max_connections": 150,
