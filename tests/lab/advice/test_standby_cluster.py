@@ -35,7 +35,8 @@ nft add table inet fence
 nft add chain inet fence input '{ type filter hook input priority 0; }'
 nft add rule inet fence input iifname != lo tcp dport 5432 reject
 """
-before_patroni_4_1 = pytest.mark.skipif(EDITION.patroni_version >= "4.1", reason="Patroni stops the primary cleanly")
+DEMOTES_CLEANLY = EDITION.patroni_version >= "4.1"
+before_patroni_4_1 = pytest.mark.skipif(DEMOTES_CLEANLY, reason="Patroni stops the primary cleanly")
 
 
 def build_lyon(lab: Lab) -> None:
@@ -100,8 +101,9 @@ def prepare_switchover(lab: Lab) -> WritingClient:
     as_postgres(lab, LYON, PREPARE_LYON.script)
     wait_for_sql(lab, LYON, "slot_name = 'paris' from pg_replication_slots")
     wait_for_sql(lab, LYON, "conninfo ~ 'host=pg-1 ' from pg_stat_wal_receiver")
-    wal_writer = psql(lab, "pg-1", "select pid from pg_stat_activity where backend_type = 'walwriter'")
-    lab.nodes["pg-1"].run(f"kill -STOP {wal_writer}")  # or it might happen to flush just before the demotion
+    if not DEMOTES_CLEANLY:  # a clean shutdown would wait for the WAL writer
+        wal_writer = psql(lab, "pg-1", "select pid from pg_stat_activity where backend_type = 'walwriter'")
+        lab.nodes["pg-1"].run(f"kill -STOP {wal_writer}")  # or it might happen to flush just before the demotion
     conninfo = lab.postgres.conninfo(attributes="read-write")
     return WritingClient(make_conninfo(conninfo, options="-c synchronous_commit=off"))
 
