@@ -13,3 +13,4 @@ UNIT = TOPOLOGY.patroni_unit
 CONFIG = TOPOLOGY.patroni_config
 DATA = TOPOLOGY.data_directory
 BIN = TOPOLOGY.bin_directory
+PG_CTLCLUSTER = f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main"

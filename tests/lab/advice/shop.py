@@ -24,3 +24,16 @@ def create_shop(lab: Lab, node: str) -> Lab:
     shop = lab.for_instance(f"{VERSION}-shop", PORT)
     psql(shop, node, ORDERS)
     return shop
+
+
+def shop_conninfo(node: str) -> str:
+    return f"host={node} port={PORT} dbname=app user=replicator password=rep-pass"
+
+
+def subscribe_to_shop(lab: Lab, node: str) -> Lab:
+    """Create the server, and on ``pg-1`` the subscription ``shop`` to its orders. Return the lab's view of it."""
+    shop = create_shop(lab, node)
+    psql(shop, node, "grant select on orders to replicator; create publication shop for all tables")
+    publisher = shop_conninfo(node)
+    psql(lab, "pg-1", f"create subscription shop connection '{publisher}' publication shop with (copy_data = off)")
+    return shop

@@ -8,8 +8,8 @@ import pytest
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place, take_backup, wait_for_order
 from tests.lab.advice.quotes import Cell, Command, Sentence, proves
-from tests.lab.advice.shop import PORT, create_shop
-from tests.support.instance import DATA, VERSION
+from tests.lab.advice.shop import subscribe_to_shop
+from tests.support.instance import DATA, PG_CTLCLUSTER, VERSION
 from tests.support.production_cluster import as_postgres
 from tests.support.sql import psql, wait_for_sql
 
@@ -37,7 +37,7 @@ def orders_in_a_copy(lab: Lab, options: str = ARCHIVE_MODE_OFF.text) -> set[int]
     """Start a copy, read its orders, and delete it."""
     start_a_copy(lab, options)
     keys = orders(lab, "backup")
-    lab.nodes["backup"].run(f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main stop && rm -r {DATA}")
+    lab.nodes["backup"].run(f"{PG_CTLCLUSTER} stop && rm -r {DATA}")
     return keys
 
 
@@ -149,10 +149,7 @@ def test_reload_refuses_to_drop_a_saved_order_whose_number_was_given_again(lab: 
 def test_a_copy_without_workers_takes_no_rows_from_the_clusters_subscription(
     lab: Lab, option: str, kept: set[int]
 ) -> None:
-    shop = create_shop(lab, "pg-3")
-    psql(shop, "pg-3", "grant select on orders to replicator; create publication shop for all tables")
-    publisher = f"host=pg-3 port={PORT} dbname=app user=replicator password=rep-pass"
-    psql(lab, "pg-1", f"create subscription shop connection '{publisher}' publication shop with (copy_data = off)")
+    shop = subscribe_to_shop(lab, "pg-3")
     as_postgres(lab, "pg-1", CHECK)
     start_a_copy(lab, ARCHIVE_MODE_OFF.text, option)
 
@@ -164,7 +161,7 @@ def test_a_copy_without_workers_takes_no_rows_from_the_clusters_subscription(
         wait_for_sql(shop, "pg-3", f"confirmed_flush_lsn >= '{position}' from pg_replication_slots")
     else:  # a copy's worker would have come back within 5 s
         wait_for_sql(lab, "backup", "now() > pg_postmaster_start_time() + interval '15 s'")
-    lab.nodes["backup"].run(f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main stop")
+    lab.nodes["backup"].run(f"{PG_CTLCLUSTER} stop")
     psql(lab, "pg-1", "alter subscription shop enable")
     place(shop, "pg-3", [2])
 

@@ -11,7 +11,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place, wait_for_order
 from tests.lab.advice.quotes import Command, Sentence, proves
-from tests.support.instance import DATA, UNIT, VERSION
+from tests.support.instance import DATA, PG_CTLCLUSTER, UNIT
 from tests.support.sql import wait_for_sql
 
 PROMOTED_NODE_FIRST = Sentence("06", "start Patroni on that node first")
@@ -22,10 +22,11 @@ ORDERS = set(range(200))
 
 def promote_by_hand(lab: Lab, node: str = "pg-2", keys: Collection[int] = ORDERS, stop: str = DISABLE.text) -> None:
     """Commit orders on a node while etcd is down. Return when etcd is back, and the old leader key has expired."""
-    instance = f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main"
     with incidents.incident(lab, "dcs-lost"):
         lab.nodes.run(["postgres"], f"{stop} {UNIT}", timeout=120)
-        lab.nodes[node].run(f"{instance} start && {{ test ! -e {DATA}/standby.signal || {instance} promote; }}")
+        lab.nodes[node].run(
+            f"{PG_CTLCLUSTER} start && {{ test ! -e {DATA}/standby.signal || {PG_CTLCLUSTER} promote; }}"
+        )
         place(lab, node, keys)
     wait_until(lab.etcd.has_quorum, goal="etcd's quorum", timeout=60)
     wait_until(lambda: not lab.etcd.leader_key(), goal="the leader key to expire", timeout=60)

@@ -8,7 +8,7 @@ from labhelpers import incidents
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import fail_over, make_synchronous, orders, place, wait_for_order
 from tests.lab.advice.quotes import Cell, Command, Sentence, proves
-from tests.lab.advice.shop import PORT, create_shop
+from tests.lab.advice.shop import PORT, create_shop, shop_conninfo
 from tests.support.instance import VERSION
 from tests.support.production_cluster import as_postgres
 from tests.support.sql import psql, wait_for_sql
@@ -50,7 +50,7 @@ def test_with_bypassrls_the_initial_copy_has_the_rows_that_a_policy_hides(lab: L
 def test_a_synchronous_subscription_loses_no_row_when_the_new_cluster_fails_over(lab: Lab) -> None:
     shop = create_shop(lab, "backup")
     psql(shop, "backup", f"{READ_ALL.text}; alter system set wal_sender_timeout = '10s'; select pg_reload_conf()")
-    old = f"host=backup port={PORT} dbname=app user=replicator password=rep-pass"
+    old = shop_conninfo("backup")
     psql(shop, "backup", "create table control (like orders including all)")
     psql(lab, "pg-1", "create table control (like orders including all)")
     for table, options in (("orders", SYNCHRONOUS_COMMIT.text), ("control", "")):

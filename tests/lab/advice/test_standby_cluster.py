@@ -11,8 +11,8 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import orders, place, wait_for_order
 from tests.lab.advice.quotes import Cell, Sentence, proves
-from tests.lab.advice.shop import PORT, create_shop
-from tests.support.instance import CONFIG, DATA, EDITION, SCOPE, UNIT, VERSION
+from tests.lab.advice.shop import subscribe_to_shop
+from tests.support.instance import CONFIG, DATA, EDITION, PG_CTLCLUSTER, SCOPE, UNIT, VERSION
 from tests.support.production_cluster import as_postgres
 from tests.support.production_database import open_batch
 from tests.support.sql import psql, wait_for_sql
@@ -29,7 +29,6 @@ FENCE = Sentence("21", "cut off from the network in both directions")
 DUMP_OPTIONS = Cell("21", "-c listen_addresses= -c archive_mode=off -c max_logical_replication_workers=0")
 PARIS, LYON = ("pg-1", "pg-2"), "pg-3"
 ONLY_IN_PARIS, ONLY_IN_LYON = {-1, -2, -3}, set(range(2000))
-PG_CTLCLUSTER = f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main"
 REJECT_CLIENTS = """\
 nft add table inet fence
 nft add chain inet fence input '{ type filter hook input priority 0; }'
@@ -94,8 +93,7 @@ def test_paris_gets_lyons_orders_only_if_it_is_rebuilt(lab: Lab) -> None:
         assert orders(lab, node) == ONLY_IN_LYON | {2000}
 
 
-def prepare_switchover(lab: Lab) -> WritingClient:
-    """Return a client that does not wait for its commits to be flushed."""
+def prepare_switchover(lab: Lab) -> None:
     psql(lab, "pg-1", f"set role app; create table {TABLE} (id int); create table events (id int)")
     build_lyon(lab)
     as_postgres(lab, LYON, PREPARE_LYON.script)
@@ -104,6 +102,9 @@ def prepare_switchover(lab: Lab) -> WritingClient:
     if not DEMOTES_CLEANLY:  # a clean shutdown would wait for the WAL writer
         wal_writer = psql(lab, "pg-1", "select pid from pg_stat_activity where backend_type = 'walwriter'")
         lab.nodes["pg-1"].run(f"kill -STOP {wal_writer}")  # or it might happen to flush just before the demotion
+
+
+def asynchronous_client(lab: Lab) -> WritingClient:
     conninfo = lab.postgres.conninfo(attributes="read-write")
     return WritingClient(make_conninfo(conninfo, options="-c synchronous_commit=off"))
 
@@ -116,7 +117,8 @@ def switch_over(lab: Lab) -> None:
 
 @proves(BLOCK_WRITERS, PREPARE_LYON, DEMOTE_PARIS, SAME_POSITION)
 def test_a_switchover_with_blocked_writers_loses_no_commit_and_does_not_hang(lab: Lab) -> None:
-    with prepare_switchover(lab) as client, open_batch(lab, "pg-1"):
+    prepare_switchover(lab)
+    with asynchronous_client(lab) as client, open_batch(lab, "pg-1"):
         client.wait_for_commits()
         psql(lab, "pg-1", "alter role app nologin")
         wait_for_sql(lab, "pg-1", "count(pg_terminate_backend(pid)) = 0 from pg_stat_activity where usename = 'app'")
@@ -129,7 +131,8 @@ def test_a_switchover_with_blocked_writers_loses_no_commit_and_does_not_hang(lab
 @before_patroni_4_1
 @proves(BLOCK_WRITERS)
 def test_control_a_switchover_loses_asynchronous_commits_although_the_positions_are_equal(lab: Lab) -> None:
-    with prepare_switchover(lab) as client:
+    prepare_switchover(lab)
+    with asynchronous_client(lab) as client:
         switch_over(lab)
         assert client.lost()
 
@@ -150,10 +153,7 @@ class Feed:
     """A publisher on ``backup``, to which Paris subscribes. Lyon is then promoted, and Paris is stopped."""
 
     def __init__(self, lab: Lab) -> None:
-        self._lab, self._shop = lab, create_shop(lab, "backup")
-        psql(self._shop, "backup", "grant select on orders to replicator; create publication shop for all tables")
-        publisher = f"host=backup port={PORT} dbname=app user=replicator password=rep-pass"
-        psql(lab, "pg-1", f"create subscription shop connection '{publisher}' publication shop with (copy_data = off)")
+        self._lab, self._shop = lab, subscribe_to_shop(lab, "backup")
         build_lyon(lab)
         for node in reversed(PARIS):
             lab.nodes[node].run(f"systemctl stop {UNIT}")
@@ -183,11 +183,11 @@ def test_the_abandoned_site_takes_a_subscriptions_rows_unless_it_cannot_connect_
     feed, paris = Feed(lab), lab.nodes["pg-1"]
     route = f"unreachable {lab.topology.node('backup').address}"
 
-    paris.run(f"{REJECT_CLIENTS} ip route add {route}; systemctl start {UNIT}")
+    paris.run(f"set -e; {REJECT_CLIENTS} ip route add {route}; systemctl start {UNIT}")
     wait_for_sql(lab, "pg-1", "not pg_is_in_recovery()")
     assert feed.reaches_lyon(1)
 
-    paris.run(f"ip route del {route}; {PG_CTLCLUSTER} start -o '{DUMP_OPTIONS.text}'")
+    paris.run(f"ip route del {route} && {PG_CTLCLUSTER} start -o '{DUMP_OPTIONS.text}'")
     assert feed.reaches_lyon(2)
 
     paris.run(f"{PG_CTLCLUSTER} start -o '-c listen_addresses='")  # the control of the dump's options
