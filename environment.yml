@@ -52,6 +52,7 @@ dependencies:
   - pip:
       - axe-playwright-python
       - import-linter
+      - jupyterlab-language-pack-fr-FR
       - msgspec>=0.20
       - mypy>=2.4,<2.5
       - patroni[consul,etcd3]>=4.0.7,<=4.1.6
