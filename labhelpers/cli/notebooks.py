@@ -23,7 +23,7 @@ def notebooks(check: bool) -> None:
     from labhelpers.course.authoring.generator import notebook_texts, outdated_paths, write_outdated
     from labhelpers.course.authoring.runbook_pages import course_pages
 
-    directory = notebooks_directory()
+    clone, directory = clone_root(), notebooks_directory()
     course, errors = read_valid_chapters(directory)
     texts = notebook_texts(course, directory)
     # A faulty chapter keeps the notebooks that it has.
@@ -31,10 +31,10 @@ def notebooks(check: bool) -> None:
     texts |= {path: path.read_text(encoding="utf-8") for path in kept if path.exists()}
     texts |= {directory / path: text for path, text in course_pages(directory).items()}
     texts[directory / "pictures/lab.svg"] = draw(directory / "src/figures/lab.svg.j2", "en")  # for the README
-    reference = clone_root() / "docs" / "reference"
+    reference = clone / "docs" / "reference"
     texts |= {reference / f"{name}.md": f"{NOTICE}\n\n{text}" for name, text in reference_pages().items()}
     outdated = outdated_paths(texts, directory)
-    names = [str(path.relative_to(clone_root())) for path in outdated]
+    names = [str(path.relative_to(clone)) for path in outdated]
     if not check:
         for path, copy in write_outdated(texts, directory).items():
             if copy:

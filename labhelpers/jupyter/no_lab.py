@@ -14,7 +14,8 @@ from jupyter_server.utils import url_path_join
 from tornado import web
 
 from labhelpers.common.i18n import language, speaking, tr
-from labhelpers.course.authoring.catalogue import chapter_files, clone_root
+from labhelpers.common.installation import COURSE_FILES
+from labhelpers.course.authoring.catalogue import chapter_files
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.jupyter.learning_paths import page_language
 from labhelpers.jupyter.reference import CLAIM_KEYS, find_reference
@@ -54,7 +55,7 @@ class NoLabHandler(APIHandler):
             "summary": tr("Why, and how to get a lab"),
             "details": f"{missing}\n{restart}",
             "simulator": {"label": tr("Try a simulated failover"), "path": notebooks["27"], "id": SIMULATOR_CELL},
-            "example": example if (clone_root() / EXAMPLE).exists() else None,
+            "example": example if (COURSE_FILES / EXAMPLE).exists() else None,
         }
 
 
@@ -76,8 +77,8 @@ class ExampleHandler(JupyterHandler):
     @web.authenticated
     async def get(self) -> None:
         """Answer with the executed chapter 07 as a page, in which no cell can be run and lose its output."""
-        file = clone_root() / EXAMPLE
-        if not file.exists():  # only a clone has it
+        file = COURSE_FILES / EXAMPLE
+        if not file.exists():
             raise web.HTTPError(404)
         self.finish(await asyncio.to_thread(example_page, file))
 

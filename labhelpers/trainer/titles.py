@@ -57,11 +57,7 @@ class Titles:
 
 @cache
 def titles(language: Language) -> Titles:
-    """Read all titles and questions, once for each language.
-
-    Raises:
-        NotebooksMissingError: The package is not in a clone with notebooks.
-    """
+    """Read all titles and questions, once for each language."""
     chapters: dict[str, str] = {}
     questions: dict[tuple[str, str], str] = {}
     for file in chapter_files():

@@ -10,9 +10,10 @@ from pathlib import Path
 from typing import Protocol
 
 from labhelpers.common.i18n import Language, LazyText
+from labhelpers.common.installation import CLONE, COURSE_FILES
 from labhelpers.course.authoring.errors import (
     InvalidSourcesError,
-    NotebooksMissingError,
+    NoCloneError,
     SourceError,
     UnknownChapterError,
 )
@@ -21,9 +22,11 @@ from labhelpers.course.authoring.source import FILE_NAME, Chapter, read_chapter
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
 MINE = "mine"
-"""The user's folder in ``notebooks/``, which git ignores."""
+"""The user's folder in a clone's ``notebooks/``, which git ignores."""
+HOME_FOLDER = "patroni-notebooks"
+"""The user's folder in the home directory, without a clone. ``patroni-workshop`` would be a clone's name."""
 OWN = "WORKSHOP_NOTEBOOKS"
-"""The environment variable that names the user's folder when they have no clone. The container image sets it."""
+"""The environment variable that names another folder for the user. The container image sets it."""
 
 PATHS: Mapping[str, tuple[str, ...]] = {
     "two-hours": ("05", "07", "11"),
@@ -45,33 +48,34 @@ PATH_TITLES: Mapping[str, LazyText] = {
 
 
 def clone_root() -> Path:
-    """Return the directory of the clone that this package runs from."""
-    return Path(__file__).resolve().parents[3]
+    """Return the directory of the clone that this package runs from.
+
+    Raises:
+        NoCloneError: The package was installed from a wheel.
+    """
+    if CLONE is None:
+        raise NoCloneError
+    return CLONE
 
 
-MONITORING = clone_root() / "notebooks" / "monitoring"
+def notebooks_directory() -> Path:
+    """Return the course's ``notebooks/`` directory, in the clone or in the installed package."""
+    return COURSE_FILES / "notebooks"
+
+
+MONITORING = notebooks_directory() / "monitoring"
 """The files to take home from chapter 23."""
-PRODUCTION = clone_root() / "notebooks" / "production"
+PRODUCTION = notebooks_directory() / "production"
 """The folder of the configuration to take home from chapter 27, and of the runbooks' shell functions."""
 LINKED_FOLDERS = (MONITORING, PRODUCTION)
 """The notebooks link to the files in these folders, so they are copied wherever the notebooks go."""
 
 
 def own_folder() -> Path:
-    """Return the folder of the user's notebooks and results: ``$WORKSHOP_NOTEBOOKS``, or else ``notebooks/mine``."""
-    return Path(os.environ.get(OWN) or clone_root() / "notebooks" / MINE)
-
-
-def notebooks_directory() -> Path:
-    """Return the clone's ``notebooks/`` directory.
-
-    Raises:
-        NotebooksMissingError: The package was installed without its clone.
-    """
-    directory = clone_root() / "notebooks"
-    if not (directory / "src").is_dir():
-        raise NotebooksMissingError
-    return directory
+    """Return the folder of the user's notebooks and results. It does not depend on the current directory."""
+    if chosen := os.environ.get(OWN):
+        return Path(chosen)
+    return notebooks_directory() / MINE if CLONE else Path.home() / HOME_FOLDER
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,10 +101,7 @@ def chapter_files(directory: Path | None = None) -> list[ChapterFile]:
     """Return the files of all chapters, in order.
 
     Args:
-        directory: A ``notebooks/`` directory to use instead of the clone's.
-
-    Raises:
-        NotebooksMissingError: No directory is given, and the package has no clone.
+        directory: A ``notebooks/`` directory to use instead of the course's.
     """
     directory = directory or notebooks_directory()
     paths = sorted((directory / "src").glob("*.md"))
@@ -110,16 +111,13 @@ def chapter_files(directory: Path | None = None) -> list[ChapterFile]:
 
 
 def chapter_numbers() -> list[str]:
-    """Return the numbers of all chapters, or an empty list if the package has no clone."""
+    """Return the numbers of all chapters."""
     return [name[:2] for name in chapter_names()]
 
 
 def chapter_names() -> list[str]:
-    """Return the names of all chapters, such as ``05_switchover``, or an empty list if the package has no clone."""
-    try:
-        return [file.name for file in chapter_files()]
-    except NotebooksMissingError:
-        return []
+    """Return the names of all chapters, such as ``05_switchover``."""
+    return [file.name for file in chapter_files()]
 
 
 def choose(names: Iterable[str], files: Sequence[ChapterFile]) -> list[ChapterFile]:
@@ -146,7 +144,7 @@ def read_course(directory: Path | None = None, edition: Edition = DEFAULT_EDITIO
     """Read and validate all chapters.
 
     Args:
-        directory: A ``notebooks/`` directory to use instead of the clone's.
+        directory: A ``notebooks/`` directory to use instead of the course's.
 
     Returns:
         The chapters, in order.
@@ -196,7 +194,7 @@ def select_chapters(
 
     Args:
         names: As for ``choose``. If it is empty, all valid chapters are returned.
-        directory: A ``notebooks/`` directory to use instead of the clone's.
+        directory: A ``notebooks/`` directory to use instead of the course's.
 
     Raises:
         UnknownChapterError: A name matches no chapter.

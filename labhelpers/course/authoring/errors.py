@@ -7,7 +7,7 @@ from pathlib import Path
 
 from labhelpers.common.errors import LabError, UsageError, did_you_mean
 from labhelpers.common.i18n import tr
-from labhelpers.common.suggested_commands import command_hint, program
+from labhelpers.common.suggested_commands import command_hint
 
 
 class SourceError(LabError):
@@ -71,22 +71,17 @@ class NothingToResumeError(UsageError):
 
 
 class NotebooksMissingError(LabError):
-    """The package was installed without its clone, or the notebooks were not generated.
+    """A chapter's notebook was not generated."""
 
-    Args:
-        notebook: The notebook that was not generated; None if there are no sources to generate it from.
-    """
+    def __init__(self, notebook: Path) -> None:
+        super().__init__(tr("{path} does not exist. Generate the notebooks: ./workshop notebooks", path=notebook))
 
-    def __init__(self, notebook: Path | None = None) -> None:
-        if notebook:
-            message = tr("{path} does not exist. Generate the notebooks: ./workshop notebooks", path=notebook)
-        else:
-            message = tr(
-                "The course needs a clone of its repository, because the installed package has no notebooks. Clone "
-                "the repository, and type ./workshop there. Without a clone, you can use: {simulate}",
-                simulate=f"{program()} simulate",
-            )
-        super().__init__(message)
+
+class NoCloneError(LabError):
+    """A command that works on the repository was typed for the installed package."""
+
+    def __init__(self) -> None:
+        super().__init__(tr("This command needs a clone of the course: run the clone's own script `workshop`."))
 
 
 class ForeignFileError(UsageError):

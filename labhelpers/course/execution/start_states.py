@@ -27,7 +27,7 @@ from labhelpers.course.authoring.build_cells import (
     required_chapters,
 )
 from labhelpers.course.authoring.catalogue import chapter_files, chapter_names, chapter_numbers, choose
-from labhelpers.course.authoring.errors import NotebooksMissingError, UnknownChapterError
+from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.authoring.source import read_chapter
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lab.lab import Lab
@@ -76,7 +76,7 @@ def chapter_number(target: str) -> str | None:
     Args:
         target: A number or a name, such as ``5``, ``05`` or ``05_switchover``.
     """
-    with suppress(NotebooksMissingError, UnknownChapterError):
+    with suppress(UnknownChapterError):
         return choose([target], chapter_files())[0].number
     return None
 

@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Sequence
 
 from labhelpers.common.environment import for_child
-from labhelpers.course.authoring.catalogue import clone_root
+from labhelpers.common.installation import CLONE
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots.compatibility import present_image
 
@@ -62,11 +62,10 @@ def versions() -> dict[str, str]:
 def _course() -> str:
     """Return the package's version and, in a clone, the commit (``-dirty`` if files differ from it)."""
     version = _version("patroni-workshop")
-    clone = clone_root()
-    if not (clone / ".git").exists():
+    if not CLONE or not (CLONE / ".git").exists():
         return version
     # The batch may run as root, while the clone belongs to another user.
-    commit = _output_of(["git", "-c", f"safe.directory={clone}", "-C", str(clone), "describe", "--always", "--dirty"])
+    commit = _output_of(["git", "-c", f"safe.directory={CLONE}", "-C", str(CLONE), "describe", "--always", "--dirty"])
     return f"{version} {commit}".strip()
 
 
