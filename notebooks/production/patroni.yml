@@ -14,8 +14,9 @@
 #        OOMPolicy=continue
 #        ExecStartPre=-+/usr/sbin/modprobe softdog
 #        ExecStartPre=-+/usr/bin/chown postgres /dev/watchdog
-#   6. Drop the empty instance that Debian's package has created. If yours has data, see chapter 18 instead. Before
-#      PostgreSQL 18, also set initdb_options = '--data-checksums' in /etc/postgresql-common/createcluster.conf.
+#   6. Drop the empty instance that Debian's package has created. If yours has data, see chapter 18 instead; for a
+#      standby cluster, chapter 21. Before PostgreSQL 18, also set initdb_options = '--data-checksums' in
+#      /etc/postgresql-common/createcluster.conf.
 #   7. Run "patroni --validate-config" on this file, then "systemctl enable --now patroni@17-main".
 #   8. For patronictl, export PATRONICTL_CONFIG_FILE=/etc/patroni/17-main.yml in the profile of postgres.
 #   9. Run "fallocate -l 4G /var/lib/postgresql/ballast". Deleting this file gives a full disk room to recover (see the
@@ -89,7 +90,7 @@ bootstrap:
 
     # The leader continues without etcd while every other member answers it. This does not help if etcd shares the
     # members' machines, or if a member takes two seconds to answer. Without etcd, a synchronous standby that fails is
-    # not replaced, and commits wait (chapter 14).
+    # not replaced, and commits wait. Do not restart a surviving etcd member: that can demote the leader (chapter 14).
     failsafe_mode: true
 
     # An automatic failover loses no acknowledged commit; each commit waits for a round trip (chapter 11). With no standby
@@ -132,11 +133,9 @@ bootstrap:
         ssl_cert_file: /etc/patroni/tls/node.crt
         ssl_key_file: /etc/patroni/tls/node.key
       # Replicas and pg_rewind fetch from the archive the WAL that is no longer in pg_wal.
-      # A promotion calls this command about five times, and once for each WAL file not yet replayed, while "patronictl
-      # list" already shows a running leader. Without the time limit, a lost backup host delays it by ten minutes or more;
-      # with it, by about 30 s, plus five minutes for each GB not yet replayed. The price: a file that takes longer to
-      # fetch counts as missing. Time archive-get on your repository, and adapt the limit. Never use it to restore a
-      # backup, where a missing file can end the recovery too early.
+      # Without the time limit, a hung backup host delays a promotion by ten minutes or more. The price: a file that takes
+      # longer to fetch counts as missing. Time archive-get on your repository, and adapt the limit. Never use it to
+      # restore a backup, where a missing file can end the recovery too early.
       recovery_conf:
         restore_command: timeout 5 pgbackrest --stanza=main archive-get %f "%p"
       # Applications should connect with sslmode=verify-full. Chapter 23's probe needs a line too.

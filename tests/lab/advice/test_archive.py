@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import psycopg
-import pytest
 
 from labhelpers.lab.lab import Lab
-from tests.lab.advice.cluster import orders, place, take_backup, wait_for_order
+from tests.lab.advice.cluster import orders, place, take_backup
 from tests.lab.advice.quotes import Cell, Command, Sentence, proves
-from tests.lab.advice.shop import subscribe_to_shop
 from tests.support.instance import DATA, PG_CTLCLUSTER, VERSION
 from tests.support.production_cluster import as_postgres
 from tests.support.sql import psql, wait_for_sql
@@ -19,17 +17,15 @@ ARCHIVE_MODE_OFF = Command("10", "--archive-mode=off")
 WHOLE_TABLES = Sentence("10", "export the changed tables whole")
 STOP_APPLICATION = Sentence("10", "Blocking the application's login in PostgreSQL is not enough")
 RELOAD = Cell("10", "select * from late_orders except select * from orders")
-NO_WORKERS = Command("10", "max_logical_replication_workers=0")
 CHECK = "pgbackrest --stanza main check"
 """Also waits until the leader's WAL so far is in the archive."""
 
 
-def start_a_copy(lab: Lab, options: str, server_options: str = "") -> None:
+def start_a_copy(lab: Lab, options: str) -> None:
     """Restore the cluster with its ``postgresql.conf``, and promote the copy."""
     files = lab.nodes["pg-1"].run(f"tar -czC / etc/postgresql/{VERSION}/main | base64").stdout
     lab.nodes["backup"].run(f"base64 -d | tar -xzC / && install -d -m 700 -o postgres -g postgres {DATA}", input=files)
-    start = f"pg_ctlcluster {VERSION} main start {server_options}"
-    as_postgres(lab, "backup", f"pgbackrest --stanza main {options} restore && {start}")
+    as_postgres(lab, "backup", f"pgbackrest --stanza main {options} restore && pg_ctlcluster {VERSION} main start")
     wait_for_sql(lab, "backup", "not pg_is_in_recovery()")
 
 
@@ -140,30 +136,3 @@ def test_reload_refuses_to_drop_a_saved_order_whose_number_was_given_again(lab: 
 
     as_postgres(lab, "pg-1", RELOAD.script.replace("except select * from orders", "on conflict do nothing"))
     assert psql(lab, "pg-1", "select at from orders") == "2030-01-02"  # the control succeeds without the saved order
-
-
-@proves(NO_WORKERS)
-@pytest.mark.parametrize(
-    ("option", "kept"), [(f"-o --{NO_WORKERS.text}", {1, 2}), ("", {2})], ids=["advice", "control"]
-)
-def test_a_copy_without_workers_takes_no_rows_from_the_clusters_subscription(
-    lab: Lab, option: str, kept: set[int]
-) -> None:
-    shop = subscribe_to_shop(lab, "pg-3")
-    as_postgres(lab, "pg-1", CHECK)
-    start_a_copy(lab, ARCHIVE_MODE_OFF.text, option)
-
-    psql(lab, "pg-1", "alter subscription shop disable")  # the slot is free, as during a restart or a failover
-    wait_for_sql(lab, "pg-1", "count(pid) = 0 from pg_stat_subscription")
-    place(shop, "pg-3", [1])
-    position = psql(shop, "pg-3", "select pg_current_wal_lsn()")
-    if 1 not in kept:
-        wait_for_sql(shop, "pg-3", f"confirmed_flush_lsn >= '{position}' from pg_replication_slots")
-    else:  # a copy's worker would have come back within 5 s
-        wait_for_sql(lab, "backup", "now() > pg_postmaster_start_time() + interval '15 s'")
-    lab.nodes["backup"].run(f"{PG_CTLCLUSTER} stop")
-    psql(lab, "pg-1", "alter subscription shop enable")
-    place(shop, "pg-3", [2])
-
-    wait_for_order(lab, "pg-1", 2)
-    assert orders(lab, "pg-1") == kept

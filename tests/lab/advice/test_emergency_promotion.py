@@ -9,14 +9,16 @@ import pytest
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
-from tests.lab.advice.cluster import orders, place, wait_for_order
+from tests.lab.advice.cluster import is_acknowledged, make_synchronous, orders, place, wait_for_order
 from tests.lab.advice.quotes import Command, Sentence, proves
-from tests.support.instance import DATA, PG_CTLCLUSTER, UNIT
+from tests.support.instance import DATA, PG_CTLCLUSTER, UNIT, VERSION
 from tests.support.sql import wait_for_sql
 
 PROMOTED_NODE_FIRST = Sentence("06", "start Patroni on that node first")
-FORMER_LEADER = Sentence("06", "start PostgreSQL on the former leader")
+FORMER_LEADER = Sentence("06", "Continue on the former leader")
 DISABLE = Command("06", "systemctl disable --now")
+NO_STANDBY = Command("06", f"pg_conftool {VERSION} main remove synchronous_standby_names")
+START_PRIMARY = f"{PG_CTLCLUSTER} start && {{ test ! -e {DATA}/standby.signal || {PG_CTLCLUSTER} promote; }}"
 ORDERS = set(range(200))
 
 
@@ -24,9 +26,7 @@ def promote_by_hand(lab: Lab, node: str = "pg-2", keys: Collection[int] = ORDERS
     """Commit orders on a node while etcd is down. Return when etcd is back, and the old leader key has expired."""
     with incidents.incident(lab, "dcs-lost"):
         lab.nodes.run(["postgres"], f"{stop} {UNIT}", timeout=120)
-        lab.nodes[node].run(
-            f"{PG_CTLCLUSTER} start && {{ test ! -e {DATA}/standby.signal || {PG_CTLCLUSTER} promote; }}"
-        )
+        lab.nodes[node].run(f"{NO_STANDBY.text} && {START_PRIMARY}")
         place(lab, node, keys)
     wait_until(lab.etcd.has_quorum, goal="etcd's quorum", timeout=60)
     wait_until(lambda: not lab.etcd.leader_key(), goal="the leader key to expire", timeout=60)
@@ -85,3 +85,17 @@ def test_only_the_former_leader_is_sure_to_have_the_earlier_orders(lab: Lab, nod
     for member in lab.topology.postgres:
         wait_for_order(lab, member, 1000)
         assert orders(lab, member) == kept | {1000}
+
+
+@proves(NO_STANDBY)
+def test_a_leader_that_crashed_acknowledges_commits_only_without_its_synchronous_standby(lab: Lab) -> None:
+    make_synchronous(lab)
+    # A demotion would clear the setting.
+    lab.nodes.run(["postgres"], f"systemctl kill -s KILL {UNIT}; {DISABLE.text} {UNIT}")
+    wait_until(lambda: not lab.nodes["pg-1"].try_run(f"{PG_CTLCLUSTER} status").ok, goal="the crash", timeout=30)
+
+    lab.nodes["pg-1"].run(START_PRIMARY)  # the control
+    assert not is_acknowledged(lab, "pg-1", "insert into orders values (1)")
+
+    lab.nodes["pg-1"].run(f"{PG_CTLCLUSTER} stop && {NO_STANDBY.text} && {START_PRIMARY}")
+    assert is_acknowledged(lab, "pg-1", "insert into orders values (2)")

@@ -25,7 +25,7 @@ PREPARE_LYON = Cell("21", "slots.paris.type=physical")
 BLOCK_WRITERS = Sentence("21", "first block every role that writes, end its sessions, and run `checkpoint`")
 DEMOTE_PARIS = Cell("21", "primary_slot_name: paris")
 SAME_POSITION = Cell("21", """old=$(position pg-1) && [ "$old" = "$(position pg-3)" ]""")
-FENCE = Sentence("21", "cut off from the network in both directions")
+FENCE = Sentence("21", "each database server of the other is stopped, or cut off from the network in both directions")
 DUMP_OPTIONS = Cell("21", "-c listen_addresses= -c archive_mode=off -c max_logical_replication_workers=0")
 PARIS, LYON = ("pg-1", "pg-2"), "pg-3"
 ONLY_IN_PARIS, ONLY_IN_LYON = {-1, -2, -3}, set(range(2000))
