@@ -13,6 +13,7 @@ import yaml
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import bytes_text, tr
+from labhelpers.common.yaml_text import YamlMistakeError, load_documents
 
 LARGEST_BYTES = 1_000_000
 MOST_VALUES = 100_000
@@ -79,14 +80,13 @@ def parse_yaml(text: str, source: str) -> list[Any]:
         UnusableSourceError: The text is not YAML, or has too many values.
     """
     try:
-        documents = [document for document in yaml.safe_load_all(text) if document is not None]
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
+        documents = load_documents(text)
+    except YamlMistakeError as mistake:
         for number, line in enumerate(text.splitlines(), start=1):
             if _TEMPLATE_SYNTAX.search(line) and not line.lstrip().startswith("#") and "password" not in line.lower():
                 raise TemplateError(f"{source}:{number}") from None
-        mark = error.problem_mark or error.context_mark if isinstance(error, yaml.MarkedYAMLError) else None
-        location = f"{source}:{mark.line + 1}" if mark else source
-        raise UnusableSourceError(location, tr("it is not valid YAML ({reason}).", reason=_problem(error))) from None
+        reason = tr("it is not valid YAML ({reason}).", reason=mistake.reason)
+        raise UnusableSourceError(f"{source}:{mistake.line}", reason) from None
     pending: list[Any] = list(documents)
     for _ in range(MOST_VALUES):
         if not pending:
@@ -96,14 +96,6 @@ def parse_yaml(text: str, source: str) -> list[Any]:
         if len(pending) > MOST_VALUES:
             break
     raise UnusableSourceError(source, tr("it has more than {count} values.", count=MOST_VALUES))
-
-
-def _problem(error: Exception) -> str:
-    """Return a YAML error's message without its quotations from the file, which may be part of a password."""
-    if not isinstance(error, yaml.MarkedYAMLError):
-        return type(error).__name__
-    message = " ".join(part for part in (error.context, error.problem) if part)
-    return re.sub(r"""(['"]).{2,}\1""", "…", message, flags=re.DOTALL)
 
 
 def repeated_keys(text: str) -> Iterator[tuple[str, int]]:

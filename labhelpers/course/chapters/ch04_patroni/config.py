@@ -10,9 +10,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-import yaml
-
 from labhelpers.common.i18n import tr
+from labhelpers.common.yaml_text import YamlMistakeError, load_documents
 from labhelpers.simulation.allowlist import section
 
 CLIENT_PORT = "2379"
@@ -36,13 +35,14 @@ class PatroniFault:
 def read_yaml(text: str) -> tuple[dict[str, Any] | None, str]:
     """Return the mapping and "", or None and the reason why the text is not a YAML mapping."""
     try:
-        document = yaml.safe_load(text)
-    except yaml.YAMLError as error:
-        mark = getattr(error, "problem_mark", None)
-        return None, f"{getattr(error, 'problem', None) or 'YAML'}" + (f", line {mark.line + 1}" if mark else "")
-    except ValueError as error:  # a value that looks like a date or a number, and is none
-        return None, str(error)
-    return (document, "") if isinstance(document, dict) else (None, "not a mapping")
+        documents = load_documents(text)
+    except YamlMistakeError as mistake:
+        return None, str(mistake)
+    if len(documents) > 1:
+        return None, tr("a line --- divides it into several documents")
+    if not documents or not isinstance(documents[0], dict):
+        return None, tr("it needs lines of the form “key: value”")
+    return documents[0], ""
 
 
 def dcs_faults(

@@ -197,8 +197,9 @@ def test_wrong_entry_of_the_etcd_member_list_is_named() -> None:
 
 def test_invalid_yaml_is_reported_with_its_position() -> None:
     assert read_yaml("a: [1\nb")[0] is None
-    assert "month must be in 1..12" in read_yaml("password: 2026-13-01")[1]
-    assert read_yaml("- a\n") == (None, "not a mapping")
+    assert read_yaml("etcd3:hosts:e1:2379,e2:2379") == (None, "line 1: a space is missing after a colon")
+    assert read_yaml("- a\n") == (None, "it needs lines of the form “key: value”")
+    assert read_yaml("a: 1\n---\nb: 2\n")[0] is None
 
 
 GENERATED = """

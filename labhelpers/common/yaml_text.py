@@ -1,0 +1,126 @@
+"""Parses YAML that a person typed, and names a mistake in the reader's language.
+
+No message quotes the text, which may hold passwords.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+import yaml
+
+from labhelpers.common.i18n import LazyText, tr
+
+_TAB = LazyText("there is a tab, and YAML accepts only spaces")
+_NO_BREAK_SPACE = LazyText("there is a no-break space, which must be replaced with an ordinary space")
+_NO_SPACE = LazyText("a space is missing after a colon")
+_NEEDS_QUOTES = LazyText("a value that begins with a special character needs quotes")
+_CONTROL_CHARACTER = LazyText("there is a control character")
+_BAD_VALUE = LazyText("a value looks like a date or a number, but is none, so it needs quotes")
+_TOO_DEEP = LazyText("it is nested too deeply")
+_OTHER = LazyText("check the indentation, the colons and the quotes")
+_UNFINISHED = {
+    "while scanning a simple key": LazyText("a key must be followed by a colon and a space"),
+    "while scanning a quoted scalar": LazyText("a quotation mark is not closed"),
+    "while parsing a flow": LazyText("a bracket is not closed, or a comma is missing"),
+}
+"""By PyYAML's context. It notices these mistakes later than the line that has them."""
+
+_MISPLACED_NO_BREAK_SPACE = re.compile(r"^(-|\S+:)?[\xa0\u202f]|[\xa0\u202f](#|$)")
+_KEY_WITHOUT_SPACE = re.compile(r"[A-Za-z_][\w.]*:[^\s/]")
+_SECTIONS = {"authentication", "bootstrap", "consul", "dcs", "etcd", "etcd3", "parameters", "restapi", "tags"}
+"""Mappings in Patroni's configuration. Below another key, ``host:2379`` may be a value."""
+
+
+class YamlMistakeError(Exception):
+    """A text is not YAML, or certainly does not mean what its author intended.
+
+    Attributes:
+        line: The number of the line, from 1.
+        reason: A translated clause.
+    """
+
+    def __init__(self, line: int, reason: LazyText) -> None:
+        self.line, self.reason = line, str(reason)
+        super().__init__(tr("line {line}: {reason}", line=line, reason=self.reason))
+
+
+class _Loader(yaml.SafeLoader):
+    """Also refuses the mistakes that leave valid YAML, such as a key that is indented with no-break spaces."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__(text)
+        self.joined: dict[int, yaml.ScalarToken] = {}
+        """The scalars such as ``ttl:30`` that begin a line, by their position."""
+        self._previous_line = -1
+
+    def fetch_more_tokens(self) -> None:
+        super().fetch_more_tokens()
+        token = self.tokens[-1]
+        if isinstance(token, yaml.ScalarToken) and token.plain:
+            if _MISPLACED_NO_BREAK_SPACE.search(token.value):
+                raise YamlMistakeError(token.start_mark.line + 1, _NO_BREAK_SPACE)
+            if token.start_mark.line > self._previous_line and _KEY_WITHOUT_SPACE.match(token.value):
+                self.joined[token.start_mark.index] = token
+        self._previous_line = token.end_mark.line
+
+    def construct_document(self, node: yaml.Node) -> Any:
+        self._refuse_joined(node)
+        return super().construct_document(node)
+
+    def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
+        mapping = super().construct_mapping(node, deep)
+        for key, value in node.value:
+            if key.value in _SECTIONS:
+                self._refuse_joined(value)
+        return mapping
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        try:
+            return super().construct_object(node, deep)
+        except (ValueError, LookupError, AttributeError):  # how PyYAML's constructors of scalars fail
+            raise YamlMistakeError(node.start_mark.line + 1, _BAD_VALUE) from None
+
+    def _refuse_joined(self, node: yaml.Node) -> None:
+        if isinstance(node, yaml.ScalarNode) and node.start_mark.index in self.joined:
+            raise YamlMistakeError(node.start_mark.line + 1, _NO_SPACE)
+
+    def mistake(self, error: yaml.MarkedYAMLError, text: str) -> YamlMistakeError:
+        """Translate an error of this loader."""
+        mark = error.problem_mark or self.get_mark()
+        character = text[mark.index : mark.index + 1]
+        if character == "\t":
+            return YamlMistakeError(mark.line + 1, _TAB)
+        for token in self.joined.values():
+            if token.start_mark.line <= mark.line <= token.end_mark.line + 1 or (
+                error.context_mark and error.context_mark.index == token.start_mark.index
+            ):
+                return YamlMistakeError(token.start_mark.line + 1, _NO_SPACE)
+        for context, reason in _UNFINISHED.items():
+            if error.context_mark and (error.context or "").startswith(context):
+                return YamlMistakeError(error.context_mark.line + 1, reason)
+        return YamlMistakeError(mark.line + 1, _NEEDS_QUOTES if character in {*"!%*@`"} else _OTHER)
+
+
+def load_documents(text: str) -> list[Any]:
+    """Return the documents of a YAML or JSON text, without the empty ones.
+
+    Raises:
+        YamlMistakeError: The text has a mistake.
+    """
+    try:
+        loader = _Loader(text)
+    except yaml.reader.ReaderError as error:
+        raise YamlMistakeError(text.count("\n", 0, error.position) + 1, _CONTROL_CHARACTER) from None
+    documents = []
+    try:
+        while loader.check_data():
+            documents.append(loader.get_data())
+    except yaml.MarkedYAMLError as error:
+        raise loader.mistake(error, text) from None
+    except (ValueError, OverflowError):  # an escape such as "\UFFFFFFFF"
+        raise YamlMistakeError(loader.line + 1, _OTHER) from None
+    except RecursionError:
+        raise YamlMistakeError(loader.line + 1, _TOO_DEEP) from None
+    return [document for document in documents if document is not None]
