@@ -56,13 +56,14 @@ START_SECONDS = 120.0
 def start(lab: str, edition: Edition | None, language: Language | None, port: int, no_browser: bool) -> None:
 
     from labhelpers.course.execution.kernels import environment
-    from labhelpers.jupyter import server_extension, settings
+    from labhelpers.jupyter import browser, server_extension, settings
     from labhelpers.jupyter.lab_build import BUILD, LabBuild
     from labhelpers.jupyter.no_lab import MISSING_REQUIREMENT
     from labhelpers.lifecycle.requirements import missing_requirement
     from labhelpers.lifecycle.up import is_ready
 
     first_chapter = chapter_files()[0]
+    opens_browser = not no_browser and _has_desktop()
     paths = LabPaths(lab)
     paths.require_current_format()
     edition = lab_edition(lab, edition)
@@ -82,8 +83,8 @@ def start(lab: str, edition: Edition | None, language: Language | None, port: in
         _require_same_server(server, root, port if is_port_chosen else None)
         warn(tr("JupyterLab is already running."))
         warn(server_extension.address_message(server))
-        if not no_browser and _has_desktop():
-            click.launch(server_extension.address(server))
+        if opens_browser:
+            browser.open_course(server)
         starting.close()
         # Beside a JupyterLab that was started by hand, a class's service gets here every few seconds. It must not
         # restart the nodes that the trainee has stopped.
@@ -106,7 +107,7 @@ def start(lab: str, edition: Edition | None, language: Language | None, port: in
         "ServerApp.ip": os.environ.get(server_extension.LISTEN, "localhost"),
         "ServerApp.port": port,
         "ServerApp.terminado_settings": {"shell_command": shell},
-        "ServerApp.open_browser": not no_browser and _has_desktop(),
+        "ServerApp.open_browser": False,
         "ServerApp.allow_root": os.geteuid() == 0,
         "ServerApp.answer_yes": True,
         "ServerApp.log_level": "ERROR",
@@ -127,7 +128,7 @@ def start(lab: str, edition: Edition | None, language: Language | None, port: in
                 build.start()
 
     try:
-        serve(argv, on_started, {BUILD: build, MISSING_REQUIREMENT: missing})
+        serve(argv, on_started, {BUILD: build, MISSING_REQUIREMENT: missing}, opens_browser=opens_browser)
     except SystemExit as exit_error:
         if exit_error.code not in (None, 0):
             message = tr(

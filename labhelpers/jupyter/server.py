@@ -8,6 +8,7 @@ from typing import Any
 
 from jupyterlab.labapp import LabApp
 
+from labhelpers.jupyter import browser
 from labhelpers.jupyter.server_extension import print_address
 
 CANCELLATION_SECONDS = 15.0
@@ -15,7 +16,11 @@ CANCELLATION_SECONDS = 15.0
 
 
 def serve(
-    arguments: list[str], on_started: Callable[[], object] = lambda: None, settings: dict[str, object] | None = None
+    arguments: list[str],
+    on_started: Callable[[], object] = lambda: None,
+    settings: dict[str, object] | None = None,
+    *,
+    opens_browser: bool = False,
 ) -> None:
     """Run JupyterLab until Ctrl-C, SIGTERM or its menu stops it.
 
@@ -30,8 +35,13 @@ def serve(
     application = LabApp.initialize_server(argv=arguments)
     application.web_app.settings.update(settings or {})
     application.io_loop.add_callback(on_started)
+    if opens_browser:
+        application.io_loop.add_callback(browser.open_course, application.server_info())
     application.io_loop.add_callback(print_address, application)  # last: whoever reads it finds the build's lock held
-    application.start()
+    try:
+        application.start()
+    finally:
+        browser.remove_page(application.server_info())  # also the page of a second `start`
     _cancel_tasks(application.io_loop.asyncio_loop)
 
 
