@@ -32,8 +32,11 @@ Direction: TypeAlias = tuple[str, str]
 FAMILY = "WORKSHOP_NFT_FAMILY"
 """The environment variable with which tests force the rules' family, ``bridge`` or ``ip``."""
 SHOW_BRIDGED_TO_IP = (
+    "[ -e /proc/sys/net/bridge ] || ip link show br_netfilter 2>/dev/null; "
     "[ -e /proc/sys/net/bridge ] || modprobe br_netfilter; sysctl -qw net.bridge.bridge-nf-call-iptables=1"
 )
+"""A container has no modules to load. But if root asks for an unknown link, the kernel loads the host's module of that
+name (``dev_load`` in net/core/dev_ioctl.c)."""
 
 
 def client_link(topology: Topology) -> str:

@@ -21,6 +21,7 @@ from labhelpers.common.paths import STATE
 from labhelpers.common.suggested_commands import MAIN, command_hint, program
 from labhelpers.lab.nodes.host import RootNeedsPasswordError, as_root, require_root_without_terminal
 from labhelpers.lab.playbook.files import kernel_features, preflight
+from labhelpers.lifecycle.playbook import BUNDLED_STATE
 from labhelpers.lifecycle.requirements import CONTAINER, try_kernel, unsupported_system
 
 MEMORY_MB_NEEDED = 2000
@@ -127,7 +128,10 @@ def kernel_facts(output: str) -> Iterator[MachineFact]:
             finding = tr("lacks {what}; these incidents fail: {incidents}", what=feature_text, incidents=incidents)
         else:
             finding = tr("lacks {what}; no lab runs without it", what=feature_text)
-        yield MachineFact(tr("kernel"), finding, feature.remedy)
+        remedy = feature.remedy
+        if "modprobe" in remedy and BUNDLED_STATE.exists():
+            remedy += "  # " + tr("on the host, not in the container")
+        yield MachineFact(tr("kernel"), finding, remedy)
 
 
 def trial_node(image: Path) -> MachineFact:

@@ -35,7 +35,10 @@ forward_and_masquerade='table ip trial {
   chain in { type filter hook forward priority filter; ct state new counter drop; }
 }'
 bridge_rules='table bridge trial { chain cuts { type filter hook forward priority 0; iifname "trial0" counter drop; }; }'
-filter_bridge() { nft "$bridge_rules" || [ -e /proc/sys/net/bridge ] || modprobe br_netfilter; }
+# As in incidents/network_faults.py: `ip link show` loads the host's module, also from a container.
+filter_bridge() {
+  nft "$bridge_rules" || { ip link show br_netfilter; [ -e /proc/sys/net/bridge ]; } || modprobe br_netfilter
+}
 freeze() { mkdir "$group" && { [ ! -e "$group/cgroup.freeze" ] || echo 1 >"$group/cgroup.freeze"; }; }
 
 # The options are those of mount-node.sh.

@@ -74,6 +74,12 @@ def test_doctor_lists_the_incidents_that_need_a_missing_kernel_feature() -> None
     assert "no lab runs" in overlay.found and overlay.remedy == "sudo modprobe overlay"
 
 
+def test_in_the_container_a_module_is_loaded_on_the_host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("labhelpers.lifecycle.doctor.BUNDLED_STATE", tmp_path)
+    [fact] = kernel_facts("cuts\tmodprobe: command not found\n")
+    assert fact.remedy == "sudo modprobe br_netfilter  # on the host, not in the container"
+
+
 def test_kernel_features_match_the_probe_and_name_existing_incidents() -> None:
     probe_names = re.findall(r"\btry ([\w-]+) ", kernel_features.TRY.read_text())
     assert set(probe_names) == set(kernel_features.FEATURES)
