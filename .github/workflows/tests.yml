@@ -128,5 +128,5 @@ jobs:
         if: matrix.patroni == 'newest'
       - run: workshop simulate tests/standalone/simulation/patroni.yml
       - run: >-
-          python -m pytest --noconftest tests/standalone/simulation/test_each_fault.py tests/standalone/simulation/test_decisions.py
-          tests/standalone/simulation/test_initial_states.py
+          python -m pytest --noconftest -o required_plugins= tests/standalone/simulation/test_each_fault.py
+          tests/standalone/simulation/test_decisions.py tests/standalone/simulation/test_initial_states.py

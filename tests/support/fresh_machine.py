@@ -33,6 +33,8 @@ PACKAGES = (
 CONFIG = """\
 lxc.include = /usr/share/lxc/config/common.conf
 lxc.include = /usr/share/lxc/config/nesting.conf
+# The profile that nesting.conf selects allows no overlay mounts.
+lxc.apparmor.profile = unconfined
 lxc.uts.name = {name}
 lxc.rootfs.path = dir:{root}
 lxc.net.0.type = veth
@@ -46,6 +48,10 @@ lxc.cgroup.devices.allow = a
 lxc.cgroup2.devices.allow = a
 lxc.mount.auto = proc:rw sys:rw cgroup:rw:force
 """
+FORWARD_RULES = [["FORWARD", direction, BRIDGE, "-j", "ACCEPT"] for direction in ("-i", "-o")]
+"""For iptables. Docker sets the policy of that chain to DROP."""
+UPSTREAM_RESOLVERS = Path("/run/systemd/resolve/resolv.conf")
+"""With systemd-resolved, /etc/resolv.conf names a loopback address, which a nested machine cannot reach."""
 STOP_SECONDS = 60
 PASSED_ON = ("PIP_", "UV_", "SSL_CERT_", "REQUESTS_CA_", "CURL_CA_", "WORKSHOP_SLOWNESS")
 """Settings that a nested machine inherits: those of the package clients, and the timeout factor."""
@@ -158,6 +164,8 @@ class FreshMachine:
             if (Path("/etc") / name).exists():
                 (etc / name).unlink(missing_ok=True)
                 shutil.copy(Path("/etc") / name, etc / name)
+        if UPSTREAM_RESOLVERS.exists():
+            shutil.copyfile(UPSTREAM_RESOLVERS, etc / "resolv.conf")
         (etc / "hostname").write_text(f"{self.name}\n")
         (etc / "hosts").write_text(f"127.0.0.1 localhost\n127.0.1.1 {self.name}\n")
         (etc / "environment").write_text(
@@ -191,6 +199,9 @@ class FreshMachine:
             "}\n"
         )
         _run(["nft", "-f", "-"], input=rules)
+        for rule in FORWARD_RULES:
+            if _iptables("-S", "FORWARD").stdout.startswith("-P FORWARD DROP") and _iptables("-C", *rule).returncode:
+                _run(["iptables", "-I", *rule])
 
     def _remove(self) -> None:
         self._thaw()
@@ -204,6 +215,8 @@ class FreshMachine:
         if not list(WHERE.glob("fresh-*")):
             for argv in (["nft", "delete", "table", "ip", "workshop_machines"], ["ip", "link", "del", BRIDGE]):
                 subprocess.run(argv, capture_output=True, check=False, timeout=STOP_SECONDS)
+            for rule in FORWARD_RULES:
+                _iptables("-D", *rule)
 
     def _thaw(self) -> None:
         """Thaw nodes that a test left frozen: they can't be killed, and would keep the machine from stopping."""
@@ -227,6 +240,11 @@ def own_mirror() -> str | None:
     ]
     addresses = subprocess.run(argv, capture_output=True, text=True, check=False).stdout.splitlines()
     return next((address for address in addresses if address.startswith("http")), None)
+
+
+def _iptables(*arguments: str) -> subprocess.CompletedProcess[str]:
+    """Through ``env``, so that a machine without iptables gives an exit status too."""
+    return subprocess.run(["env", "iptables", *arguments], capture_output=True, text=True, check=False)
 
 
 def _run(argv: list[str], *, input: str | None = None, timeout: float = 120) -> None:
