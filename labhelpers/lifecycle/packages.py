@@ -58,7 +58,9 @@ _FETCH = """\
 set -e
 work=$(mktemp -d /var/tmp/packages.XXXXXX); chmod 755 $work; cd $work
 mkdir -p lists/partial archives/partial
-read -r _ mirror own _ </etc/apt/sources.list
+# An image that was built on a derivative may have [signed-by=…] after `deb`.
+sed 's/ \\[[^]]*] / /' /etc/apt/sources.list >sources
+read -r _ mirror own _ <sources
 echo "deb $mirror $own main" >sources
 # The options may contain a proxy's password, so they stay in memory, which no snapshot includes.
 options=$(mktemp /run/apt-options.XXXXXX); trap 'rm -rf $work $options' EXIT

@@ -81,8 +81,8 @@ debian_mirrors() {
     grep -E '^https?://' || true
 }
 
-# The first of them. On a derivative there is none, and mmdebstrap uses its default. apt knows a repository's origin only
-# from its package lists, which may have been deleted.
+# The first of them. On a derivative there is none. apt knows a repository's origin only from its package lists, which
+# may have been deleted.
 own_mirror() {
   [ -n "$(debian_mirrors)" ] || apt-get -qq update >/dev/null 2>&1 || true
   debian_mirrors | head -n 1 || true
@@ -118,9 +118,11 @@ if [ ! -d "$image" ]; then
     build_dir="$new/memory"
   fi
   log="$STATE/log/warmup.log"
-  [ -n "$mirror" ] || mirror="$(own_mirror)"
-  sources=()
-  [ -z "$mirror" ] || sources+=("deb $mirror $suite main")
+  host_mirror="$(own_mirror)"
+  # A derivative's apt does not trust Debian's keys, although they are installed.
+  keyring=()
+  [ -n "$host_mirror" ] || keyring=(--keyring=/usr/share/keyrings/debian-archive-keyring.gpg)
+  sources=("deb ${mirror:-${host_mirror:-http://deb.debian.org/debian}} $suite main")
   [ -z "$source" ] || sources+=("$source")
   packages=systemd,systemd-sysv,dbus,openssh-server,openssh-client,sudo,curl,jq,less,python3,procps,iproute2,iputils-ping,vim,nano,nftables,ca-certificates,rsync
   # A proxy's address may contain a password, so these settings stay out of command lines, and are removed from the image.
@@ -130,7 +132,7 @@ if [ ! -d "$image" ]; then
   # Other options stay, because chapter 04 runs apt-get update on the nodes.
   lasting_options="${WORKSHOP_APT_OPTIONS:-}"
   [[ ${lasting_options,,} != *proxy* ]] || lasting_options=
-  mmdebstrap --mode=root --variant=minbase --include="$packages" --skip=cleanup/apt,cleanup/reproducible \
+  mmdebstrap --mode=root --variant=minbase --include="$packages" --skip=cleanup/apt,cleanup/reproducible "${keyring[@]}" \
     --aptopt='APT::Install-Recommends "false"' --aptopt='Acquire::Retries "3"' ${lasting_options:+"--aptopt=$lasting_options"} \
     --setup-hook="umask 077 && printenv BUILD_APT_SETTINGS >\"\$1/$build_settings\"" \
     --extract-hook="cp '$here/files/dpkg.cfg' \"\$1/etc/dpkg/dpkg.cfg.d/90workshop\"" \
