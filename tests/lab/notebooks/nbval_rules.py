@@ -2,11 +2,13 @@
 
 * A failed cell ends its notebook: nbval goes on, and then every later cell fails for the first one's reason.
 * A notebook that builds on a failed one is skipped.
-* The course's notebooks run on a lab of the tests' own, in their own language.
-* If the chapters that a notebook builds on were not executed just before, its lab is prepared as by ``workshop run``.
+* The course's notebooks run in their own language, on the lab that ``WORKSHOP_LAB`` names. As under papermill, that lab
+  is taken as it is: the course's terminal names the trainee's.
+* Without that variable, or with ``WORKSHOP_TEST_LAB``, they run on a lab of the tests. If the chapters that a notebook
+  builds on were not executed just before, that lab is prepared as by ``workshop run``.
 * Several workers of pytest-xdist are refused.
 * A misspelt magic fails: IPython only prints its ``UsageError``, and nbval sees nothing wrong in that.
-* A task that passes before it is done fails.
+* On a lab of the tests, a task that passes before it is done fails.
 * A cell fails if its output is not what the prose says (:mod:`tests.support.expected_outputs`).
 * Kernels talk over private sockets (:mod:`labhelpers.course.execution.kernels`): no race for a port.
 """
@@ -28,10 +30,11 @@ from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.catalogue import chapter_files
 from labhelpers.course.authoring.installer import generated_folder
 from labhelpers.course.execution.executor import OUTPUT_TIMEOUT_SECONDS
+from labhelpers.lifecycle.labs import lab_names
 from tests.support.course_lab import CourseLab, course_foundations
 from tests.support.expected_outputs import unmet_expectations
 from tests.support.instance import EDITION
-from tests.support.labs import session_lab
+from tests.support.labs import CHOSEN_LAB, session_lab
 from tests.support.notebook_selection import selected_chapters
 from tests.support.tasks import complaint
 
@@ -40,6 +43,7 @@ from tests.support.tasks import complaint
 class Progress:
     """What happened to the notebooks of this pytest run."""
 
+    is_users_lab: bool
     failed: dict[Path, str] = field(default_factory=dict)
     """By notebook, the cell that failed."""
     started_notebooks: set[Path] = field(default_factory=set)
@@ -50,7 +54,8 @@ PROGRESS = pytest.StashKey[Progress]()
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.stash[PROGRESS] = Progress()
+    is_users_lab = bool(os.environ.get("WORKSHOP_LAB")) and not os.environ.get(CHOSEN_LAB)
+    config.stash[PROGRESS] = Progress(is_users_lab)
     if config.getoption("nbval", False) or config.getoption("nbval_lax", False):
         if len(config.getoption("tx", [])) > 1:
             raise pytest.UsageError(
@@ -106,11 +111,25 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if item.path not in progress.started_notebooks:
         os.environ["WORKSHOP_LANGUAGE"] = language
         progress.started_notebooks.add(item.path)
+        if progress.is_users_lab:
+            return
         progress.failed[item.path] = "the preparation"  # until it has succeeded
-        progress.lab = progress.lab or CourseLab(session_lab("test-nb"))
+        progress.lab = progress.lab or _start_lab(item.config)
         progress.lab.prepare(item.path.name[:2])
         del progress.failed[item.path]
         os.environ["WORKSHOP_LAB"] = progress.lab.name
+
+
+def _start_lab(config: pytest.Config) -> CourseLab:
+    name = session_lab("test-nb")
+    if name not in lab_names():
+        with config.pluginmanager.get_plugin("capturemanager").global_and_fixture_disabled():  # type: ignore[union-attr]
+            print(
+                f"\nBuilding the lab {name} for this run, which takes minutes. "
+                "To use a lab that you have instead, name it in WORKSHOP_LAB.",
+                flush=True,
+            )
+    return CourseLab(name)
 
 
 @contextmanager
@@ -149,7 +168,8 @@ def _check_outputs(item: Any, displays: dict[str, Any]) -> None:
     for output in outputs:
         if output.get("name") == "stderr" and output["text"].startswith("UsageError:"):
             item.raise_cell_error(output["text"].strip())
-    if course_language(item.path) and (problem := complaint(item.path.name[:2], item.cell.source, outputs)):
+    is_prepared = course_language(item.path) and not item.config.stash[PROGRESS].is_users_lab
+    if is_prepared and (problem := complaint(item.path.name[:2], item.cell.source, outputs)):
         pytest.fail(problem)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import re
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -13,6 +15,7 @@ import pytest
 from labhelpers.course.authoring.catalogue import clone_root
 from tests.support.course_lab import follows
 from tests.support.junit import read_cases
+from tests.support.labs import CHOSEN_LAB, KEEP_LABS
 
 
 def nbval(directory: Path, *cells: str, expect: Sequence[str] = ()) -> subprocess.CompletedProcess[str]:
@@ -63,6 +66,24 @@ def test_final_cell_output_is_checked_against_expectations(tmp_path: Path) -> No
 def test_wrong_command_fails_the_nbval_run(tmp_path: Path, magic: str) -> None:
     result = nbval(tmp_path, "%load_ext labhelpers", magic, "1")
     assert "1 failed, 1 passed, 1 skipped" in result.stdout, result.stdout
+
+
+def chapter_01(*program: str) -> str:
+    """Run nbval as in a trainee's terminal. The state directory can't be made, so no lab can be built or reset."""
+    variables = {"WORKSHOP_LAB": "test-none", "WORKSHOP_STATE": "/proc/none", CHOSEN_LAB: "", KEEP_LABS: "1"}
+    argv = [sys.executable, "-m", *program, "notebooks/en/01_principles.ipynb", "--nbval-lax"]
+    result = subprocess.run(argv, cwd=clone_root(), env=os.environ | variables, capture_output=True, text=True)
+    return result.stdout + result.stderr
+
+
+def test_named_lab_is_neither_built_nor_prepared() -> None:
+    output = chapter_01("pytest")
+    assert re.search(r"= \d+ passed(, \d+ warnings?)? in", output) and "test-nb" not in output, output
+
+
+def test_workshop_test_builds_its_own_lab_and_says_so_first() -> None:
+    output = chapter_01("labhelpers.cli", "test")
+    assert "Building the lab test-nb" in output.partition("ERRORS")[0], output
 
 
 @pytest.mark.parametrize(
