@@ -2,8 +2,10 @@
 
 Values are typed: a dataclass is checked field by field (msgspec, https://jcristharif.com/msgspec/). Fields that a later
 version added are ignored. A file is **damaged** if it can't be read, is not a regular file, is too large, is not UTF-8
-or JSON, or does not match its type. A damaged file is renamed and reported once, and the program continues. A file
-whose ``format`` is above the type's own is not damaged but from a later version: it stays where it is.
+or JSON, or does not match its type. A damaged file is renamed and reported once, and the program continues.
+
+Each file has a ``format`` number; none means 1. A type gets a higher one by a field ``format`` with that default. A
+file of a later format is refused, even if it matches the type, and is neither renamed nor replaced.
 
 For example::
 
@@ -21,6 +23,7 @@ import stat
 import sys
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -89,17 +92,15 @@ def read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T:
 
     Raises:
         StateFileDamagedError: The file is damaged.
-        StateFileTooNewError: The file does not match the type and has a later format.
+        StateFileTooNewError: The file has a later format.
         FileNotFoundError: The file does not exist.
         PermissionError: This user may not read the file.
     """
     content, file_stat = read_bytes(path, largest=largest)
+    require_format(path, format_in(content), _format_of(kind))
     try:
         return decode(content, kind)
     except ValueError as problem:
-        file_format, supported_format = _format_in(content), _format_of(kind)
-        if file_format > supported_format:
-            raise StateFileTooNewError(path, file_format, supported_format) from problem
         raise StateFileDamagedError(path, str(problem), file_stat) from problem
 
 
@@ -113,6 +114,9 @@ def try_read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T | 
 
     Returns:
         The decoded value, or None if the file is missing or unusable.
+
+    Raises:
+        StateFileTooNewError: The file has a later format, so the caller must not go on as if there were none.
     """
     try:
         return read(path, kind, largest=largest)
@@ -120,8 +124,6 @@ def try_read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T | 
         return None
     except StateFileDamagedError as problem:
         report_once(set_aside(problem))
-    except StateFileTooNewError as problem:
-        report_once(problem)
     except PermissionError as problem:
         report_once(LabError(tr("{path} can't be read ({reason}): it is ignored.", path=path, reason=problem.strerror)))
     return None
@@ -223,21 +225,24 @@ def write(
     owner: os.stat_result | None = None,
     otherwise: Callable[[Any], Any] | None = None,
 ) -> None:
-    """Write a value as JSON, atomically as ``write_text`` does.
+    """Write a value as JSON with its format number, atomically as ``write_text`` does.
 
     Args:
-        value: Anything that msgspec can encode, such as a dataclass.
+        value: Anything that msgspec encodes as an object, such as a dataclass.
         mode: The file's permission bits.
         owner: The status of a file whose user and group the new file gets; None for this process's.
         otherwise: Converts values that have no JSON representation.
 
     Raises:
         OSError: The file can't be written.
+        StateFileTooNewError: It would replace a file of a later format.
     """
     import msgspec
 
-    text = msgspec.json.format(msgspec.json.encode(value, enc_hook=otherwise), indent=1).decode()
-    write_text(path, f"{text}\n", mode=mode, owner=owner)
+    own_format = _format_of(type(value))
+    require_replaceable(path, own_format)
+    document = {"format": own_format} | msgspec.to_builtins(value, enc_hook=otherwise)
+    write_text(path, msgspec.json.format(msgspec.json.encode(document), indent=1) + b"\n", mode=mode, owner=owner)
 
 
 def write_text(path: Path, text: str | bytes, *, mode: int = 0o644, owner: os.stat_result | None = None) -> None:
@@ -321,14 +326,25 @@ def read_bytes(path: Path, *, largest: int = LARGEST_BYTES) -> tuple[bytes, os.s
         raise StateFileDamagedError(path, problem.strerror or str(problem), file_stat) from problem
 
 
-def _format_in(content: bytes) -> int:
-    """Return the ``format`` field of a JSON document, or 0 if it has none."""
+def require_format(path: Path, file_format: object, supported_format: int = 1) -> None:
+    """Raise ``StateFileTooNewError`` if the ``format`` that was found in a file is a later one."""
+    if isinstance(file_format, int) and file_format > supported_format:
+        raise StateFileTooNewError(path, file_format, supported_format)
+
+
+def require_replaceable(path: Path, supported_format: int = 1) -> None:
+    """Raise ``StateFileTooNewError`` if there is a file of a later format."""
+    with suppress(FileNotFoundError, NotADirectoryError, PermissionError, StateFileDamagedError):  # it has no number
+        require_format(path, format_in(read_bytes(path)[0]), supported_format)
+
+
+def format_in(content: bytes) -> object:
+    """Return the ``format`` field of a JSON document, or None if it has none."""
     try:
         document = json.loads(content)
     except (ValueError, RecursionError):
-        return 0
-    file_format = document.get("format") if isinstance(document, dict) else None
-    return file_format if isinstance(file_format, int) else 0
+        return None
+    return document.get("format") if isinstance(document, dict) else None
 
 
 def _format_of(kind: type[Any]) -> int:

@@ -5,15 +5,18 @@ https://jupyter-server.readthedocs.io/en/latest/developers/contents.html
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import nbformat
 from jupyter_server.services.contents.largefilemanager import AsyncLargeFileManager
 from nbformat.sign import NotebookNotary
 from nbformat.validator import iter_validate
+from tornado.web import HTTPError
 from traitlets import default
 
 from labhelpers.common.errors import LabError
+from labhelpers.common.state_files import StateFileTooNewError, require_format
 from labhelpers.course.authoring.updates import Json, updated
 from labhelpers.jupyter.reference import find_reference
 
@@ -45,6 +48,7 @@ class CourseContentsManager(AsyncLargeFileManager):
 
     def mark_trusted_cells(self, nb: Any, path: str = "") -> None:
         """Prepare a notebook that was just read. Unless this user has saved it, withhold what hides or runs."""
+        _refuse_later_format(nb, path)
         is_trusted = self.notary.check_signature(nb)
         reference = _reference_of(nb)
         # A notebook that papermill has executed is a report.
@@ -76,6 +80,15 @@ class CourseContentsManager(AsyncLargeFileManager):
     async def trust_notebook(self, path: str) -> None:
         """Sign a file as it is, with what was withheld (``trust.js``)."""
         self.notary.sign(await self._read_notebook(self._get_os_path(path.strip("/"))))
+
+
+def _refuse_later_format(notebook: Any, path: str) -> None:
+    """Refuse a later version's chapter, which an update would turn into this version's."""
+    claim = notebook.metadata.get("workshop")
+    try:
+        require_format(Path(path), claim.get("format") if isinstance(claim, dict) else None)
+    except StateFileTooNewError as error:
+        raise HTTPError(400, str(error)) from error
 
 
 def _is_valid(notebook: Any) -> bool:

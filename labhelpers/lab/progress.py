@@ -7,8 +7,9 @@ trainer. It survives ``goto`` and ``stop``, and is removed by ``down``.
 Only what a person does is recorded. So nothing is written until ``begin`` is called, by a notebook in JupyterLab or
 by a command in a terminal. Batches (``workshop run``, papermill, nbval), tests and scripts have their own reports.
 
-Each line has ``kind`` (the name of a class below, in lower case and without ``Entry``), ``at`` (UTC) and ``chapter``.
-Several processes may write at once. Unreadable lines are skipped.
+Each line has ``kind`` (the name of a class below, in lower case and without ``Entry``), ``at`` (UTC), ``chapter`` and
+``format``. Several processes may write at once. Unreadable lines are skipped; a log with a line of a later format is
+refused.
 
 Example::
 
@@ -56,10 +57,12 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind", tag=_ki
     Attributes:
         at: The time of the entry, in UTC.
         chapter: The chapter's number. If None, ``write`` fills in the chapter that is open in the notebook, if any.
+        format: The format's number.
     """
 
     at: datetime.datetime = msgspec.field(default_factory=_now)
     chapter: str | None = None
+    format: int = 1
 
 
 class AnswerEntry(Entry, frozen=True):
@@ -239,8 +242,9 @@ def _append(path: Path, line: bytes) -> None:
         if os.geteuid() == 0:  # the lab's user must be able to write it too
             directory_stat = path.parent.stat()
             os.fchown(handle, directory_stat.st_uid, directory_stat.st_gid)
-        # A full disk may have truncated the last line.
-        if file_stat.st_size and os.pread(handle, 1, file_stat.st_size - 1) != b"\n":
+        content = os.pread(handle, 2 * LARGEST_BYTES, 0)
+        state_files.require_format(path, state_files.format_in(content.rstrip().rpartition(b"\n")[2]))
+        if content and not content.endswith(b"\n"):  # a full disk has truncated the last line
             line = b"\n" + line
         os.write(handle, line)
     finally:
@@ -272,11 +276,13 @@ def read(paths: LabPaths) -> list[Line]:
 
     Raises:
         PermissionError: The lab is another user's.
+        StateFileTooNewError: A later version has written to the log.
     """
     lines: list[Line] = []
     unreadable = 0
     for path in (_older(paths.progress_log), paths.progress_log):
         for raw_line in _content(path).splitlines():
+            state_files.require_format(path, state_files.format_in(raw_line))
             try:
                 lines.append(state_files.decode(raw_line, cast(type[Any], Line)))
             except ValueError:

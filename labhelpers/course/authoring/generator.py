@@ -80,6 +80,7 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
                 "workshop": {
                     "chapter": chapter.number,
                     "edition": chapter.edition.name,
+                    "format": 1,
                     "language": language,
                     "title": chapter.title[language],
                     "minutes": chapter.minutes,

@@ -24,7 +24,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.topology import LabConfig, read_lab_config
 from labhelpers.lifecycle.snapshots import generations, records
-from labhelpers.lifecycle.snapshots.records import FORMAT, FRESH, Expected, Snapshot, SnapshotKind
+from labhelpers.lifecycle.snapshots.records import FRESH, Expected, Snapshot, SnapshotKind
 
 ROOM_BYTES = 512 << 20
 """The free space that the nodes need to continue: for logs, WAL and a chapter's packages."""
@@ -167,12 +167,6 @@ def why_unusable(lab: Lab, snapshot: Snapshot) -> str | None:
         A clause in the user's language, or None if the snapshot can be used.
     """
     config = lab_config(lab)
-    if snapshot.format > FORMAT:
-        return tr(
-            "it was made by another version of the workshop (format {format}, this one is {own_format})",
-            format=snapshot.format,
-            own_format=FORMAT,
-        )
     if snapshot.edition != lab.topology.edition.name:
         return tr("it needs a lab that was built with --postgres {edition}", edition=snapshot.edition)
     if snapshot.network != lab.topology.network:
@@ -223,10 +217,11 @@ def require_room(lab: Lab, free: FreeBytes) -> None:
     if available < ROOM_BYTES:
         message = tr(
             "Only {free} MB are free in {directory}, and the nodes need {needed} MB; nothing was changed. To free disk "
-            "space: {delete}",
+            "space, delete snapshots ({delete}), or remove the lab with its present state ({down}).",
             free=available >> 20,
             directory=lab.paths.root,
             needed=ROOM_BYTES >> 20,
+            down=command_hint("down", lab.name),
             delete=command_hint(tr("snapshots --delete NAME"), lab.name),
         )
         raise LabError(message)

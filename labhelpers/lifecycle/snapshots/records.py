@@ -15,14 +15,11 @@ from typing import Literal
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import SECRET_NAME, LabPaths
-from labhelpers.common.state_files import try_read, write
+from labhelpers.common.state_files import StateFileTooNewError, report_once, try_read, write
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.edition import DEFAULT_EDITION
 from labhelpers.lab.lock import is_held
 from labhelpers.lifecycle.snapshots.generations import current
-
-FORMAT = 1
-"""The format of a snapshot. A higher one comes from a later version of the workshop and is refused."""
 
 SnapshotKind = Literal["named", "automatic", "state"]
 
@@ -80,7 +77,6 @@ class Snapshot:
         state: For the state after a chapter, a digest of what it depends on
             (``labhelpers.course.execution.start_states``).
         before: For an automatic snapshot, the target of the ``goto`` that took it.
-        format: The version of the format (``FORMAT``).
         edition: The name of the lab's edition. A named snapshot outlives its lab, and the next may have another.
     """
 
@@ -98,7 +94,6 @@ class Snapshot:
     id_base: int
     state: str | None = None
     before: str | None = None
-    format: int = FORMAT
     edition: str = DEFAULT_EDITION.name
 
     def __post_init__(self) -> None:
@@ -191,7 +186,7 @@ def automatic_name(taken: Iterable[str]) -> str:
 
 
 def read_snapshots(paths: LabPaths) -> list[Snapshot]:
-    """Read the records of a lab's snapshots. A damaged record is reported and skipped.
+    """Read the records of a lab's snapshots. A damaged record, or one of a later format, is reported and skipped.
 
     The record of the generation in use does not count yet, because the nodes may still change its disks.
 
@@ -199,8 +194,16 @@ def read_snapshots(paths: LabPaths) -> list[Snapshot]:
         The snapshots, the oldest first.
     """
     in_use = current(paths.root)
-    snapshots = [try_read(path, Snapshot) for path in sorted(paths.snapshots.glob("*.json")) if path.stem != in_use]
+    snapshots = [_try_read_snapshot(path) for path in sorted(paths.snapshots.glob("*.json")) if path.stem != in_use]
     return sorted(filter(None, snapshots), key=lambda snapshot: (snapshot.created_at, snapshot.name))
+
+
+def _try_read_snapshot(path: Path) -> Snapshot | None:
+    try:
+        return try_read(path, Snapshot)
+    except StateFileTooNewError as problem:  # the other snapshots stay usable
+        report_once(problem)
+        return None
 
 
 def record_path(paths: LabPaths, snapshot: Snapshot) -> Path:

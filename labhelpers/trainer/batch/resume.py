@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 from labhelpers.common.errors import BusyError
 from labhelpers.common.i18n import Language, tr
 from labhelpers.common.locks import take
-from labhelpers.common.state_files import StateFileDamagedError, read, report_once, write
+from labhelpers.common.state_files import StateFileDamagedError, read, report_once, require_replaceable, write
 from labhelpers.course.authoring.errors import ForeignFileError, NothingToResumeError
 from labhelpers.course.authoring.provenance import has_work
 from labhelpers.course.execution.results import RunRecord
@@ -83,10 +83,12 @@ def begin(request: RunRequest, directory: Path) -> None:
 
     Raises:
         ForeignFileError: The batch would replace a file that no batch has written.
+        StateFileTooNewError: It would replace a later version's batch.
     """
     if path := next(_foreign_files(request, directory), None):
         raise ForeignFileError(path)
     for run_directory in request.directories(directory):
+        require_replaceable(run_directory / REPORT)
         (run_directory / REPORT).unlink(missing_ok=True)
     for name in (SUMMARY_PAGE, SUMMARY_JSON, SUMMARY_CSV):
         (directory / name).unlink(missing_ok=True)

@@ -150,7 +150,7 @@ create() {
     mv "$LXC_PATH/$node/config.new" "$LXC_PATH/$node/config"
   done
   chmod 755 "$lab_dir"
-  printf '{"lab": "%s", "network": "%s", "bridge": "%s", "image": "%s", "id_base": %d}\n' "$LAB" "$NETWORK" "$BRIDGE" "$image" "$id_base" >"$lab_dir/lab.json.new"
+  printf '{"format": 1, "lab": "%s", "network": "%s", "bridge": "%s", "image": "%s", "id_base": %d}\n' "$LAB" "$NETWORK" "$BRIDGE" "$image" "$id_base" >"$lab_dir/lab.json.new"
   mv "$lab_dir/lab.json.new" "$lab_dir/lab.json"
 }
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from labhelpers.common.state_files import set_aside_of, try_read
+from labhelpers.common.state_files import StateFileTooNewError, set_aside_of, try_read
 from labhelpers.lifecycle.snapshots.disks import safe_files
 from labhelpers.lifecycle.snapshots.disks.overlay import OPAQUE, REDIRECT
 from labhelpers.lifecycle.snapshots.disks.safe_files import remove
@@ -197,7 +197,7 @@ def keep_named(document: Document) -> Document:
     """
     lab = Path(document["lab_dir"])
     for path in (lab / "snapshots").glob("*.json"):
-        record = try_read(path, dict)
-        if record is not None and record.get("kind", "named") != "named":
-            path.unlink()
+        with contextlib.suppress(StateFileTooNewError):  # only a later version knows its kind
+            if (try_read(path, dict) or {}).get("kind", "named") != "named":
+                path.unlink()
     return collect(document)

@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import sys
 import threading
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Literal
 
@@ -136,12 +136,13 @@ def test_an_endless_file_is_read_up_to_the_bound_only(path: Path) -> None:
     assert try_read(path, Thing) is None
 
 
-def test_state_file_of_a_later_version_is_left_unchanged(path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    path.write_bytes(b'{"format":3,"name":["now a list"]}')
-    with pytest.raises(StateFileTooNewError):
-        read(path, Thing)
-    assert try_read(path, Thing) is None
-    assert path.exists() and "format 3" in capfd.readouterr().err
+def test_state_file_of_a_later_version_is_left_unchanged(path: Path) -> None:
+    for later in (b'{"format":3,"name":["now a list"]}', b'{"format":3,"name":"still a name"}'):
+        path.write_bytes(later)
+        for use in (lambda: read(path, Thing), lambda: try_read(path, Thing), lambda: write(path, THING)):
+            with pytest.raises(StateFileTooNewError, match="format 3"):
+                use()
+        assert path.read_bytes() == later
     path.write_bytes(b'{"format":2,"name":["never a list"]}')
     assert try_read(path, Thing) is None
     assert not path.exists()
@@ -183,7 +184,7 @@ def test_damaged_file_is_only_reported_without_permission_to_rename(
 def test_failed_write_keeps_the_old_file_and_leaves_no_temporary_file(path: Path) -> None:
     write(path, THING)
     with pytest.raises(TypeError):
-        write(path, {"a": object()})
+        write(path, replace(THING, name=object()))
     path.parent.joinpath("full").mkdir()
     with pytest.raises(OSError):
         write_text(path.parent / "full", "x")  # a directory can't be replaced by a file

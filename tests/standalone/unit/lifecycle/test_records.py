@@ -16,7 +16,6 @@ from labhelpers.course.execution.start_states import _unknown_target
 from labhelpers.lifecycle.snapshots.compatibility import require_room
 from labhelpers.lifecycle.snapshots.errors import UnknownSnapshotError
 from labhelpers.lifecycle.snapshots.records import (
-    FORMAT,
     NOTHING_EXPECTED,
     Expected,
     Snapshot,
@@ -52,15 +51,6 @@ def test_invalid_snapshot_record_is_skipped(tmp_path: Path, text: str) -> None:
     path = tmp_path / "x.json"
     path.write_text(text)
     assert try_read(path, Snapshot) is None
-
-
-def test_record_of_a_later_version_is_read_so_that_it_can_be_refused(tmp_path: Path) -> None:
-    path = tmp_path / "x.json"
-    later = {**asdict(SNAPSHOT), "format": FORMAT + 1, "unheard_of": True, "expected": {"etcd": True, "proxies": 2}}
-    path.write_text(json.dumps(later))
-    record = try_read(path, Snapshot)
-    assert record is not None
-    assert record.format == FORMAT + 1
 
 
 @pytest.mark.parametrize("name", ["mine", "a", "before-my-idea", "v1.2_x", "x" * 40])
