@@ -65,7 +65,7 @@ def goto(lab: str, target: str, as_json: bool) -> None:
 
 @workshop_command(
     tr("Take a named snapshot of the lab."),
-    tr("The nodes stop for a few seconds, then continue."),
+    tr("The nodes stop for a few seconds, then continue. Incidents and a recording end."),
     examples={"snapshot before-lunch": "", "goto before-lunch": tr("return to it")},
 )
 @lab_option
@@ -99,11 +99,7 @@ def snapshots(lab: str, deleted: str | None, as_json: bool) -> None:
 
     paths = LabPaths(lab)
     if deleted:
-        operations.find_in(paths, deleted)
-        with steps() as report:
-            report(tr("Removing the data that only this snapshot uses"), {})
-            operations.delete(lab, deleted)
-        click.echo(tr("The snapshot {deleted!r} is deleted.", deleted=deleted), err=as_json)
+        click.echo(_delete(paths, deleted), err=as_json)
         if not as_json:
             return
     records = read_snapshots(paths)
@@ -115,6 +111,34 @@ def snapshots(lab: str, deleted: str | None, as_json: bool) -> None:
         schemas.print_document(schemas.SnapshotsJson(snapshots=rows))
     else:
         _print(rows)
+
+
+def _delete(paths: LabPaths, name: str) -> str:
+    """Delete a snapshot, and return what that has freed, and what keeps the rest of its data."""
+    from labhelpers.lifecycle.snapshots import operations
+    from labhelpers.lifecycle.snapshots.records import read_snapshots
+
+    operations.find_in(paths, name)
+    with steps() as report:
+        report(tr("Removing the data that only this snapshot uses"), {})
+        before = operations.sizes(paths)
+        layers = operations.delete(paths.lab, name).layers
+        after = operations.sizes(paths)
+    freed = sum(size for layer, size in before.items() if layer not in after)
+    sentences = [tr("The snapshot {name!r} is deleted, which freed {size}.", name=name, size=megabytes(freed))]
+    others = read_snapshots(paths)
+    shared = {layer for other in others for layer in other.layers}
+    if in_use := sum(after.get(layer, 0) for layer in after.keys() - shared):
+        message = tr(
+            "The lab's present state is based on {size} of deleted snapshots. To free that, go to another state "
+            "({goto}), and delete the automatic snapshot that this may take.",
+            size=megabytes(in_use),
+            goto=command_hint("goto 07", paths.lab),
+        )
+        sentences.append(message)
+    if sharing := [other.name for other in others if layers and layers[0] in other.layers]:
+        sentences.append(tr("Its data stays until these snapshots are deleted: {names}.", names=", ".join(sharing)))
+    return "\n".join(sentences)
 
 
 def _print(rows: list[schemas.SnapshotJson]) -> None:

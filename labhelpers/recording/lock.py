@@ -1,4 +1,4 @@
-"""Allows one recording of a lab at a time, and ends it before the lab is restored, stopped or removed.
+"""Allows one recording of a lab at a time, and ends it before the lab is restored, restarted, stopped or removed.
 
 The command that changes the lab announces it in a file and waits until the recording has ended. So commits are counted
 while they still exist; after the change they would wrongly count as lost.
@@ -23,7 +23,7 @@ LOCK = ".lock"
 END_TIMEOUT_SECONDS = 20.0
 """Seconds to wait for a recording to end: clients and sampler stop within 10 s, then the nodes' logs are read."""
 
-Command: TypeAlias = Literal["goto", "down", "stop"]
+Command: TypeAlias = Literal["goto", "snapshot", "down", "stop"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +43,8 @@ class LabChange:
             return tr("The recording ended when the lab was taken down (down).")
         if self.command == "stop":
             return tr("The recording ended when the lab's nodes were stopped (stop).")
+        if self.command == "snapshot":
+            return tr("The recording ended when the lab's nodes were restarted for a snapshot (snapshot).")
         return tr("The recording ended when the lab was put into another state (goto).")
 
 

@@ -58,7 +58,7 @@ def take(
     free: FreeBytes = free_bytes,
     longest_chain: int = LONGEST_CHAIN,
 ) -> RestoreResult:
-    """Take a named snapshot of the present state, and start the nodes again. This ends running incidents.
+    """Take a named snapshot of the present state, and start the nodes again. This ends incidents and a recording.
 
     The same call after an interruption finishes the interrupted snapshot.
 

@@ -143,6 +143,7 @@ class Transition:
         with locked(lab.name, say_waiting):
             self.resume()
             require_room(lab, self._free)
+            end_recording(lab.paths.recordings, "snapshot")
             if kind != "state":  # the course creates none
                 warn_of_unlogged_tables(lab)
             snapshot = new_snapshot(lab, name, kind, expectations(lab), state=state)

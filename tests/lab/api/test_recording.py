@@ -30,6 +30,7 @@ from labhelpers.recording.records import TABLE, Attempt
 from labhelpers.simulation.settings import PROMOTION_SECONDS
 from tests.support.cluster_lab import cluster_lab, command, ensure_app, replica_of, sql
 from tests.support.recount import lost_and_acknowledged
+from tests.support.this_machine import workshop
 
 RESOLUTION_SECONDS = 0.1
 
@@ -320,6 +321,15 @@ def test_recording_ends_before_goto_and_reports_no_lost_commits(lab: Lab) -> Non
     lab.postgres.query(leader, f"truncate {TABLE}")  # what a goto does to its rows
     assert session.account() == [account]
     session.stop()
+
+
+def test_snapshot_ends_a_recording_before_it_stops_the_nodes(lab: Lab) -> None:
+    with experiment.start(lab, "snapshot") as session:
+        assert workshop("snapshot", "recorded", "--force", "--lab", lab.name).returncode == 0
+        with pytest.raises(LabError, match="restarted for a snapshot"):
+            session.check()
+        assert {attempt.outcome for attempt in session.recording.attempts} == {"acknowledged"}
+    assert workshop("snapshots", "--delete", "recorded", "--lab", lab.name).returncode == 0
 
 
 def test_replica_without_a_wal_receiver_has_no_timeline_rather_than_an_old_one(lab: Lab) -> None:

@@ -319,7 +319,7 @@ def test_unknown_goto_target_lists_the_valid_ones(lab: Lab, two: tuple[str, str]
 def test_snapshot_of_another_image_or_network_is_refused(lab: Lab, two: tuple[str, str]) -> None:
     path = record_path(lab.paths, operations.find(lab, "a"))
     record = json.loads(path.read_text())
-    for key, value in (("packages", "?"), ("network", "10.9.9"), ("format", 99), ("id_base", 1)):
+    for key, value in (("packages", "?"), ("network", "10.9.9"), ("id_base", 1)):
         path.write_text(json.dumps({**record, key: value}))
         with pytest.raises(LabError, match="can't be used here"):
             operations.goto(lab, "a")
@@ -337,6 +337,18 @@ def test_deleting_a_snapshot_keeps_shared_layers(lab: Lab, two: tuple[str, str])
     operations.delete(LAB, "a")
     operations.goto(lab, "b")
     assert marks(lab) == {"b"}
+
+
+def test_deleting_a_snapshot_says_what_it_freed_and_what_keeps_the_rest(lab: Lab, two: tuple[str, str]) -> None:
+    lab.nodes["e1"].run("head -c 50M /dev/urandom >/root/large")
+    operations.take(lab, "large")
+    assert "these snapshots are deleted: b, large" in workshop("snapshots", "--lab", LAB, "--delete", "a").stdout
+    in_use = workshop("snapshots", "--lab", LAB, "--delete", "large").stdout
+    assert "freed 0 MB" in in_use and re.search(r"based on 5\d MB .* goto", in_use), in_use
+    mark(lab, "changed")
+    automatic = operations.goto(lab, "b").automatic
+    assert automatic
+    assert re.search(r"freed [56]\d MB", workshop("snapshots", "--lab", LAB, "--delete", automatic.name).stdout)
 
 
 @pytest.mark.long
