@@ -31,7 +31,16 @@ NOT_READY = (httpx.codes.SERVICE_UNAVAILABLE, httpx.codes.GATEWAY_TIMEOUT)
 _ALARM = re.compile(r"alarm:(\w+)")
 _NO_USER_MESSAGE = "user name is empty"
 """etcd's error message for a client without a user, once authentication is on."""
+_DENIED_MESSAGE = "permission denied"
+REFUSED_LOGIN = re.compile(f"{_NO_USER_MESSAGE}|{_DENIED_MESSAGE}|invalid auth token")
+"""etcd's error messages for a client that lacks a login or a role."""
+_IS_LEADER = re.compile(r'^etcd_server_id\{server_id="(\w+)"\} 1$.*^etcd_server_is_leader 1$', re.MULTILINE | re.DOTALL)
+"""Matches the metrics of the Raft leader, which are sorted by name."""
 _TEST_WRITE_KEY = "/workshop-tries-to-write"
+NEEDS_ROOT = LazyText(
+    "only etcd's user root may do that. On {node}, type etcdctl --user root auth disable, heal again, and then type "
+    "etcdctl auth enable"
+)
 _STILL_FULL = LazyText(
     "etcd's database is still over its quota, because its current keys fill it. Raise ETCD_QUOTA_BACKEND_BYTES in "
     "/etc/default/etcd on each etcd node and restart its etcd, or delete keys that are not Patroni's"
@@ -206,7 +215,12 @@ class Etcd:
         Raises:
             EtcdUnreachableError: The member does not answer, or refuses.
         """
-        answer = self._ask(node, "maintenance/status", {})
+        try:
+            answer = self._ask(node, "maintenance/status", {})
+        except EtcdUnreachableError as error:
+            if _DENIED_MESSAGE not in error.reason:
+                raise
+            answer = self._status_without_root(node)
         header = answer["header"]
         leader = answer.get("leader", "0")
         return EtcdStatus(
@@ -217,6 +231,22 @@ class Etcd:
             alarms=tuple(dict.fromkeys(_ALARM.findall(" ".join(map(str, answer.get("errors", ())))))),
         )
 
+    def _status_without_root(self, node: str) -> dict[str, Any]:
+        """Assemble the status from other sources, because etcd 3.5.28 to 3.5.31 give it only to the role root."""
+        header = self._ask(node, "cluster/member/list", {})["header"]
+        if "\netcd_server_has_leader 1" not in self._metrics(node):
+            return {"header": header}
+        alarms = self._ask(node, "maintenance/alarm", {"action": "GET"}).get("alarms", ())
+        status = {"header": header, "errors": [f"alarm:{alarm.get('alarm')}" for alarm in alarms]}
+        for member in dict.fromkeys((node, *self._topology.etcd)):
+            with suppress(EtcdUnreachableError):  # another member may be the leader
+                if leader := _IS_LEADER.search(self._metrics(member)):
+                    return status | {"leader": int(leader[1], 16)}
+        return status
+
+    def _metrics(self, node: str) -> str:
+        return self._send(node, "GET", "metrics", None, TIMEOUT).text
+
     def leader(self) -> str | None:
         """Return the name of the node whose etcd is the Raft leader, or None if no node says that it is."""
         return next((status.node for status in self._statuses() if status.is_leader), None)
@@ -225,12 +255,12 @@ class Etcd:
         """Test whether a majority of the members answers, agrees and can serve a read.
 
         Returns:
-            True if a read succeeds, or fails only for lack of a login: etcd checks the quorum before the user.
+            True if a read succeeds, or is refused to this user: etcd checks the quorum before the user.
         """
         try:
             self.get(self.leader_key_path)
         except EtcdUnreachableError as error:
-            return _NO_USER_MESSAGE in error.reason
+            return bool(REFUSED_LOGIN.search(error.reason))
         return True
 
     def get(self, key: str, via: str | None = None) -> str | None:
@@ -338,9 +368,18 @@ class Etcd:
 
         Raises:
             EtcdUnreachableError: A member does not answer, or refuses a step.
-            LabError: The present keys alone exceed the quota.
+            LabError: The present keys alone exceed the quota, or authentication is on.
         """
-        node, *_ = answering = [status.node for status in self._statuses()] or [self._topology.etcd[0]]
+        answering = [status.node for status in self._statuses()] or [self._topology.etcd[0]]
+        try:
+            self._make_room(answering)
+        except EtcdUnreachableError as error:
+            if REFUSED_LOGIN.search(error.reason):
+                raise LabError(NEEDS_ROOT.translate(node=error.node)) from error
+            raise
+
+    def _make_room(self, answering: list[str]) -> None:
+        node = answering[0]
         revision = self._ask(node, "maintenance/status", {})["header"]["revision"]
         try:
             self._ask(node, "kv/compaction", {"revision": revision, "physical": True}, MAINTENANCE_TIMEOUT)
@@ -366,11 +405,15 @@ class Etcd:
                 yield self.status(node)
 
     def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = TIMEOUT) -> dict[str, Any]:
+        document: dict[str, Any] = self._send(node, "POST", f"v3/{call}", body, timeout).json()
+        return document
+
+    def _send(self, node: str, method: str, path: str, body: dict[str, Any] | None, timeout: float) -> httpx.Response:
         lab = self._topology.lab
         if not may_send(self._topology):
             raise EtcdUnreachableError(node, tr("the lab's network is down"), lab)
         try:
-            answer = etcd_service(self._topology, node).ask("POST", f"v3/{call}", json=body, timeout=timeout)
+            answer = etcd_service(self._topology, node).ask(method, path, json=body, timeout=timeout)
         except httpx.TimeoutException as error:
             reason = tr("no answer within {timeout}", timeout=in_seconds(timeout))
             raise EtcdUnreachableError(node, reason, lab) from error
@@ -379,8 +422,7 @@ class Etcd:
         if answer.status_code != httpx.codes.OK:
             error_class = EtcdUnreachableError if answer.status_code in NOT_READY else EtcdRefusedError
             raise error_class(node, answer.text.strip()[:200], lab)
-        document: dict[str, Any] = answer.json()
-        return document
+        return answer
 
     def _ask_any(self, call: str, body: dict[str, Any], via: str | None) -> dict[str, Any]:
         *nodes, last_node = (via,) if via else self._topology.etcd

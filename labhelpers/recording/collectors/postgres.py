@@ -44,14 +44,18 @@ class PostgresProbe:
             The sample; None if PostgreSQL does not answer within ``TIMEOUT_SECONDS``.
         """
         begin = time.monotonic()
+        query = asyncio.create_task(self._query())
         try:
-            async with asyncio.timeout(TIMEOUT_SECONDS):
-                if self._connection is None:
-                    self._connection = await psycopg.AsyncConnection.connect(self._conninfo, autocommit=True)
-                row = await (await self._connection.execute(QUERY)).fetchone()
+            row = await asyncio.wait_for(asyncio.shield(query), TIMEOUT_SECONDS)
         except (TimeoutError, psycopg.Error, OSError):
             self.close()
             return None
+        finally:
+            # After the close: psycopg would otherwise ask the silent server to cancel the query, and wait for that.
+            if not query.done():
+                self.close()
+                query.cancel()
+                await asyncio.gather(query, return_exceptions=True)
         if row is None:
             return None
         in_recovery, location, replayed, paused, timeline = row
@@ -71,6 +75,11 @@ class PostgresProbe:
             replay_paused=None if paused is None else bool(paused),
             took_seconds=time.monotonic() - begin,
         )
+
+    async def _query(self) -> tuple[Any, ...] | None:
+        if self._connection is None:
+            self._connection = await psycopg.AsyncConnection.connect(self._conninfo, autocommit=True)
+        return await (await self._connection.execute(QUERY)).fetchone()
 
     def close(self) -> None:
         """Close the connection at once, without a message to the server, which may be frozen."""

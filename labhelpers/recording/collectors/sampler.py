@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import httpx
 
+from labhelpers.lab.clients.etcd import REFUSED_LOGIN
 from labhelpers.lab.clients.transport import Service, etcd_service, patroni_service
 from labhelpers.lab.nodes.cgroups import StatesReader
 from labhelpers.lab.nodes.network import may_send
@@ -394,7 +395,8 @@ def lag_behind(leader: tuple[float, int | None, int] | None, sample: MemberSampl
 def read_etcd_status(body: Mapping[str, object], node: str, at: float) -> EtcdSample:
     """Convert etcd's response to ``POST /v3/maintenance/status`` into a sample.
 
-    Format: https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/, Maintenance.
+    Format: https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/, Maintenance. A refusal of this user is an answer too,
+    whose leader is unknown.
 
     Args:
         at: The time of the response, in monotonic seconds.
@@ -403,6 +405,8 @@ def read_etcd_status(body: Mapping[str, object], node: str, at: float) -> EtcdSa
         KeyError: The response has no header.
         ValueError: The header is malformed.
     """
+    if REFUSED_LOGIN.search(str(body.get("message", ""))):
+        return EtcdSample(at, node, answered=True)
     header = body["header"]
     if not isinstance(header, Mapping):
         raise ValueError("no header")

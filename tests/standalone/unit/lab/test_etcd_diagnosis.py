@@ -22,6 +22,7 @@ RUNNING = dict.fromkeys(TOPOLOGY.names, "running")
 IDS = {"e1": 0xDC16EA1EE799AFE4, "e2": 0x3142DE1A58FB5BB4, "e3": 0xC04B23AFF9E4EA2B}
 NO_SPACE = "memberID:15859120556287307748 alarm:NOSPACE "
 NO_USER = '{"code":3, "message":"etcdserver: user name is empty"}'
+DENIED = '{"code":7, "message":"etcdserver: permission denied"}'
 TOO_FULL = '{"code":8, "message":"etcdserver: mvcc: database space exceeded"}'
 UNSTARTED = {"ID": "255", "peerURLs": ["http://192.0.2.4:2380"]}
 REMOVED = """\
@@ -197,6 +198,34 @@ def test_etcd_nospace_repair_keeps_all_keys_and_verifies_a_write() -> None:
 def test_etcd_nospace_repair_suggests_a_larger_quota_if_etcd_stays_full() -> None:
     with pytest.raises(LabError, match="ETCD_QUOTA_BACKEND_BYTES"):
         RecordedEtcd(refuses={"kv/put": TOO_FULL}).make_room()
+
+
+class EtcdWithoutRoot(RecordedEtcd):
+    """Answers as etcd 3.5.30 did to Patroni's user."""
+
+    def __init__(self) -> None:
+        super().__init__(refuses=dict.fromkeys(("maintenance/status", "kv/compaction"), DENIED))
+
+    def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = 0) -> dict[str, Any]:
+        return super()._ask(node, call, body) | {"header": {"cluster_id": "1", "member_id": str(IDS[node])}}
+
+    def _metrics(self, node: str) -> str:
+        own = f'etcd_server_id{{server_id="{IDS[node]:x}"}} 1'
+        return f"#\netcd_server_has_leader 1\n#\n{own}\n#\netcd_server_is_leader {int(node == 'e2')}\n"
+
+
+def test_etcd_that_keeps_its_status_for_root_has_its_leader_and_its_alarm() -> None:
+    assert EtcdWithoutRoot().leader() == "e2"
+    assert list(why(EtcdWithoutRoot())) == ["etcd-full"]
+
+
+def test_refused_read_proves_a_quorum() -> None:
+    assert RecordedEtcd(refuses={"kv/range": DENIED}).has_quorum()
+
+
+def test_etcd_nospace_repair_says_that_it_needs_root() -> None:
+    with pytest.raises(LabError, match="etcdctl --user root auth disable"):
+        EtcdWithoutRoot().make_room()
 
 
 # The checks' advice never wipes a working member.

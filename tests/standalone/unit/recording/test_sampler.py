@@ -93,6 +93,11 @@ def test_etcd_node_without_a_leader_says_so() -> None:
     assert (status.answered, status.has_leader, status.is_leader) == (True, False, False)
 
 
+def test_etcd_that_refuses_the_user_has_answered() -> None:
+    status = read_etcd_status({"code": 7, "message": "etcdserver: permission denied"}, "e1", 1.0)
+    assert (status.answered, status.has_leader) == (True, None)
+
+
 def test_etcd_leader_is_recognized() -> None:
     status = read_etcd_status({"header": {"member_id": "7"}, "leader": "7"}, "e1", 1.0)
     assert (status.has_leader, status.is_leader, status.revision) == (True, True, None)

@@ -1,0 +1,36 @@
+"""The direct probe of a PostgreSQL that logs in and then stays silent."""
+
+from __future__ import annotations
+
+import asyncio
+import struct
+
+import pytest
+
+from labhelpers.recording.collectors.postgres import PostgresProbe
+
+LOGIN = b"R" + struct.pack("!II", 8, 0) + b"K" + struct.pack("!III", 12, 1, 1) + b"Z" + struct.pack("!I", 5) + b"I"
+"""AuthenticationOk, BackendKeyData and ReadyForQuery."""
+
+
+@pytest.mark.slow
+def test_probe_gives_up_without_asking_the_silent_server_to_cancel(caplog: pytest.LogCaptureFixture) -> None:
+    connections: list[asyncio.StreamWriter] = []
+
+    async def log_in(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        connections.append(writer)
+        await reader.read(1000)
+        writer.write(LOGIN)
+
+    async def sample() -> object:
+        server = await asyncio.start_server(log_in, "127.0.0.1", 0)
+        port = server.sockets[0].getsockname()[1]
+        probe = PostgresProbe("pg-1", f"host=127.0.0.1 port={port} sslmode=disable gssencmode=disable")
+        try:
+            return await probe.sample(None)
+        finally:
+            for closable in (server, *connections):
+                closable.close()
+
+    assert asyncio.run(sample()) is None
+    assert len(connections) == 1 and not caplog.records
