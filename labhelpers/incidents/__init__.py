@@ -31,8 +31,9 @@ from labhelpers.incidents.errors import (
     JournalUnwritableError,
     LabBusyError,
 )
-from labhelpers.incidents.healing.leftovers import HealReport, Leftover, survey
-from labhelpers.incidents.healing.leftovers import heal as _heal_everything
+from labhelpers.incidents.healing.leftovers import Leftover, survey
+from labhelpers.incidents.healing.repair import heal as _heal_everything
+from labhelpers.incidents.healing.report import HealReport
 from labhelpers.incidents.journal import Group, Incident, Journal
 from labhelpers.lab.exam import noting_heal, refuse_in_exam
 from labhelpers.lab.lab import Lab
@@ -132,8 +133,9 @@ def heal(
 ) -> HealReport:
     """Undo one incident, or heal the whole lab.
 
-    Healing the whole lab also repairs what was done by hand, and waits until the lab is healthy. A member that has
-    provably diverged is rebuilt from the leader if a trial copy succeeds; its old data is kept.
+    Healing the whole lab also repairs what was done by hand, and waits until the lab is healthy. Without a leader,
+    the member with the newest data is started first. A member that has provably diverged is rebuilt from the leader if
+    a trial copy succeeds; its old data is kept.
 
     Args:
         lab: The lab to heal.

@@ -36,7 +36,7 @@ from labhelpers.incidents import background_process
 from labhelpers.incidents.driver import driver_of
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import AutoUndoNotRunningError, HealIncompleteError, LabBusyError
-from labhelpers.incidents.healing.leftovers import heal
+from labhelpers.incidents.healing.repair import heal
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.clients.transport import ANYBODY
 from labhelpers.lab.lab import Lab, open_lab
@@ -96,6 +96,9 @@ class AutoUndo:
         if self.lab_is_busy():
             self._needs_heal = False  # the next state may be stopped or broken on purpose
             return True
+        entries = self.engine.active()
+        if len(entries) > 1 and all(map(_reason_to_undo, entries)) and not self.engine.journal.notebooks():
+            self._try("order", self._heal_if_order_matters)
         for entry in self.engine.active():
             self._undo_or_close(entry)
         notebooks = self.engine.journal.notebooks()
@@ -126,6 +129,12 @@ class AutoUndo:
             self.heal(self.engine, lab_is_busy=self.lab_is_busy)
         self._needs_heal = False
 
+    def _heal_if_order_matters(self) -> None:
+        """Undone one by one, the oldest incident would bring back the member with the oldest data first."""
+        driver = self.engine.driver
+        if driver.cluster.needs_start_order(is_partitioned=driver.network.table_exists()):
+            self._heal()
+
     def _adopt(self, notebook: Owner) -> None:
         nodes_with_incident = {node for entry in self.engine.active() for node in entry.nodes}
         for node, state in self.engine.driver.containers.states().items():
@@ -133,16 +142,21 @@ class AutoUndo:
                 self.engine.adopt(node, notebook)
 
     def _undo_or_close(self, entry: Incident) -> None:
-        if entry.orphaned and entry.age_seconds > ORPHAN_GRACE_SECONDS:
-            self._try(f"undo {entry.id}", lambda: self._undo(entry, tr("its notebook's kernel has stopped")))
-        elif entry.remaining_seconds <= 0:
-            self._try(f"undo {entry.id}", lambda: self._undo(entry, tr("its duration has expired")))
+        if reason := _reason_to_undo(entry):
+            self._try(f"undo {entry.id}", lambda: self._undo(entry, reason))
         elif entry.age_seconds > MIN_AGE_SECONDS:
             self._try(f"close {entry.id}", lambda: self.engine.close_if_gone(entry))
 
     def _undo(self, entry: Incident, reason: str) -> None:
         self.engine.undo(entry.id, reason)
         self._needs_heal = True
+
+
+def _reason_to_undo(entry: Incident) -> str:
+    """Return why an incident is due to be undone; empty if it is not."""
+    if entry.orphaned and entry.age_seconds > ORPHAN_GRACE_SECONDS:
+        return tr("its notebook's kernel has stopped")
+    return tr("its duration has expired") if entry.remaining_seconds <= 0 else ""
 
 
 def ensure(lab: Lab, kernel_pid: int | None = None) -> None:

@@ -10,15 +10,17 @@ import time
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 
-from labhelpers.common.errors import EtcdUnreachableError, LabError, PatroniRefusedError
+from labhelpers.common.errors import CommandFailedError, EtcdUnreachableError, LabError, PatroniRefusedError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.incidents.prediction.inputs import read_member_details
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.incidents.reinit import steps
+from labhelpers.lab.clients.etcd import NEEDS_ROOT, REFUSED_LOGIN
 from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.diagnosis import Problem, assess, failover_warnings, health_problems, rejoin, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_membership import read_membership
+from labhelpers.lab.diagnosis.start_order import WalEnd, needs_start_order, read_wal_ends, runs_as_leader
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.simulation.settings import Settings
@@ -98,6 +100,33 @@ class LiveCluster:
                     return node
         return None
 
+    def etcd_has_quorum(self) -> bool:
+        """Return whether a majority of etcd's members can serve a read."""
+        return self._lab.etcd.has_quorum()
+
+    def needs_start_order(self, *, is_partitioned: bool) -> bool:
+        """Return whether nobody leads, and the order in which the members come back would decide who does."""
+        return needs_start_order(self._lab, self._nodes, is_partitioned=is_partitioned)
+
+    def wal_ends(self) -> dict[str, WalEnd | None]:
+        """Return the end of the WAL of each member that has data; None if it can't be read."""
+        return read_wal_ends(self._lab, self._nodes)
+
+    def leader_among(self, nodes: Sequence[str]) -> str | None:
+        """Return the one of these nodes that holds the leader key and was promoted, if any."""
+        for node in nodes:
+            status = self._lab.patroni.node_status(node) or {}
+            if runs_as_leader(status):
+                with suppress_and_log(EtcdUnreachableError):
+                    key = self._lab.etcd.leader_key()
+                    if key and key.holder == status.get("patroni", {}).get("name", node):
+                        return node
+        return None
+
+    def is_paused(self, nodes: Sequence[str]) -> bool:
+        """Return whether the Patroni of one of these nodes is in maintenance mode."""
+        return any((self._lab.patroni.node_status(node) or {}).get("pause") for node in nodes)
+
     def etcd_voters(self) -> dict[str, bool]:
         """Return whether each voting member of etcd answers; nothing if etcd gives no member list."""
         membership = read_membership(self._lab.etcd, self._lab.containers.states(), self._lab.topology)
@@ -149,14 +178,19 @@ class LiveCluster:
 
         Raises:
             EtcdUnreachableError: No other member has Patroni's keys.
-            CommandFailedError: The commands on the node failed.
+            LabError: The commands on the node failed, or etcd's authentication is on.
         """
         others = [other for other in self._lab.topology.etcd if other != node and self._holds_patroni(other)]
         if not others:
             reason = tr("no other etcd member holds Patroni's keys, so its data was not removed")
             raise EtcdUnreachableError(node, reason, self._lab.name)
         script = rejoin(node, self._lab.etcd.members(via=others[0]), others, self._lab.topology)
-        self._nodes.run([node], script, timeout=REJOIN_SECONDS)
+        try:
+            self._nodes.run([node], script, timeout=REJOIN_SECONDS)
+        except CommandFailedError as error:
+            if REFUSED_LOGIN.search(error.failed[0].stderr):
+                raise LabError(NEEDS_ROOT.translate(node=others[0])) from error
+            raise
 
     def _holds_patroni(self, etcd_member: str) -> bool:
         with suppress_and_log(EtcdUnreachableError):

@@ -7,7 +7,8 @@ the process that undoes it is started, then the action runs. After a crash in be
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
 from labhelpers.common.errors import LabError, UsageError
@@ -15,7 +16,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.processes import Owner
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents import errors, watchdog_device
-from labhelpers.incidents.actions import Freeze, PowerCut
+from labhelpers.incidents.actions import Freeze, Partition, PowerCut
 from labhelpers.incidents.catalogue import BY_HAND, IncidentSpec, kind_of, label_of, title_of
 from labhelpers.incidents.deferred_signals import signals_blocked
 from labhelpers.incidents.driver import LabDriver
@@ -201,11 +202,26 @@ class Engine:
             owner = next(reversed(self.journal.notebooks()), None)
             minutes = None if owner else DEFAULT_MINUTES
             entry = new_incident("primary-power-cut", [(node,)], PowerCut(node), minutes=minutes, owner=owner)
-            self.journal.write(entry)
-            self.ensure_auto_undo()
-            with signals_blocked():
-                self._run_action(entry)
-            self.say(tr("{title}: {where}", title=title_of(entry.kind), where=f"{node} ({why})"))
+            self._begin(entry, f"{node} ({why})")
+
+    @contextmanager
+    def isolating_members(self) -> Iterator[Incident]:
+        """Partition the PostgreSQL nodes from etcd during a ``with`` block, whatever incidents they have."""
+        groups = (self.driver.topology.postgres, self.driver.topology.etcd)
+        entry = new_incident("partition", groups, Partition(groups), minutes=None, owner=Owner.of())
+        try:
+            with self.journal.locked(tr("healing")):
+                self._begin(entry, f"{entry.where} ({tr('healing')})")
+            yield entry
+        finally:
+            self.undo(entry.id)
+
+    def _begin(self, entry: Incident, where: str) -> None:
+        self.journal.write(entry)
+        self.ensure_auto_undo()
+        with signals_blocked():
+            self._run_action(entry)
+        self.say(tr("{title}: {where}", title=title_of(entry.kind), where=where))
 
     def undo(self, incident_id: str, why: str = "") -> Incident | None:
         """Undo one incident.

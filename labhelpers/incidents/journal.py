@@ -13,7 +13,7 @@ import math
 import secrets
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -23,7 +23,7 @@ import msgspec
 
 from labhelpers.common import schemas
 from labhelpers.common.errors import BusyError
-from labhelpers.common.i18n import LazyText
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.locks import LockHeldError, held
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.processes import Owner, boot_id
@@ -35,6 +35,7 @@ from labhelpers.incidents.prediction import Prediction, SimQuery, predict
 from labhelpers.lab.cluster import Cluster
 from labhelpers.simulation import Fault
 
+ORDER_WAIT_SECONDS = 300.0
 LOCK_WAIT_SECONDS = POWEROFF_SECONDS + REACH_SECONDS + 30.0
 """The time to wait for the journal's lock. The longest undo is that of a shutdown: the node stops and starts again."""
 
@@ -231,6 +232,10 @@ class Journal:
                 raise JournalUnwritableError(self.directory, error.strerror or str(error)) from error
             held_locks.enter_context(self.locked(holder))
             yield
+
+    def ordering(self) -> AbstractContextManager[None]:
+        """Return the lock that a healing holds while it starts the members in order. A second healing waits for it."""
+        return held(self.directory / "order.lock", tr("healing"), timeout=ORDER_WAIT_SECONDS)
 
     @contextmanager
     def locked(self, holder: str, timeout: float = LOCK_WAIT_SECONDS) -> Iterator[None]:

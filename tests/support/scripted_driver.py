@@ -216,6 +216,9 @@ class ScriptedCluster:
     def etcd_leader(self) -> str | None:
         return self.etcd_leads
 
+    def needs_start_order(self, *, is_partitioned: bool) -> bool:
+        return False
+
     def etcd_voters(self) -> dict[str, bool]:
         return self.voters
 

@@ -21,6 +21,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.toolkit.check_helpers import ReadFailedError, no_answer, why_unreachable
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import progress
+from labhelpers.lab.diagnosis.start_order import must_wait, starts
 from labhelpers.lab.lab import Lab
 
 Body = Callable[["Lab"], Iterable[Finding]]
@@ -69,7 +70,7 @@ class Check:
 
     def run(self, lab: Lab) -> CheckResult:
         """Run the check once. An unreachable node or service is a finding, never an exception."""
-        return CheckResult(self, tuple(_findings(lab, self)))
+        return CheckResult(self, _with_safe_starts(lab, tuple(_findings(lab, self))))
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,6 +131,21 @@ def _findings(lab: Lab, check: Check) -> Iterator[Finding]:
             remedy=tr("See which nodes and services are running."),
             command=command_hint("status", lab.topology.lab),
         )
+
+
+def _with_safe_starts(lab: Lab, findings: tuple[Finding, ...]) -> tuple[Finding, ...]:
+    """Advise healing instead of a start of Patroni or etcd that could give the leader key to a member with old data."""
+    unit = lab.topology.patroni_unit
+    if not any(starts(service, finding.command) for finding in findings for service in (unit, "etcd")):
+        return findings
+    waiting = must_wait(lab, lab.nodes)
+    remedy = tr("There is no leader, and the member with the newest data must start first. Healing does that.")
+    return tuple(
+        replace(finding, remedy=remedy, command=command_hint("heal", lab.topology.lab))
+        if waiting and (starts("etcd", finding.command) or (finding.node in waiting and starts(unit, finding.command)))
+        else finding
+        for finding in findings
+    )
 
 
 def _node_of(error: LabError) -> str:

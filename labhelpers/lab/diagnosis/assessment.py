@@ -19,6 +19,7 @@ from labhelpers.lab.diagnosis.log_messages import patroni_stopped, why_it_fails,
 from labhelpers.lab.diagnosis.node_reports import Runs, reports
 from labhelpers.lab.diagnosis.problem import Problem, silent_node
 from labhelpers.lab.diagnosis.restore import RESTORE_IN_PROGRESS
+from labhelpers.lab.diagnosis.start_order import with_start_order
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 
@@ -56,7 +57,10 @@ def assess(lab: Lab, cluster: Cluster | None, nodes: Nodes) -> list[Problem]:
     if cluster:
         problems += _scheduled_operations(cluster)
     leader = cluster.leader.node if cluster and cluster.leader else None
-    return without_remedies_for_consequences(problems, leader, lab.topology.postgres)
+    problems = without_remedies_for_consequences(problems, leader, lab.topology.postgres)
+    if not problems or any(problem.kind == RESTORE_IN_PROGRESS for problem in problems):
+        return problems
+    return with_start_order(problems, lab, nodes)
 
 
 def _explained(problems: Sequence[Problem]) -> set[str | None]:

@@ -162,7 +162,10 @@ def _absent_members(membership: Membership, topology: Topology) -> Iterator[Prob
             "etcd-member-absent",
             key,
             text,
-            remedy=tr("start that member, or remove it: etcdctl member remove {id}", id=member.id),
+            remedy=tr(
+                "start that member, or remove it (with authentication, add --user root): etcdctl member remove {id}",
+                id=member.id,
+            ),
             is_permanent=True,
             endangers_failover=not member.is_learner,
             is_warning=member.is_learner,
@@ -286,9 +289,9 @@ def _unreachable_problem(
         text = tr("etcd does not belong to the others' cluster, and no restart changes that")
         remedy = command_hint("check 03 --hint", topology.lab)
     elif report.active == "active":
-        remedy = tr("check ETCD_LISTEN_CLIENT_URLS in /etc/default/etcd and the firewall, then: systemctl restart etcd")
+        remedy = tr("check ETCD_LISTEN_CLIENT_URLS in {file} and the firewall, then: {then}", file=FILE, then=remedy)
     elif needs_correction:
-        remedy = tr("correct the error in this log line, then: systemctl restart {unit}", unit="etcd")
+        remedy = tr("correct the error in this log line, then: systemctl restart {unit}", unit="--no-block etcd")
     return Problem(
         "etcd-down", node, text, log, report.line, remedy, endangers_failover=True, is_permanent=needs_correction
     )

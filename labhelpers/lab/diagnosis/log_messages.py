@@ -102,7 +102,10 @@ LOG_PATTERNS = (
     LogPattern(
         "other-system", re.compile("system ID mismatch"),
         LazyText("its data belongs to another PostgreSQL instance, and Patroni never overwrites it"),
-        LazyText("move its data directory away, then start its Patroni: it copies the leader"),
+        LazyText(
+            "once another member leads, stop its PostgreSQL, move its data directory away and start its Patroni, which "
+            "copies the leader. If this is the only data, forget the other instance instead: patronictl remove {scope}"
+        ),
     ),
     LogPattern(
         "no-valid-data", re.compile("data dir for the cluster is not empty|exists but is not empty"),

@@ -138,11 +138,21 @@ def why_not_following(
         return second_primary(node, leader, status, topology)
     if not receives_wal and (problem := _why_not_streaming(member, leader, report, timelines, topology)):
         return problem
+    if receives_wal and (problem := known_problem(report, topology, _NOT_ABOUT_STREAMING)):
+        return problem
     if member.state in BUSY:
         return with_unreadable_logs(Problem("busy", node, str(BUSY[member.state])), report)
     if status.get("replication_state") == "streaming" and member.state != "streaming":
         text = tr("its Patroni reports that it streams, but the DCS still lists it as {state}", state=member.state)
         return Problem("not-following", node, text)
+    if receives_wal:
+        text = tr(
+            "{leader} streams to it, but the DCS lists it as {state}; {timelines}",
+            leader=leader.name,
+            state=member.state,
+            timelines=timelines,
+        )
+        return with_unreadable_logs(_problem("not-following", node, text, report.find_current(NOT_READ)), report)
     text = tr(
         "{state}, not streaming from {leader}; {timelines}", state=member.state, leader=leader.name, timelines=timelines
     )
@@ -302,7 +312,7 @@ def _has_other_system_id(report: NodeReport, system: str) -> bool:
 
 def _other_system(node: str, line: LogLine | None) -> Problem:
     text = tr("its data belongs to another PostgreSQL instance, and Patroni never overwrites it")
-    remedy = tr("move its data directory away, then start its Patroni: it copies the leader")
+    remedy = tr("stop its PostgreSQL, move its data directory away, then start its Patroni: it copies the leader")
     return _permanent("other-system", node, text, line, remedy)
 
 

@@ -83,7 +83,7 @@ class NodeReport:
         started_seconds: Seconds since the unit was last started; infinite if unknown.
         unreadable: The reasons why messages may be missing from ``lines``, in the user's language.
         accepts_writes: Whether its PostgreSQL has answered that it is not in recovery.
-        has_other_scope: Whether Patroni's unit is not enabled, and its file names another cluster.
+        has_other_scope: Whether Patroni's file names another cluster.
         replayed: The position up to which its PostgreSQL has replayed; None if it does not answer as a standby.
     """
 
@@ -199,7 +199,7 @@ if grep -qsE "^[\\"']?log\\W" $patroni_file; then
 log = yaml.safe_load(open(sys.argv[1]))["log"]
 print(log.get("level") or "", log.get("dir") or "", sep="\\n")' $patroni_file 2>/dev/null)
 fi
-if ! systemctl is-enabled -q $unit 2>/dev/null && [ -e $patroni_file ]; then
+if [ -e $patroni_file ]; then
   python3 -c 'import sys, yaml
 print("setting scope", yaml.safe_load(open(sys.argv[1]))["scope"])' $patroni_file 2>/dev/null
 fi

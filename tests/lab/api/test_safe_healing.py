@@ -10,7 +10,7 @@ import pytest
 
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
-from labhelpers.incidents.healing.leftovers import heal
+from labhelpers.incidents.healing.repair import heal
 from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status

@@ -27,7 +27,9 @@ from labhelpers.incidents.catalogue import BY_HAND
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import AutoUndoNotRunningError, JournalUnwritableError
 from labhelpers.incidents.eventlog import tail
-from labhelpers.incidents.healing.leftovers import KINDS, HealReport, heal, survey
+from labhelpers.incidents.healing.leftovers import KINDS, survey
+from labhelpers.incidents.healing.repair import heal
+from labhelpers.incidents.healing.report import HealReport
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.reinit.steps import CopyImpossibleError
 from labhelpers.lab.cluster import Cluster, Member

@@ -17,7 +17,8 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine
 from labhelpers.incidents.errors import JournalUnwritableError
-from labhelpers.incidents.healing.leftovers import heal, survey
+from labhelpers.incidents.healing.leftovers import survey
+from labhelpers.incidents.healing.repair import heal
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.prediction.query import parts_of
 from labhelpers.incidents.prediction.unmodelled import MemberDetails

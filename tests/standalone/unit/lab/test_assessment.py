@@ -25,6 +25,7 @@ def diagnosed(monkeypatch: pytest.MonkeyPatch) -> list[Problem]:
     """The problems that the diagnosis finds."""
     problems: list[Problem] = []
     monkeypatch.setattr(assessment, "health_problems", lambda *_: list(problems))
+    monkeypatch.setattr(assessment, "with_start_order", lambda problems, *_: problems)
     return problems
 
 

@@ -47,6 +47,15 @@ def why(printed: str, *, member: Member = REPLICA, own: Mapping[str, Any] | None
 
 
 @pytest.mark.parametrize(
+    ("lines", "kind"),
+    [(['FATAL:  no pg_hba.conf entry for host "[local]", user "postgres"'], "own-login"), ([], "not-following")],
+)
+def test_replica_to_which_the_leader_streams_is_not_called_not_streaming(lines: list[str], kind: str) -> None:
+    problem = why_not_following(REPLICA, "pg-1", LEADER, told(report(*lines)), {}, HISTORY, TOPOLOGY, receives_wal=True)
+    assert problem.kind == kind and "not streaming" not in problem.text
+
+
+@pytest.mark.parametrize(
     "words",
     [
         "FATAL:  could not start WAL streaming: ERROR:  requested starting point 0/6000000 is ahead of the WAL flush "

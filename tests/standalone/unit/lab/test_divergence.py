@@ -252,7 +252,7 @@ def test_disabled_node_that_is_not_a_member_endangers_nothing(system_id: str, ha
 def test_data_of_another_instance_is_never_overwritten(line: str, enabled: str) -> None:
     report = report_with(line, system_id="8", enabled=enabled)
     for problem in (diagnose(report, has_foreign_wal=True), diagnose_unlisted(report)):
-        assert_problem(problem, "other-system", line, True, "its data belongs to another PostgreSQL *", "move its *")
+        assert_problem(problem, "other-system", line, True, "its data belongs to another PostgreSQL *", "stop its *")
 
 
 @pytest.mark.parametrize(("system_id", "kind"), [(SYSTEM_ID, "not-following"), ("", "other-system")])
