@@ -100,7 +100,7 @@ class OrderedStart:
             return not any(result.ok for result in self._systemctl("is-active", group))
 
         with suppress_and_log(WaitTimeoutError):  # the caller looks at the result
-            wait_until(is_over, goal="leader", timeout=cluster.settings().ttl_seconds + RACE_SECONDS, every=0.5)
+            wait_until(is_over, goal="leader", timeout=cluster.settings().timing.ttl_seconds + RACE_SECONDS, every=0.5)
 
     def _refusal(self, reason: str) -> LabError:
         return LabError(
