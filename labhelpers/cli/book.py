@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     "--output",
     type=click.Path(path_type=Path),
     metavar="DIR",
-    help=tr("Where the book goes: a new or empty directory, or an earlier book. Default: notebooks/mine/book."),
+    help=tr("Where the book goes: a new or empty directory, or an earlier book. Default: book, in your folder."),
 )
 def book(selection: Selection, sources: tuple[Path, ...], output: Path | None) -> None:
     from labhelpers.trainer.book.build import HANDOUT, build_book

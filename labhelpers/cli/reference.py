@@ -26,7 +26,8 @@ from labhelpers.jupyter.magics import magic_classes
 COMMANDS_INTRODUCTION = """\
 # Commands
 
-Run each command in the clone as `./workshop COMMAND`. With `--help`, it prints the text of its section."""
+Run each command as `workshop COMMAND`, or in a clone as `./workshop COMMAND`. With `--help`, it prints the text of its
+section. [Your notebooks](../notebooks.md) says where your folder is."""
 MAGICS_INTRODUCTION = """\
 # Magics
 

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 )
 @selection_options
 @click.option(
-    "--output", type=DIRECTORY, metavar="DIR", help=tr("Where the slides go. Default: notebooks/mine/slides.")
+    "--output", type=DIRECTORY, metavar="DIR", help=tr("Where the slides go. Default: slides, in your folder.")
 )
 def slides(selection: Selection, sources: tuple[Path, ...], output: Path | None) -> None:
     from labhelpers.trainer.slides.build import AGENDA, make_decks

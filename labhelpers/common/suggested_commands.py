@@ -9,14 +9,22 @@ only if the user's shell or notebook would otherwise select another lab. For exa
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
+import sysconfig
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache
+from pathlib import Path
+
+from labhelpers.common.i18n import tr
+from labhelpers.common.installation import CLONE
 
 MAIN = "main"
 """The trainee's lab: its containers are those that a plain ``lxc-ls -f`` shows."""
+
+SCRIPT = Path(sysconfig.get_path("scripts"), "workshop")
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,13 +83,28 @@ def command_hint(words: str, lab: str | None = None) -> str:
 
 @cache
 def program() -> str:
-    """Return ``workshop`` if it is on the ``PATH``, as in JupyterLab's terminals, else the clone's ``./workshop``.
+    """Return how this user types our command: ``workshop`` if the ``PATH`` leads to this installation, else its path.
 
-    Whoever has typed ``sudo`` in front of this command needs it for the next one too.
+    Whoever has typed ``sudo`` in front of this command needs it for the next one too. In the environment's own shell,
+    such as JupyterLab's terminal, they are root already.
     """
-    if shutil.which("workshop"):
+    found = shutil.which("workshop")
+    if found and Path(found) == SCRIPT:
         return "workshop"
-    return "sudo ./workshop" if is_under_sudo() else "./workshop"
+    target = Path(found).resolve() if found else None
+    is_ours = target and (target == SCRIPT.resolve() or (CLONE and target.is_relative_to(CLONE)))
+    name = "workshop" if is_ours else program_path()
+    return f"sudo {name}" if is_under_sudo() else name
+
+
+def program_path() -> str:
+    """Return our command as a path, which ``sudo`` and ``su`` find too."""
+    return "./workshop" if CLONE else shlex.quote(str(SCRIPT))
+
+
+def container_command() -> str:
+    """Return the command that starts the course in its container, which is built from a clone."""
+    return "docker compose up" if CLONE else "docker compose up   # " + tr("in a clone of the course")
 
 
 def is_under_sudo() -> bool:

@@ -151,6 +151,8 @@ def print_address(server: Any) -> None:
             start=start,
             down=down,
         )
+    if LISTEN not in os.environ:  # the container's path means nothing outside
+        end = tr("Your notebooks are in  {folder}", folder=server.root_dir) + "\n" + end
     print(f"\n{address_message(server.server_info())}\n{end}\n", file=sys.stderr, flush=True)
 
 

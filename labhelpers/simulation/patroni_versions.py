@@ -40,7 +40,8 @@ def patroni_version() -> str:
 
 def install_command(version: str) -> str:
     """Return the command that installs a version of Patroni into the simulator's own environment."""
-    return shlex.join([sys.executable, "-m", "pip", "install", f"patroni[consul,etcd3]=={version}"])
+    pip, uv = [sys.executable, "-m", "pip", "install"], ["uv", "pip", "install", "--python", sys.executable]
+    return shlex.join([*(pip if find_spec("pip") else uv), f"patroni[consul,etcd3]=={version}"])  # uv installs no pip
 
 
 def require_tested_patroni() -> None:

@@ -6,6 +6,7 @@ import getpass
 import logging
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -36,8 +37,8 @@ _PROGRAM_MISSING = LazyText("This machine has no {program}. See what is missing:
 _NEEDS_PASSWORD = LazyText("the lab needs root, and a notebook has no terminal for sudo's password.\n{choices}")
 _CHOICES = LazyText(
     "Choose one of these. Each gives the course root on this machine.\n"
-    "  Use the container: docker compose up\n"
-    "  Run ./workshop as root, now and later: {as_root}\n"
+    "  Use the container: {container}\n"
+    "  Run the course as root, now and later: {as_root}\n"
     "  Allow sudo without a password, for all your programs: {allow}\n"
     "    After the course, undo this: sudo rm {file}"
 )
@@ -70,12 +71,14 @@ class RootNeedsPasswordError(HostError):
 
     def __init__(self) -> None:
         rule = f"{user_name()} ALL=(ALL) NOPASSWD: ALL"
+        start = f"{suggested_commands.program_path()} start"
         if shutil.which("sudo") and _may_use_sudo():
-            self.as_root, allow = "sudo ./workshop start", f"echo '{rule}' | sudo tee {SUDOERS_FILE}"
+            self.as_root, allow = f"sudo {start}", f"echo '{rule}' | sudo tee {SUDOERS_FILE}"
         else:
-            self.as_root = "su -c './workshop start'"
+            self.as_root = f"su -c {shlex.quote(start)}"
             allow = f"su - -c \"apt-get install -y sudo; echo '{rule}' >{SUDOERS_FILE}\""
-        self.choices = _CHOICES.translate(as_root=self.as_root, allow=allow, file=SUDOERS_FILE)
+        container = suggested_commands.container_command()
+        self.choices = _CHOICES.translate(container=container, as_root=self.as_root, allow=allow, file=SUDOERS_FILE)
         super().__init__(_NEEDS_PASSWORD.translate(choices=self.choices))
 
 

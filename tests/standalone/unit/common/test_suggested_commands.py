@@ -15,6 +15,7 @@ import labhelpers
 from labhelpers.cli.lab import _print_tables
 from labhelpers.cli.main import COMMANDS, _not_permitted, main
 from labhelpers.cli.options import lab_option
+from labhelpers.common import suggested_commands
 from labhelpers.common.errors import EtcdUnreachableError, PatroniUnreachableError
 from labhelpers.common.paths import STATE
 from labhelpers.common.suggested_commands import command_hint, default_lab, program, selecting, shell_lab
@@ -64,9 +65,37 @@ def test_hint_omits_the_lab_option_only_for_the_lab_of_the_environment(monkeypat
 
 
 def test_hint_omits_the_path_when_workshop_is_on_the_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (tmp_path / "workshop").touch(mode=0o755)
+    (tmp_path / "workshop").symlink_to(PACKAGE.parent / "workshop")
     monkeypatch.setenv("PATH", str(tmp_path))
     assert command_hint("up", "scratch") == "workshop up --lab scratch"
+
+
+@pytest.mark.parametrize(
+    ("is_clone", "on_path", "is_under_sudo", "expected"),
+    [
+        (False, "link", False, "workshop"),
+        (False, "link", True, "sudo workshop"),
+        (False, "my env", True, "workshop"),
+        (False, "nowhere", False, "'{tmp}/my env/workshop'"),
+        (False, "nowhere", True, "sudo '{tmp}/my env/workshop'"),
+        (False, "other", False, "'{tmp}/my env/workshop'"),
+        (True, "other", False, "./workshop"),
+        (True, "nowhere", True, "sudo ./workshop"),
+    ],
+)
+def test_suggested_program_is_this_installation_as_the_user_can_type_it(
+    is_clone: bool, on_path: str, is_under_sudo: bool, expected: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for folder in ("my env", "other", "link"):
+        (tmp_path / folder).mkdir()
+    for folder in ("my env", "other"):
+        (tmp_path / folder / "workshop").touch(mode=0o755)
+    (tmp_path / "link/workshop").symlink_to(tmp_path / "my env/workshop")
+    monkeypatch.setattr(suggested_commands, "SCRIPT", tmp_path / "my env/workshop")
+    monkeypatch.setattr(suggested_commands, "CLONE", PACKAGE.parent if is_clone else None)
+    monkeypatch.setattr(suggested_commands, "is_under_sudo", lambda: is_under_sudo)
+    monkeypatch.setenv("PATH", str(tmp_path / on_path))
+    assert program() == expected.format(tmp=tmp_path)
 
 
 def test_lab_option_applies_to_every_hint_of_the_command() -> None:
@@ -103,7 +132,7 @@ def test_error_hint_names_the_selected_lab() -> None:
 
 
 def test_hints_suit_the_shell_that_started_jupyterlab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (tmp_path / "workshop").touch(mode=0o755)
+    (tmp_path / "workshop").symlink_to(PACKAGE.parent / "workshop")
     with selecting("scratch"), selecting("other"):
         monkeypatch.setenv("WORKSHOP_LAB", "other")
         monkeypatch.setenv("PATH", str(tmp_path))
