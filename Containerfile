@@ -16,14 +16,15 @@ RUN if [ -z "$TARGETARCH" ] && [ -e /.dockerenv ]; then \
       exit 1; \
     fi
 
-RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends \
-      lxc uidmap mmdebstrap nftables iptables iproute2 openssh-client procps sudo tini \
-      python3 python3-venv ca-certificates curl iputils-ping less nano && \
+# A clone from a ZIP file may lack the permissions to execute.
+WORKDIR /opt/patroni-workshop
+COPY labhelpers/lab/playbook/files/install-packages.sh labhelpers/lab/playbook/files/host_packages.py \
+     labhelpers/lab/playbook/files/
+RUN cd labhelpers/lab/playbook/files && chmod +x install-packages.sh && \
+    ./install-packages.sh python3-venv tini ca-certificates curl iputils-ping less nano && python3 host_packages.py && \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/*
 
 # The nodes' image. Only the files that define it are copied, so that Docker's cache keeps it. `made` has its date.
-# A clone from a ZIP file may lack the permissions to execute.
-WORKDIR /opt/patroni-workshop
 COPY labhelpers/lab/playbook/warmup.sh labhelpers/lab/playbook/inventory.yml labhelpers/lab/playbook/editions.txt \
      labhelpers/lab/playbook/
 COPY labhelpers/lab/playbook/files/customize-image.sh labhelpers/lab/playbook/files/dpkg.cfg \

@@ -24,6 +24,7 @@ from pathlib import Path
 
 import click
 
+from labhelpers.cli.lab import ensure_packages
 from labhelpers.common.environment import for_kernel
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LANGUAGES
@@ -270,6 +271,7 @@ def main(arguments: Sequence[str], everything: bool, language: str | None, shard
     parts = list(itertools.takewhile(lambda argument: not argument.startswith("-"), arguments))
     if any(part.startswith(("tests/", "notebooks/")) for part in parts):
         if require_lab or any(part.startswith(("tests/lab", "tests/machine")) for part in parts):
+            ensure_packages()
             require_lab_support()
         install_for(part for part in parts if part != "tests/")  # that runs the fast tier
         os.chdir(ROOT)
@@ -278,6 +280,7 @@ def main(arguments: Sequence[str], everything: bool, language: str | None, shard
         raise click.UsageError(f"There is no part {unknown[0]!r}. Give a file below tests/, or: {', '.join(PARTS)}.")
     jobs = plan(parts, everything, language, shard)
     if any(job.needs_lab for job in jobs):
+        ensure_packages()
         are_named = bool(parts) or everything
         if missing := missing_requirement():
             jobs = without_lab(jobs, missing, require_lab or are_named)

@@ -37,6 +37,7 @@ def warmup(edition: Edition | None) -> None:
     from labhelpers.lifecycle.playbook import warm_up
     from labhelpers.trainer.slides.build import reveal_files
 
+    ensure_packages()
     with steps() as report:
         image = warm_up(report, edition or lab_edition(default_lab()))
     click.echo(tr("The image {image} is ready ({took}).", image=image.name, took=duration(report.seconds)))
@@ -62,6 +63,16 @@ def up(lab: str, edition: Edition | None, as_json: bool) -> None:
     ensure_up(lab, edition, as_json=as_json)
 
 
+def ensure_packages() -> None:
+    """Install the Debian packages that the lab lacks, with a line of progress, unless this machine can't run a lab."""
+    from labhelpers.lifecycle import apt
+
+    if names := apt.packages_for_lab():
+        with steps() as report:
+            report(apt.installing_text(names), {})
+            apt.install(names)
+
+
 def ensure_up(lab: str, edition: Edition | None = None, *, as_json: bool = False) -> None:
     """Build or restart a lab, show the progress, and print the result.
 
@@ -77,6 +88,7 @@ def ensure_up(lab: str, edition: Edition | None = None, *, as_json: bool = False
     from labhelpers.lifecycle.requirements import require_lab_support
 
     LabPaths(lab).require_current_format()
+    ensure_packages()
     if not LabPaths(lab).exists:
         require_lab_support()
     with steps() as report:

@@ -1,8 +1,7 @@
 """The entry point of ``workshop COMMAND``: finds the command, and turns its errors into messages and exit statuses.
 
-The script ``./workshop`` creates the Python environment and then runs this module in it. A command's module is imported
-when the command is called. ``workshop --help`` imports all of them, so they import anything slow inside their
-functions.
+A command's module is imported when the command is called. ``workshop --help`` imports all of them, so they import
+anything slow inside their functions.
 """
 
 from __future__ import annotations
@@ -154,8 +153,9 @@ def workshop(ctx: click.Context, debug: bool) -> None:
     configure_logging(debug=debug)
     logger.info("workshop %s", ctx.invoked_subcommand)
     if ctx.invoked_subcommand not in ("doctor", "simulate"):  # the others may pass the proxy on to another program
-        from labhelpers.lifecycle.proxy import check_environment
+        from labhelpers.lifecycle.proxy import check_environment, inherit_from_sudo
 
+        inherit_from_sudo()
         check_environment()
 
 

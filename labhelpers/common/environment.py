@@ -11,8 +11,9 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+from labhelpers.common.installation import CLONE
 
 if TYPE_CHECKING:
     from fabric import Config
@@ -61,8 +62,6 @@ LIBPQ = {
 }  # fmt: skip
 """Keeps libpq from reading ``~/.postgresql`` and ``~/.pgpass``, which are not for the lab's servers."""
 
-PACKAGE_PARENT = Path(__file__).resolve().parents[2]
-
 
 def for_child(source: Mapping[str, str] | None = None) -> dict[str, str]:
     """Return the environment for a process that the lab starts for itself, as root or not.
@@ -104,7 +103,7 @@ def for_python() -> dict[str, str]:
     return {**for_child(), **PYTHON}
 
 
-PYTHON = {"PYTHONPATH": str(PACKAGE_PARENT), "PYTHONUTF8": "1"}
+PYTHON = {"PYTHONUTF8": "1"} | ({"PYTHONPATH": str(CLONE)} if CLONE else {})
 
 
 def python_argv(module: str, *arguments: str) -> list[str]:

@@ -17,6 +17,8 @@ from labhelpers.common.suggested_commands import command_hint
 
 STATE = Path(os.environ.get("WORKSHOP_STATE") or "/var/lib/patroni-workshop")
 """The workshop's directory on this machine: images, and a directory for each lab."""
+BUNDLED_STATE = Path("/usr/share/patroni-workshop")
+"""The directory of the course's container image that holds the nodes' image; ``warmup.sh`` links to it."""
 
 LONGEST_LAB_NAME = 11
 _LAB_NAME = re.compile(rf"[a-z][a-z0-9-]{{0,{LONGEST_LAB_NAME - 1}}}")

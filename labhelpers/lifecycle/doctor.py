@@ -5,10 +5,8 @@ This module needs only Python's standard library: ``./workshop doctor`` answers 
 
 from __future__ import annotations
 
-import os
 import platform
 import shlex
-import shutil
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -17,12 +15,11 @@ from pathlib import Path
 from labhelpers.common import schemas
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import log_file
-from labhelpers.common.paths import STATE
-from labhelpers.common.suggested_commands import MAIN, command_hint, program
+from labhelpers.common.paths import BUNDLED_STATE, STATE
+from labhelpers.common.suggested_commands import MAIN, command_hint, container_command, program
 from labhelpers.lab.nodes.host import RootNeedsPasswordError, as_root, require_root_without_terminal
-from labhelpers.lab.playbook.files import kernel_features, preflight
-from labhelpers.lifecycle.playbook import BUNDLED_STATE
-from labhelpers.lifecycle.requirements import CONTAINER, try_kernel, unsupported_system
+from labhelpers.lab.playbook.files import host_packages, kernel_features, preflight
+from labhelpers.lifecycle.requirements import try_kernel, unsupported_system
 
 MEMORY_MB_NEEDED = 2000
 """Enough for seven nodes at the end of the course, JupyterLab and a browser."""
@@ -33,12 +30,6 @@ WIDEST_COLUMN = 60
 TRY_NODE = kernel_features.TRY.with_name("try-node.sh")
 TRIAL_SECONDS = 150
 """Longer than ``nodes.sh`` waits for a node's SSH server."""
-
-COMMANDS = {
-    "lxc-start": "lxc", "newuidmap": "uidmap", "mmdebstrap": "mmdebstrap", "nft": "nftables", "ip": "iproute2",
-    "ssh": "openssh-client", "ssh-keygen": "openssh-client",
-}  # fmt: skip
-"""Each command that the lab needs, and its Debian package."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +76,9 @@ def _root() -> MachineFact:
     try:
         require_root_without_terminal()
     except RootNeedsPasswordError as problem:
-        return MachineFact("root", tr("sudo asks for a password"), f"{CONTAINER}   # {tr('or')}: {problem.as_root}")
+        return MachineFact(
+            "root", tr("sudo asks for a password"), f"{container_command()}   # {tr('or')}: {problem.as_root}"
+        )
     return MachineFact("root", tr("yes"))
 
 
@@ -158,10 +151,9 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     yield MachineFact(tr("system"), f"{platform.system()} {platform.release()}, Python {platform.python_version()}")
     yield MachineFact(tr("log file"), str(log_file() or tr("none; use --debug")))
     if system := unsupported_system():
-        yield MachineFact(f"lab {lab}", tr("needs Debian, and this is {system}", system=system), CONTAINER)
+        yield MachineFact(f"lab {lab}", tr("needs Debian, and this is {system}", system=system), container_command())
         return
-    path = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
-    missing = sorted({package for command, package in COMMANDS.items() if not shutil.which(command, path=path)})
+    missing = host_packages.missing()
     remedy = f"sudo apt install --no-install-recommends {' '.join(missing)}" if missing else None
     yield MachineFact(tr("packages"), tr("missing: ") + ", ".join(missing) if missing else tr("all installed"), remedy)
     root = _root()

@@ -22,7 +22,7 @@ from labhelpers.common.environment import C_LOCALE, as_child
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.output_buffer import OutputStream
-from labhelpers.common.paths import STATE
+from labhelpers.common.paths import BUNDLED_STATE, STATE
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.lab.nodes.containers import Containers
@@ -41,8 +41,6 @@ ProgressCallback = Callable[[str, Mapping[str, str]], None]
 
 SSH_BANNER_SECONDS = 2.0
 WARMUP_SECONDS = 1800.0
-BUNDLED_STATE = Path("/usr/share/patroni-workshop")
-"""The directory of the course's container image that holds the nodes' image; ``warmup.sh`` links to it."""
 APT_OPTIONS = "WORKSHOP_APT_OPTIONS"
 MIRROR_VARIABLES = (APT_OPTIONS, "WORKSHOP_PGDG_MIRROR", "WORKSHOP_PGDG_KEY")
 """The user's settings for ``warmup.sh``, which sudo would remove from the environment."""
@@ -189,7 +187,7 @@ def ansible_playbook() -> str:
     in_environment = Path(sysconfig.get_path("scripts")) / "ansible-playbook"
     program = str(in_environment) if in_environment.exists() else shutil.which("ansible-playbook")
     if program is None:
-        message = tr("There is no ansible-playbook in .venv. Recreate the environment: rm -r .venv && ./workshop up")
+        message = tr("{path} is missing. Remove that Python environment, and install again.", path=in_environment)
         raise HostError(message)
     return program
 

@@ -2,8 +2,7 @@
 
 **Invariant.** A proxy's address may contain a password, so it is passed on only in an environment or through a pipe,
 and never written to a command line, a log or a node's disk. A program that can't parse an address quotes it in its
-error, so such an address is refused first. This module needs only Python's standard library: ``./workshop`` runs it
-before it installs anything.
+error, so such an address is refused first. This module needs only Python's standard library.
 """
 
 from __future__ import annotations
@@ -12,8 +11,8 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -69,6 +68,17 @@ def proxy_variables() -> dict[str, str]:
     return {name: value for name, value in values.items() if value}
 
 
+def inherit_from_sudo() -> None:
+    """Restore the proxy's variables that ``sudo workshop`` has removed, from the environment of sudo itself."""
+    if "SUDO_USER" not in os.environ:
+        return
+    with suppress(OSError):  # only root may read that of sudo
+        for entry in Path(f"/proc/{os.getppid()}/environ").read_bytes().split(b"\0"):
+            name, _, value = os.fsdecode(entry).partition("=")
+            if name.lower() in VARIABLES:
+                os.environ.setdefault(name, value)
+
+
 def encoded(variables: Mapping[str, str]) -> bytes:
     """Return variables as ``with-variables.sh`` reads them from its standard input."""
     return b"".join(os.fsencode(f"{name}={value}\0") for name, value in variables.items()) + b"\0"
@@ -107,10 +117,3 @@ def unreachable_proxy(proxies: Mapping[str, str], apt_errors: str) -> str | None
         if host and re.search(rf"(connect to|connection to|resolv\w+) '?\[?{re.escape(host)}\b", apt_errors):
             return host
     return None
-
-
-if __name__ == "__main__":
-    try:
-        apt_proxies(as_root=False)
-    except ProxyAddressError as error:
-        sys.exit(f"workshop: {error}")

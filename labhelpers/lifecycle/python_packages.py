@@ -2,7 +2,7 @@
 
 ``python -m labhelpers.lifecycle.python_packages install ARGUMENT…`` installs into that Python's environment. It
 uses uv if uv is installed, which takes a fifth of the time. If uv fails, pip tries: it supports more ways to reach an
-index, and ``./workshop`` understands its error messages.
+index, and ``apt.failure_cause`` understands its error messages.
 
 The index, the certificates and the proxy are taken from pip's files and from the environment. Nothing else is:
 ``user``, ``target`` and ``prefix`` would install beside the environment, and a ``constraint`` may contradict the pinned

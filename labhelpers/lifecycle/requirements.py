@@ -1,28 +1,22 @@
 """Finds out whether this machine can run nodes at all.
 
 Only the operating system, privileges and kernel features count. A full disk, a missing package or a network that is in
-use make a build fail instead. This module needs only Python's standard library: ``./workshop`` runs it with the name of
-a command, before it installs anything.
+use make a build fail instead. This module needs only Python's standard library.
 """
 
 from __future__ import annotations
 
 import platform
 import shutil
-import sys
 from dataclasses import dataclass
 from pathlib import Path
 
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import STATE
+from labhelpers.common.suggested_commands import container_command
 from labhelpers.lab.nodes.host import RootNeedsPasswordError, as_root, require_root_without_terminal
 from labhelpers.lab.playbook.files import kernel_features
-
-CONTAINER = "docker compose up"
-COMMANDS_WITHOUT_LAB = ("start", "test", "run", "notebooks", "book", "slides", "progress")
-"""These commands are of some use without a lab."""
-COMMANDS_THAT_START_NODES = ("up", "goto")
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +50,7 @@ class MissingRequirement:
     def remedy(self) -> str:
         """How to get a lab. Each line ends with a command."""
         if self.system:
-            return tr("For a lab, use the container: {command}", command=CONTAINER)
+            return tr("For a lab, use the container: {command}", command=container_command())
         if self.feature is None:
             return RootNeedsPasswordError().choices
         return tr("Use a Debian virtual machine on which you are root, or try: {command}", command=self.feature.remedy)
@@ -66,7 +60,7 @@ class MissingRequirement:
 
 
 def unsupported_system() -> str | None:
-    """Return the operating system's name if it lacks the lab's tools, and ``./workshop`` can't install them there."""
+    """Return the operating system's name if it lacks the lab's tools, and they can't be installed there."""
     if Path("/etc/debian_version").exists() or all(map(shutil.which, ("lxc-start", "mmdebstrap", "apt-get"))):
         return None
     try:
@@ -97,16 +91,3 @@ def require_lab_support() -> None:
 def try_kernel() -> str:
     """Return the output of ``try-kernel.sh``, which fails after its first line where namespaces are not permitted."""
     return as_root(["env", f"STATE={STATE}", str(kernel_features.TRY)], check=False).stdout
-
-
-def main(command: str) -> None:
-    """Print why this machine can't run nodes, if so. Exit with that as an error if the command is of no use then."""
-    missing = missing_requirement()
-    if missing and command in COMMANDS_WITHOUT_LAB:
-        print(missing)
-    elif missing and (missing.feature is None or command in COMMANDS_THAT_START_NODES):
-        sys.exit(f"workshop: {missing}")
-
-
-if __name__ == "__main__":
-    main(sys.argv[1])

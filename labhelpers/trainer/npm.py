@@ -19,10 +19,11 @@ from urllib.request import urlopen
 from labhelpers.common.environment import for_kernel
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
+from labhelpers.common.installation import CLONE
 from labhelpers.common.logs import suppress_and_log
 
-CACHE = Path(sys.prefix, "share", "patroni-workshop", "npm")
-"""Not in a home directory, so that a download by root or by the build of the container image serves every user."""
+CACHE = (Path(sys.prefix, "share") if CLONE else Path.home() / ".cache") / "patroni-workshop" / "npm"
+"""In a clone's environment, a download by root or by the build of the container image serves every user."""
 REGISTRY = "https://registry.npmjs.org"
 NPM_TIMEOUT_SECONDS = 120
 SOCKET_TIMEOUT_SECONDS = 15

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Iterable
 from ctypes.util import find_library
 
-from labhelpers.common.errors import LabError
-from labhelpers.lifecycle.proxy import WITH_VARIABLES, encoded, proxy_variables
+from labhelpers.lifecycle import apt
 
 BROWSER = ("chromium-headless-shell", "python3-seccomp", "libatomic1", "npm")
 """tests/support/chromium needs seccomp, and Playwright's Node.js needs libatomic."""
@@ -34,13 +34,10 @@ def install_for(paths: Iterable[str]) -> None:
     }
     if not (missing := sorted(package for package in packages if not _is_installed(package))):
         return
-    print(f"Installing system packages: {' '.join(missing)}", flush=True)
-    sudo = [] if os.geteuid() == 0 else ["sudo", "--"]
-    argv = [*sudo, str(WITH_VARIABLES), str(WITH_VARIABLES.with_name("install-packages.sh")), "--update", *missing]
-    result = subprocess.run(argv, input=encoded(proxy_variables()), stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    if result.returncode != 0:
-        reason = result.stdout.decode(errors="replace").strip().rpartition("\n")[2]
-        raise LabError(f"These tests need {' '.join(missing)}, which could not be installed: {reason}")
+    print(apt.installing_text(missing), flush=True)
+    if os.geteuid() != 0 and sys.stdin.isatty():
+        subprocess.run(["sudo", "--validate"], check=False)
+    apt.install(missing)
 
 
 def _is_installed(package: str) -> bool:

@@ -27,6 +27,7 @@ from labhelpers.cli.options import EXISTING_FILE, force_option, postgres_option,
 from labhelpers.cli.printing import confirm, print_table, steps
 from labhelpers.cli.shift import shift_options
 from labhelpers.common.i18n import duration, megabytes, tr
+from labhelpers.common.installation import CLONE
 from labhelpers.common.state_files import write_text
 from labhelpers.common.suggested_commands import program
 from labhelpers.lab.edition import Edition, new_lab_edition
@@ -70,7 +71,7 @@ def check(classroom: Classroom, hosts: list[str]) -> int:
     from labhelpers.trainer.classroom.preflight import course_text, facts, unfit
 
     answers = play(classroom, "check.yml", only=hosts)
-    commit, rows = course_commit(), []
+    commit, rows = course_commit() if CLONE else None, []
     for name, answer in answers.items():
         if answer.ok and (machine := facts(answer)):
             disk, memory = megabytes(machine.disk_mb * 10**6), megabytes(machine.memory_mb * 10**6)
@@ -95,10 +96,14 @@ def check(classroom: Classroom, hosts: list[str]) -> int:
 @hosts_argument(required=False)
 @postgres_option
 def setup(classroom: Classroom, hosts: list[str], edition: Edition | None) -> int:
+    from labhelpers.cli.lab import ensure_packages
+    from labhelpers.course.authoring.catalogue import clone_root
     from labhelpers.trainer.classroom.bundle import prepare
     from labhelpers.trainer.classroom.playbook import play
     from labhelpers.trainer.classroom.preflight import unfit
 
+    clone_root()  # refuses at once without a clone
+    ensure_packages()
     check_results = play(classroom, "check.yml", only=hosts)
     unfit_hosts = unfit(check_results)
     fit_hosts = [name for name in check_results if name not in unfit_hosts]

@@ -124,14 +124,16 @@ def disk_mb_needed(machine: MachineFacts) -> int:
     return COURSE_MEGABYTES + image_mb + (0 if machine.commit else ENVIRONMENT_MEGABYTES)
 
 
-def course_text(machine: MachineFacts, commit: str) -> str:
-    """Say whether a machine has the same course as the trainer.
+def course_text(machine: MachineFacts, commit: str | None) -> str:
+    """Say whether a machine has the same course as the trainer, whose commit is unknown without a clone.
 
     Returns:
         A few words, with the command to run if the machine has another commit.
     """
     if not machine.commit:
         return tr("not installed")
+    if commit is None:
+        return machine.commit[:8]
     return (
         tr("the same")
         if machine.commit == commit

@@ -6,10 +6,8 @@ import base64
 import fcntl
 import http.server
 import os
-import pty
 import re
 import shutil
-import signal
 import subprocess
 import sys
 import threading
@@ -19,8 +17,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+import pexpect
 import pytest
-from pexpect.fdpexpect import fdspawn
 
 from labhelpers.cli.start import start
 from labhelpers.common import schemas
@@ -65,6 +63,24 @@ def fake_tools(clone: Path, scripts: dict[str, str]) -> Path:
     return tools
 
 
+def fake_environment(clone: Path, installer: str = "exit 1") -> None:
+    """Give the clone an empty environment of the launcher's, in which a shell command stands for pip."""
+    python = clone / ".venv/bin/python"
+    python.parent.mkdir(parents=True)
+    python.write_text(f"#!/bin/sh\ncase $* in *' install '*) {installer} ;; esac\n")
+    python.chmod(0o755)
+    (clone / ".venv/.workshop-created").touch()
+
+
+def without_lxc(clone: Path, **scripts: str) -> str:
+    """Make the clone miss a package, and return a ``PATH`` whose apt fails and whose ``sudo`` grants nothing."""
+    packages = clone / "labhelpers/lab/playbook/files/host_packages.py"
+    packages.write_text(packages.read_text().replace("lxc-start", "not-installed"))
+    apt = "touch \"$0.ran\"; echo 'E: Unable to locate package'; exit 100"
+    fakes = {"sudo": 'shift 2; exec "$@"', "unshare": "", "dpkg": "", "systemd-detect-virt": "false", "apt-get": apt}
+    return f"{fake_tools(clone, fakes | scripts)}:/usr/bin:/bin"
+
+
 def test_bootstrap_says_which_python_it_needs(clone: Path) -> None:
     fake = clone.parent / "python3"
     fake.write_text("#!/bin/sh\nexit 1\n")
@@ -95,62 +111,49 @@ def test_help_before_the_installation_names_the_options_of_start(clone: Path, la
 
 
 def test_simulate_installs_no_system_package_and_names_the_one_that_python_lacks(clone: Path) -> None:
-    fakes = {"python3": "case $* in *ensurepip*) exit 1 ;; esac", "apt-get": 'touch "$0.ran"', "dpkg": "true"}
-    tools = fake_tools(clone, fakes)
-    path = f"{tools}:/usr/bin:/bin"
-    result = typed(clone / "workshop", "simulate", "patroni.yml", PATH=path, WORKSHOP_PYTHON="python3")
+    with (clone / "labhelpers/__init__.py").open("a") as file:
+        file.write("import sys; sys.modules['ensurepip'] = None\n")
+    result = typed(clone / "workshop", "simulate", "patroni.yml", PATH=without_lxc(clone))
     assert result.returncode == 1
     assert result.stderr.endswith("Type: sudo apt-get update && sudo apt-get install python3-venv\n")
-    assert not (tools / "apt-get.ran").exists()
+    assert not (clone.parent / "tools/apt-get.ran").exists()
 
 
 @pytest.mark.parametrize(
-    ("command", "message"),
-    [
-        ("start", "Making the Python environment"),
-        ("test", "Making the Python environment"),
-        ("up", "can't run the lab"),
-    ],
+    ("command", "message"), [("start", "Python packages"), ("test", "Python packages"), ("up", "can't run the lab")]
 )
 def test_no_lab_package_is_installed_where_no_node_can_run(command: str, message: str, clone: Path) -> None:
-    python = f'[ "$2" != venv ] && exec {sys.executable} "$@"'
-    tools = fake_tools(clone, {"unshare": "exit 1", "sudo": "exit 1", "dpkg": "exit 1", "python3": python})
-    launcher = clone / "workshop"
-    launcher.write_text(launcher.read_text().replace("lxc-start:lxc", "not-installed:lxc"))
-    result = typed(launcher, command, PATH=f"{tools}:/usr/bin:/bin", WORKSHOP_PYTHON="python3")
+    fake_environment(clone)
+    result = typed(clone / "workshop", command, PATH=without_lxc(clone, unshare="exit 1"))
     assert message in result.stderr
-    assert "lxc" not in result.stderr
+    assert not (clone.parent / "tools/apt-get.ran").exists()
 
 
 @pytest.mark.parametrize("command", ["notebooks", "slides", "book"])
 def test_command_without_a_lab_installs_no_lab_package(command: str, clone: Path) -> None:
-    fakes = {"id": "echo 0", "apt-get": 'touch "$0.ran"', "python3": '[ "$2" != venv ]'}
-    tools = fake_tools(clone, fakes)
-    launcher = clone / "workshop"
-    launcher.write_text(launcher.read_text().replace("lxc-start:lxc", "not-installed:lxc"))
-    result = typed(launcher, command, PATH=f"{tools}:/usr/bin:/bin", WORKSHOP_PYTHON="python3")
-    assert "Making the Python environment" in result.stderr
-    assert not (tools / "apt-get.ran").exists()
+    fake_environment(clone)
+    assert "Python packages" in typed(clone / "workshop", command, PATH=without_lxc(clone)).stderr
+    assert not (clone.parent / "tools/apt-get.ran").exists()
 
 
 def test_failure_of_the_installation_beside_the_environment_is_reported(clone: Path) -> None:
-    fakes = {
-        "id": "echo 0",
-        "dpkg": "true",
-        "systemd-detect-virt": "false",
-        "apt-get": "echo 'E: Unable to locate package'; exit 100",
-        "python3": '[ "$2" != venv ] || { mkdir -p "$3/bin" "$3/lib/python3/site-packages"; cp "$0" "$3/bin/python"; }',
-    }
-    tools = fake_tools(clone, fakes)
-    launcher = clone / "workshop"
-    launcher.write_text(launcher.read_text().replace("lxc-start:lxc", "not-installed:lxc"))
-    result = typed(launcher, "start", PATH=f"{tools}:/usr/bin:/bin", WORKSHOP_PYTHON="python3")
+    fake_environment(clone, "true")
+    result = typed(clone / "workshop", "start", PATH=without_lxc(clone))
     assert result.returncode == 1
     assert re.search("Python packages.*system packages: lxc.*lacks a package", result.stderr, re.DOTALL), result.stderr
 
 
+@pytest.mark.parametrize("command", ["up", "warmup"])
+def test_command_installs_the_labs_packages_without_the_launcher(command: str, clone: Path) -> None:
+    variables = {"PATH": without_lxc(clone), "PYTHONPATH": str(clone), "WORKSHOP_STATE": str(clone.parent / "state")}
+    result = typed(sys.executable, "-P", "-m", "labhelpers.cli", command, WORKSHOP_LOG="", **variables)
+    assert result.returncode == 1
+    assert re.search("system packages: lxc.*lacks a package.*apt-get install.* lxc", result.stderr, re.DOTALL)
+
+
 @pytest.mark.parametrize("options", [[], ["--debug"]])
 def test_simulate_installs_only_its_own_packages(options: list[str], clone: Path) -> None:
+    fake_environment(clone, 'for file; do :; done; [ ! -s "$file" ]')
     (clone / "labhelpers" / "requirements-simulate.lock").write_text("no simulator package\n")
     (clone / "labhelpers" / "requirements.lock").write_text("no course package\n")
     assert typed(clone / "workshop", *options, "simulate", "patroni.yml").returncode == 1
@@ -164,19 +167,20 @@ def test_bootstrap_tolerates_a_file_vanishing_during_find(clone: Path) -> None:
     assert "is not a Python from 3.11 to 3.14" in result.stderr
 
 
-@pytest.mark.parametrize("command", ["up", "doctor"])
+@pytest.mark.parametrize("command", ["notebooks", "doctor"])
 def test_lost_run_bits_get_a_remedy_that_works(command: str, clone: Path) -> None:
     for script in (clone / "labhelpers").rglob("*.sh"):
         script.chmod(0o644)
-    result = typed(clone / "workshop", command, WORKSHOP_PYTHON="/bin/false")
+    fake_environment(clone)
+    result = typed(clone / "workshop", command)
     subprocess.run(result.stderr.partition("not executable. Type: ")[2], shell=True, check=True)
-    assert "is not a Python" in typed(clone / "workshop", command, WORKSHOP_PYTHON="/bin/false").stderr
+    assert "not executable" in result.stderr and "not executable" not in typed(clone / "workshop", command).stderr
 
 
 @pytest.mark.root
 @pytest.mark.parametrize(
     ("command", "message"),
-    [("doctor", "needs Debian, and this is Fedora"), ("up", "this is Fedora"), ("start", "Making the Python")],
+    [("doctor", "needs Debian, and this is Fedora"), ("up", "this is Fedora"), ("start", "Python packages")],
 )
 def test_another_system_is_sent_to_the_container_and_gets_no_package(command: str, message: str, clone: Path) -> None:
     """The system is imitated: Debian's marks and tools, and /proc, are hidden in a mount namespace."""
@@ -186,7 +190,7 @@ def test_another_system_is_sent_to_the_container_and_gets_no_package(command: st
         echo NAME=Fedora >/etc/os-release
         mount -t tmpfs test /proc
         exec "$@" 2>&1"""
-    (clone / "labhelpers" / "requirements.lock").write_text("no package\n")
+    fake_environment(clone)
     output = typed("unshare", "-mn", "sh", "-c", imitation, clone.parent, clone / "workshop", command).stdout
     assert message in output and "apt" not in output and "Traceback" not in output
     assert command == "start" or "docker compose up" in output
@@ -206,7 +210,7 @@ def test_informational_commands_install_nothing(clone: Path) -> None:
     assert set(clone.rglob("*")) == before
 
 
-@pytest.mark.parametrize("module", ["lifecycle.doctor", "lifecycle.python_packages", "lifecycle.requirements"])
+@pytest.mark.parametrize("module", ["lifecycle.bootstrap", "lifecycle.python_packages"])
 def test_code_run_before_installation_needs_only_the_standard_library(module: str) -> None:
     subprocess.run([sys.executable, "-S", "-c", f"import labhelpers.{module}"], cwd=ROOT, check=True)
 
@@ -226,28 +230,56 @@ def test_first_setup_imports_nothing_from_the_working_directory(clone: Path) -> 
     assert not marker.exists(), marker.read_text()
 
 
-OFFLINE_PYTHON = '[ "$2" != venv ] || { mkdir -p "$3/bin"; cp "$0" "$3/bin/python"; }; [ "${5-}" != install ]'
-"""A Python that makes environments at once, and fails to install a package."""
-
-
 def failed_installation(clone: Path) -> str:
     """Return what the launcher says where no package can be downloaded."""
-    python = clone.parent / "python3"
-    python.write_text(f"#!/bin/sh\n{OFFLINE_PYTHON}\n")
-    python.chmod(0o755)
-    result = typed(clone / "workshop", "notebooks", WORKSHOP_PYTHON=str(python))
+    result = typed(clone / "workshop", "notebooks", PIP_NO_INDEX="1")
     assert result.returncode == 1
     return result.stderr
 
 
+def install_fake_command(clone: Path, command: str) -> None:
+    """Let the launcher finish an environment, whose ``workshop`` prints a word."""
+    fake_environment(clone, "true")
+    (clone / ".venv/bin/python").rename(clone / "python3.11")
+    (clone / ".venv/bin/python").symlink_to(clone / "python3.11")
+    (clone / ".venv/bin/workshop").write_text("#!/bin/sh\necho environment\n")
+    (clone / ".venv/bin/workshop").chmod(0o755)
+    assert typed(clone / "workshop", command).stdout == "environment\n"
+
+
+@pytest.mark.parametrize("change", ["python", "lock"])
+def test_environment_is_used_until_its_python_or_the_lock_changes(change: str, clone: Path) -> None:
+    install_fake_command(clone, "notebooks")
+    assert typed(clone / "workshop", "simulate", WORKSHOP_PYTHON="/bin/false").stdout == "environment\n"
+    if change == "python":
+        (clone / ".venv/bin/python").unlink()
+        (clone / ".venv/bin/python").symlink_to(shutil.copy(clone / "python3.11", clone / "python3.13"))
+    else:
+        (clone / "labhelpers/requirements.lock").write_text("another package\n")
+    assert typed(clone / "workshop", "--version").stdout.startswith("workshop ")
+
+
+def test_simulators_environment_serves_no_other_command(clone: Path) -> None:
+    install_fake_command(clone, "simulate")
+    assert typed(clone / "workshop", "--debug", "simulate", WORKSHOP_PYTHON="/bin/false").stdout == "environment\n"
+    assert typed(clone / "workshop", "--version").stdout.startswith("workshop ")
+
+
 def test_users_own_environment_survives_failed_installations(clone: Path) -> None:
-    failed_installation(clone)
-    shutil.rmtree(clone / ".venv")
-    subprocess.run([clone.parent / "python3", "-m", "venv", clone / ".venv"], check=True)
-    (clone / ".venv/mine").touch()
+    fake_environment(clone)
+    (clone / ".venv/.workshop-created").rename(clone / ".venv/mine")
     for _ in range(2):
         assert "packages could not be installed" in failed_installation(clone)
     assert (clone / ".venv/mine").exists()
+
+
+@pytest.mark.parametrize(("output", "is_kept"), [("NewConnectionError", True), ("Prepared 3 packages", False)])
+def test_failed_update_spoils_the_environment_only_if_it_changed_it(output: str, is_kept: bool, clone: Path) -> None:
+    fake_environment(clone, f"echo {output}; exit 1")
+    (clone / ".venv/.workshop-stamp").write_text("of an earlier commit")
+    (clone / ".venv/.workshop-place").write_text(f"{clone}\n")
+    assert ("there is no connection" in failed_installation(clone)) is is_kept
+    assert (clone / ".venv/.workshop-unfinished").exists() is not is_kept
 
 
 @pytest.mark.parametrize("files", [["mine"], ["mine", ".workshop-stamp", ".workshop-unfinished"]])
@@ -260,6 +292,7 @@ def test_unusable_environment_without_the_mark_is_named_and_kept(files: list[str
 
 
 def test_launchers_own_incomplete_environment_is_made_again(clone: Path) -> None:
+    fake_environment(clone)
     failed_installation(clone)
     (clone / ".venv/half-installed").touch()
     assert "Making the Python environment" in failed_installation(clone)
@@ -267,6 +300,7 @@ def test_launchers_own_incomplete_environment_is_made_again(clone: Path) -> None
 
 
 def test_only_its_owner_reads_the_installations_log(clone: Path) -> None:
+    fake_environment(clone)
     (clone / ".venv.log").touch(0o644)
     failed_installation(clone)
     assert (clone / ".venv.log").stat().st_mode & 0o777 == 0o600
@@ -276,10 +310,10 @@ def test_only_its_owner_reads_the_installations_log(clone: Path) -> None:
 def test_proxy_that_cannot_be_parsed_gets_one_sentence_and_reaches_no_log(setting: str, clone: Path) -> None:
     address = "http://ada:s3cret#pw@127.0.0.1:9"
     fakes = {
-        "python3": f'[ "$2" = venv ] || exec {sys.executable} "$@"; mkdir "$3/bin"; cp "$0" "$3/bin/python"',
         "apt-config": f"""echo 'Acquire::http::Proxy "{address}";'""" if setting == "apt" else "",
     }
-    variables = {"PATH": f"{fake_tools(clone, fakes)}:/usr/bin:/bin", "WORKSHOP_PYTHON": "python3", setting: address}
+    variables = {"PATH": f"{fake_tools(clone, fakes)}:/usr/bin:/bin", setting: address}
+    fake_environment(clone, f'exec {sys.executable} "$@"')
     (clone / "labhelpers" / "requirements-simulate.lock").write_text("no package\n")
     result = typed(clone / "workshop", "simulate", "patroni.yml", **variables)
     assert result.returncode == 1
@@ -288,37 +322,21 @@ def test_proxy_that_cannot_be_parsed_gets_one_sentence_and_reaches_no_log(settin
 
 
 def test_launcher_installs_the_locked_setuptools_first_and_builds_without_isolation(clone: Path) -> None:
-    python = """[ "$2" != venv ] || { mkdir -p "$3/bin"; cp "$0" "$3/bin/python"; }
-        [ "${5-}" = install ] || exit 0
-        case $* in *--no-build-isolation*--require-hashes*) for f; do :; done; grep -o '^[a-z].*==' "$f" ;; esac"""
-    tools = fake_tools(clone, {"python3": python})
-    typed(clone / "workshop", "simulate", "patroni.yml", WORKSHOP_PYTHON=str(tools / "python3"))
+    fake_environment(clone, "case $* in *--no-build-isolation*-r\\ *) grep -o '^[a-z].*==' \"${0%/*/*}\"/*.txt; esac")
+    typed(clone / "workshop", "simulate", "patroni.yml")
     packages = re.findall(r"^(\S+)==$", (clone / ".venv.log").read_text(), re.MULTILINE)
     assert packages[0] == "setuptools" and "ydiff" in packages
 
 
-def test_killed_setup_releases_its_lock(clone: Path) -> None:
-    """Its line with the seconds, which a terminal gets, goes on for a moment, and a next ./workshop must not wait."""
-    slow = clone.parent / "python3"
-    slow.write_text('#!/bin/sh\n[ "$2" != venv ] || exec sleep 20 9>&-\n')
-    slow.chmod(0o755)
-    # On a busy machine the count skips a second now and then. With this clock it always does.
-    clock = clone.parent / "date"
-    clock.write_text('#!/bin/sh\n[ "$1" = +%s ] || exec /bin/date "$@"\necho $(($(/bin/date +%s) * 2))\n')
-    clock.chmod(0o755)
-    master_fd, slave_fd = pty.openpty()
-    environ = {**os.environ, "WORKSHOP_PYTHON": str(slow), "PATH": f"{clone.parent}:{os.environ['PATH']}"}
-    with subprocess.Popen([clone / "workshop", "notebooks"], env=environ, stderr=slave_fd, process_group=0) as set_up:
-        try:
-            fdspawn(master_fd, timeout=60).expect(rb"\d+ s\x1b")
-            set_up.kill()
-            set_up.wait()
-            with (clone / ".venv.lock").open() as lock:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        finally:
-            os.killpg(set_up.pid, signal.SIGKILL)
-            os.close(master_fd)
-            os.close(slave_fd)
+def test_installation_counts_its_seconds_and_ends_with_one_sentence_at_ctrl_c(clone: Path) -> None:
+    fake_environment(clone, "exec sleep 60")
+    terminal = pexpect.spawn(str(clone / "workshop"), ["notebooks"], env={"PATH": "/usr/bin:/bin"}, timeout=60)
+    terminal.expect(rb"\d+ s\x1b")
+    terminal.sendintr()
+    assert terminal.read().endswith(b"s\r\nworkshop: interrupted. Run the command again to continue.\r\n")
+    assert terminal.wait() == 130
+    with (clone / ".venv.lock").open() as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
 @pytest.mark.parametrize(

@@ -191,7 +191,7 @@ def test_workshop_ignores_the_users_pythonpath(tmp_path: Path) -> None:
     """``PYTHONPATH`` as ROS and others leave it in ``~/.bashrc``: an older package there would go before ours."""
     (tmp_path / "click.py").write_text("raise SystemExit('theirs')\n")
     script = (ROOT / "workshop").read_text()
-    first = script[: script.index("fail()")] + 'exec "$root/.venv/bin/python" -c "import click; print(click.Group)"\n'
+    first = script[: script.index("# fail ")] + 'exec "$root/.venv/bin/python" -c "import click; print(click.Group)"\n'
     (tmp_path / "workshop").write_text(first)
     (tmp_path / ".venv").symlink_to(sys.prefix)
     result = subprocess.run(

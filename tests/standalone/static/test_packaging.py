@@ -73,15 +73,22 @@ def test_required_packages_are_declared_and_used() -> None:
         assert re.search(rf"^\s*(import|from) {package}\b", code, re.MULTILINE), package
 
 
-def test_wheel_carries_the_packages_data(tmp_path: Path) -> None:
-    subprocess.run(
-        [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", str(tmp_path)],
-        cwd=ROOT,
-        check=True,
-        capture_output=True,
-    )
-    [wheel] = tmp_path.glob("*.whl")
-    names = set(zipfile.ZipFile(wheel).namelist())
+@pytest.fixture(scope="module")
+def wheel(tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
+    """The wheel of a copy of this clone, in which a user has worked. It has no .gitignore, as in a source archive."""
+    source = tmp_path_factory.mktemp("source")
+    for folder in ("labhelpers", "notebooks", "docs/examples"):
+        shutil.copytree(ROOT / folder, source / folder, ignore=shutil.ignore_patterns("__pycache__", "mine"))
+    for name in ("pyproject.toml", "README.md", "LICENSE"):
+        shutil.copy(ROOT / name, source)
+    (source / "notebooks/mine").mkdir()
+    (source / "notebooks/mine/private.ipynb").touch()
+    subprocess.run([sys.executable, "-m", "hatchling", "build", "-t", "wheel"], cwd=source, check=True)
+    return zipfile.ZipFile(next(source.glob("dist/*.whl")))
+
+
+def test_wheel_carries_the_packages_data_and_the_course_but_not_the_users_work(wheel: zipfile.ZipFile) -> None:
+    names = set(wheel.namelist())
     playbook = {
         str(path.relative_to(ROOT)) for path in (ROOT / "labhelpers" / "lab" / "playbook").rglob("*") if path.is_file()
     }
@@ -93,9 +100,30 @@ def test_wheel_carries_the_packages_data(tmp_path: Path) -> None:
         "labhelpers/jupyter/widgets/panel/panel.css",
         "labhelpers/recording/charts/widget.js",
         "labhelpers/trainer/batch/templates/report.html.j2",
-        "labhelpers/requirements.lock",
+        "labhelpers/material/notebooks/fr/07_failover.ipynb",
+        "labhelpers/material/docs/examples/07_failover.md",
     } <= names
     assert any(name.endswith("entry_points.txt") for name in names)
+    assert not any("private.ipynb" in name for name in names)
+
+
+@pytest.mark.slow
+def test_installed_package_has_the_chapters_and_asks_for_a_clone_where_it_needs_one(
+    wheel: zipfile.ZipFile, tmp_path: Path
+) -> None:
+    wheel.extractall(tmp_path / "site")
+    installed = set((tmp_path / "site").rglob("*"))
+
+    def workshop(*arguments: str) -> subprocess.CompletedProcess[str]:
+        variables = {"PYTHONPATH": str(tmp_path / "site"), "HOME": str(tmp_path), "PATH": "/usr/bin:/bin"}
+        argv = [sys.executable, "-B", "-P", "-m", "labhelpers.cli", *arguments]
+        return subprocess.run(argv, env=variables, cwd=ROOT, capture_output=True, text=True, check=False)
+
+    for command in ("test", "notebooks"):
+        assert re.fullmatch("workshop: This command needs a clone of the course.*\n", workshop(command).stderr)
+    assert not re.search(r"\./workshop", workshop("--help").stdout + workshop("run", "--help").stdout)
+    assert "Chapters: 00" in workshop("run", "77").stderr.replace("The chapters are", "Chapters")
+    assert set((tmp_path / "site").rglob("*")) == installed
 
 
 def test_generated_files_agree_with_their_sources() -> None:

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Installs Debian packages on this machine, without questions.   install-packages.sh [--update] PACKAGE…
+# Installs Debian packages on this machine, without questions.   install-packages.sh PACKAGE…
 # Recommended packages are left out: the lab needs neither LXC's templates nor its DHCP server.
 export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
 
 # In a container, the package lxc would wait 30 s for its bridge, unless its lock file exists.
-if systemd-detect-virt -qc && ! command -v lxc-start >/dev/null; then
+if systemd-detect-virt -qc 2>/dev/null && ! command -v lxc-start >/dev/null; then
   mkdir -p /run/lock/subsys && : >/run/lock/subsys/lxc && trap 'rm -f /run/lock/subsys/lxc' EXIT
 fi
 
@@ -13,13 +13,10 @@ fi
 apt-get -o DPkg::Lock::Timeout=300 check -qq
 dpkg --configure -a || exit
 
-if [ "$1" = --update ]; then
-  shift
-  # The update does not wait for its lock either. Its other errors are ignored: they may concern an unrelated source.
-  for _ in $(seq 150); do
-    output=$(apt-get -o Acquire::Retries=2 update -qq 2>&1)
-    case $output in *"/lists/lock"*) sleep 2 ;; *) break ;; esac
-  done
-  printf '%s\n' "$output"
-fi
+# The update does not wait for its lock either. Its other errors are ignored: they may concern an unrelated source.
+for _ in $(seq 150); do
+  output=$(apt-get -o Acquire::Retries=2 update -qq 2>&1)
+  case $output in *"/lists/lock"*) sleep 2 ;; *) break ;; esac
+done
+printf '%s\n' "$output"
 apt-get -o DPkg::Lock::Timeout=300 -o Acquire::Retries=2 install -y -qq --no-install-recommends "$@"

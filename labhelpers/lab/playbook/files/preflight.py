@@ -22,7 +22,7 @@ from typing import Any
 
 if not __package__:  # run as a script, as root, by any Python of this machine
     sys.dont_write_bytecode = True
-    sys.path[0] = str(Path(__file__).parents[4])
+    sys.path.append(str(Path(__file__).parents[4]))  # last, because it may be a whole site-packages
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.lab.playbook.files import kernel_features
@@ -194,6 +194,7 @@ def dropping_chains(items: list[dict[str, dict[str, Any]]], lab: str) -> list[tu
     Returns:
         The family, table and name of each chain.
     """
+    path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"  # `doctor` asks as an ordinary user
     open_chains = {(rule["family"], rule["table"], rule["chain"]) for rule in _lab_rules(items, lab)}
     return [
         place
@@ -202,7 +203,7 @@ def dropping_chains(items: list[dict[str, dict[str, Any]]], lab: str) -> list[tu
         and chain.get("policy") == "drop"
         and chain["family"] in ("ip", "inet")
         and (place := (chain["family"], chain["table"], chain["name"])) not in open_chains
-        and not (place == ("ip", "filter", "FORWARD") and shutil.which("iptables"))
+        and not (place == ("ip", "filter", "FORWARD") and shutil.which("iptables", path=path))
     ]
 
 
