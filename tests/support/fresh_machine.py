@@ -99,6 +99,11 @@ class FreshMachine:
     ) -> None:
         self._remove()
 
+    @property
+    def pid(self) -> int:
+        """The process ID of the machine's systemd, as this machine sees it."""
+        return int(subprocess.check_output(["lxc-info", "-P", str(WHERE), "-n", self.name, "--pid", "--no-humanize"]))
+
     def reboot(self, *, power_cut: bool = False) -> None:
         """Shut the machine down, or kill all its processes, and start it again."""
         how = ["--kill"] if power_cut else ["--nokill", "--timeout", "300"]

@@ -6,6 +6,7 @@ import json
 import os
 import re
 import secrets
+import shlex
 import shutil
 import subprocess
 import sys
@@ -17,7 +18,7 @@ from typing import Any, Literal, TypeVar
 
 import httpx
 import nbformat
-from playwright.sync_api import Browser, Locator, Page, Playwright, expect
+from playwright.sync_api import Browser, Locator, Page, Playwright, expect, sync_playwright
 from playwright.sync_api import TimeoutError as PageTimeout
 
 from labhelpers.common.errors import WaitTimeoutError
@@ -208,6 +209,23 @@ def page_of(browser: Browser, **context: Any) -> Iterator[Page]:
         yield own.new_page()
     finally:
         own.close()
+
+
+@contextmanager
+def page_beside(pid: int, directory: Path) -> Iterator[Page]:
+    """Open a browser in the network of that process, such as a Docker engine or a machine's first process."""
+    chromium = directory / "chromium"
+    enter = shlex.join(["nsenter", f"--target={pid}", "--net", str(CHROMIUM)])
+    chromium.write_text(f'#!/bin/sh\nexec {enter} "$@"\n', encoding="utf-8")
+    chromium.chmod(0o755)
+    with (
+        sync_playwright() as playwright,
+        page_of(playwright.chromium.launch(executable_path=chromium, args=FLAGS)) as page,
+    ):
+        try:
+            yield page
+        finally:
+            page.screenshot(path=SCREENSHOTS / f"{directory.name}-last.png")
 
 
 def open_notebook(page: Page, jupyterlab: JupyterLab, path: str) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shlex
 import shutil
 import signal
 import subprocess
@@ -17,13 +16,13 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Page, expect, sync_playwright
+from playwright.sync_api import Page, expect
 
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.catalogue import clone_root
 from tests.support.docker import CLONE, DEVCONTAINER, ROOT, Docker, child_of, engine, ensure_root, v1_hierarchies
 from tests.support.instance import CONFIG
-from tests.support.jupyterlab import CHROMIUM, FLAGS, PATIENCE_MILLISECONDS, SCREENSHOTS, choose_path, page_of
+from tests.support.jupyterlab import PATIENCE_MILLISECONDS, SCREENSHOTS, choose_path, page_beside
 from tests.support.trainee import Trainee
 
 SOMEBODY = 1234
@@ -69,23 +68,6 @@ def compose_up(docker: Docker, log: Path, *options: str) -> Iterator[str]:
         wait_until(lambda: not docker.run("docker", "ps", "--quiet"), goal="the container's end", timeout=90, every=1)
 
 
-@contextmanager
-def page_beside(docker: Docker, directory: Path) -> Iterator[Page]:
-    """Open a browser in the engine's network, where the container's port is published."""
-    chromium = directory / "chromium"
-    enter = shlex.join(["nsenter", f"--target={docker.pid}", "--net", str(CHROMIUM)])
-    chromium.write_text(f'#!/bin/sh\nexec {enter} "$@"\n', encoding="utf-8")
-    chromium.chmod(0o755)
-    with (
-        sync_playwright() as playwright,
-        page_of(playwright.chromium.launch(executable_path=chromium, args=FLAGS)) as page,
-    ):
-        try:
-            yield page
-        finally:
-            page.screenshot(path=SCREENSHOTS / "compose-last.png")
-
-
 def answer_the_first_task(page: Page) -> None:
     """Do the first exercise of chapter 05, and save the notebook."""
     expect(page).to_have_url(re.compile(CHAPTER.name))
@@ -98,7 +80,7 @@ def answer_the_first_task(page: Page) -> None:
 
 def test_compose_restart_keeps_the_link_the_lab_and_the_answers(tmp_path: Path) -> None:
     log = tmp_path / "compose.log"
-    with engine() as docker, page_beside(docker, tmp_path) as page:
+    with engine() as docker, page_beside(docker.pid, tmp_path) as page:
         docker.run("docker", "image", "rm", "--force", "patroni-workshop")
         with compose_up(docker, log) as address:
             assert not re.search("pull|Warning", log.read_text(encoding="utf-8").partition("#1 ")[0], re.IGNORECASE)
