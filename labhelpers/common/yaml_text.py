@@ -6,11 +6,20 @@ No message quotes the text, which may hold passwords.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
+from contextlib import suppress
 from typing import Any
 
 import yaml
 
-from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.i18n import LazyText, number, tr
+
+MOST_LEVELS = 100
+MOST_NODES = 200_000
+MOST_CHARACTERS = 10_000_000
+"""The limits count what the aliases stand for, because with them a small text can describe a huge document."""
+LONGEST_NUMBER = 100
+"""In characters. PyYAML needs quadratic time for a sexagesimal number such as ``1:2:3``."""
 
 _TAB = LazyText("there is a tab, and YAML accepts only spaces")
 _NO_BREAK_SPACE = LazyText("there is a no-break space, which must be replaced with an ordinary space")
@@ -18,7 +27,6 @@ _NO_SPACE = LazyText("a space is missing after a colon")
 _NEEDS_QUOTES = LazyText("a value that begins with a special character needs quotes")
 _CONTROL_CHARACTER = LazyText("there is a control character")
 _BAD_VALUE = LazyText("a value looks like a date or a number, but is none, so it needs quotes")
-_TOO_DEEP = LazyText("it is nested too deeply")
 _OTHER = LazyText("check the indentation, the colons and the quotes")
 _UNFINISHED = {
     "while scanning a simple key": LazyText("a key must be followed by a colon and a space"),
@@ -41,9 +49,13 @@ class YamlMistakeError(Exception):
         reason: A translated clause.
     """
 
-    def __init__(self, line: int, reason: LazyText) -> None:
+    def __init__(self, line: int, reason: LazyText | str) -> None:
         self.line, self.reason = line, str(reason)
         super().__init__(tr("line {line}: {reason}", line=line, reason=self.reason))
+
+
+class YamlLimitError(YamlMistakeError):
+    """A text is YAML, but too large or too deeply nested."""
 
 
 class _Loader(yaml.SafeLoader):
@@ -77,6 +89,8 @@ class _Loader(yaml.SafeLoader):
         return mapping
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        if node.tag.endswith((":int", ":float")) and len(node.value) > LONGEST_NUMBER:
+            raise YamlMistakeError(node.start_mark.line + 1, _BAD_VALUE)
         try:
             return super().construct_object(node, deep)
         except (ValueError, LookupError, AttributeError):  # how PyYAML's constructors of scalars fail
@@ -103,12 +117,62 @@ class _Loader(yaml.SafeLoader):
         return YamlMistakeError(mark.line + 1, _NEEDS_QUOTES if character in {*"!%*@`"} else _OTHER)
 
 
+def require_within_limits(text: str) -> None:
+    """Measure a text without building its documents, as far as it is YAML.
+
+    Raises:
+        YamlLimitError: It exceeds a limit.
+    """
+    # libyaml is twenty times as fast, but gives up on some texts that PyYAML goes on reading.
+    for loader in (getattr(yaml, "CSafeLoader", yaml.SafeLoader), yaml.SafeLoader):
+        with suppress(yaml.YAMLError, ValueError, OverflowError):  # whoever loads the text reports these
+            _measure(yaml.parse(text, loader))
+            break
+
+
+def _measure(events: Iterable[yaml.Event]) -> None:
+    nodes = characters = 0
+    anchored: dict[str | None, tuple[int, int, int]] = {}  # nodes, characters and levels
+    begun: list[tuple[str | None, int, int]] = []  # the open collections, with the totals before each
+    deepest = [0]  # the deepest level that the text, and each open collection, has reached
+    for event in events:
+        added = (0, 0, 0)
+        if isinstance(event, yaml.ScalarEvent):
+            added = anchored[event.anchor] = (1, len(event.value), 0)
+        elif isinstance(event, yaml.AliasEvent):
+            added = anchored.get(event.anchor, added)
+        elif isinstance(event, yaml.CollectionStartEvent):
+            anchored[event.anchor] = (0, 0, MOST_LEVELS)  # until it ends, an alias would nest it in itself
+            begun.append((event.anchor, nodes, characters))
+            deepest.append(0)
+            added = (1, 0, 0)
+        elif isinstance(event, yaml.CollectionEndEvent):
+            anchor, nodes_before, characters_before = begun.pop()
+            added = (0, 0, deepest.pop() - len(begun))
+            anchored[anchor] = (nodes - nodes_before, characters - characters_before, added[2])
+        nodes, characters = nodes + added[0], characters + added[1]
+        deepest[-1] = max(deepest[-1], len(begun) + added[2])
+        if reason := _exceeded_limit(nodes, characters, deepest[-1]):
+            raise YamlLimitError(event.start_mark.line + 1 if event.start_mark else 1, reason)
+
+
+def _exceeded_limit(nodes: int, characters: int, levels: int) -> str | None:
+    if levels > MOST_LEVELS:
+        return tr("it is nested more than {limit} levels deep", limit=MOST_LEVELS)
+    if nodes > MOST_NODES:
+        return tr("it has more than {limit} keys and values, with those that aliases repeat", limit=number(MOST_NODES))
+    if characters > MOST_CHARACTERS:
+        return tr("it has more than {limit} characters, with those that aliases repeat", limit=number(MOST_CHARACTERS))
+    return None
+
+
 def load_documents(text: str) -> list[Any]:
     """Return the documents of a YAML or JSON text, without the empty ones.
 
     Raises:
-        YamlMistakeError: The text has a mistake.
+        YamlMistakeError: The text has a mistake, or exceeds a limit.
     """
+    require_within_limits(text)
     try:
         loader = _Loader(text)
     except yaml.reader.ReaderError as error:
@@ -121,6 +185,4 @@ def load_documents(text: str) -> list[Any]:
         raise loader.mistake(error, text) from None
     except (ValueError, OverflowError):  # an escape such as "\UFFFFFFFF"
         raise YamlMistakeError(loader.line + 1, _OTHER) from None
-    except RecursionError:
-        raise YamlMistakeError(loader.line + 1, _TOO_DEEP) from None
     return [document for document in documents if document is not None]

@@ -12,15 +12,19 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import combinations, product
+from textwrap import shorten
 from typing import Any, Literal, TypeAlias, get_args
 
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.i18n import tr
+from labhelpers.simulation.settings import Timing, sender_timeout_seconds
 
 RUNS = 16
 """The default number of runs for one prediction."""
 MOST_NODES = 9
 """The limit for members and for etcd nodes. etcd recommends at most seven (https://etcd.io/docs/v3.5/faq/)."""
+LONGEST_TIMEOUT_SECONDS = 86_400
+"""The limit for ``ttl`` and ``wal_sender_timeout``. A run lasts until they expire, so its cost grows with them."""
 CLIENT = "client"
 """The name of the clients' machine in a network partition."""
 STANDBY = "<standby>"
@@ -172,7 +176,7 @@ class SimulatedCluster:
 
     Raises:
         UsageError: There are too few or too many nodes, or a name is repeated, empty or ``client``.
-        NotSimulatedError: The settings describe a standby cluster.
+        NotSimulatedError: The settings describe a standby cluster, or a timeout is above ``LONGEST_TIMEOUT_SECONDS``.
     """
 
     members: Mapping[str, Mapping[str, Any]]
@@ -195,7 +199,7 @@ class SimulatedCluster:
                         "A simulation needs 1 to {maximum} members and 1 to {maximum} etcd nodes, each with a name "
                         "of its own. Given: {names}.",
                         maximum=MOST_NODES,
-                        names=", ".join(names) or "—",
+                        names=shorten(", ".join(names), 200, placeholder=" …") or "—",
                     )
                 )
         if self.settings.get("standby_cluster"):
@@ -205,6 +209,19 @@ class SimulatedCluster:
                     "real cluster, that promotes it."
                 )
             )
+        timeouts = {
+            "ttl": Timing.from_config(self.settings).ttl_seconds,
+            "wal_sender_timeout": max(map(sender_timeout_seconds, (self.settings, *self.members.values()))),
+        }
+        for name, seconds in timeouts.items():
+            if seconds > LONGEST_TIMEOUT_SECONDS:
+                message = tr(
+                    "{name} is above {limit} s, the longest timeout that is simulated. Lower it in a copy of the "
+                    "settings.",
+                    name=name,
+                    limit=LONGEST_TIMEOUT_SECONDS,
+                )
+                raise NotSimulatedError(message)
 
     @property
     def machines(self) -> tuple[str, ...]:

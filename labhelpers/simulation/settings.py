@@ -153,6 +153,19 @@ class Settings:
         )
 
 
+def sender_timeout_seconds(config: Mapping[str, Any]) -> float:
+    """Return ``wal_sender_timeout`` of a local or dynamic configuration; 0 if it has no valid one."""
+    value = ((config.get("postgresql") or {}).get("parameters") or {}).get("wal_sender_timeout")
+    if value is None:
+        return 0
+    from patroni.utils import parse_int
+
+    try:
+        return (parse_int(value, "ms") or 0) / 1000
+    except _UNREADABLE:
+        return 0
+
+
 def may_lead(tags: Mapping[str, Any]) -> bool:
     """Return whether a member may be promoted.
 

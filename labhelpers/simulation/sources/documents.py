@@ -13,11 +13,9 @@ import yaml
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import bytes_text, tr
-from labhelpers.common.yaml_text import YamlMistakeError, load_documents
+from labhelpers.common.yaml_text import YamlLimitError, YamlMistakeError, load_documents
 
 LARGEST_BYTES = 1_000_000
-MOST_VALUES = 100_000
-"""The limit after aliases are expanded, with which a small file can describe a huge or endless document."""
 
 _TEMPLATE_SYNTAX = re.compile(r"\{\{|\{%|%\{|<%|\$\{|@[A-Z_]+@|__[A-Z][A-Z0-9_]*__")
 """Jinja, Helm, Terraform, ERB, envsubst, Debian's ``config.yml.in``, and markers for sed."""
@@ -77,25 +75,18 @@ def parse_yaml(text: str, source: str) -> list[Any]:
 
     Raises:
         TemplateError: The text is not YAML, and contains a template's syntax.
-        UnusableSourceError: The text is not YAML, or has too many values.
+        UnusableSourceError: The text is not YAML, or exceeds a limit.
     """
     try:
-        documents = load_documents(text)
+        return load_documents(text)
+    except YamlLimitError as limit:
+        raise UnusableSourceError(f"{source}:{limit.line}", f"{limit.reason}.") from None
     except YamlMistakeError as mistake:
         for number, line in enumerate(text.splitlines(), start=1):
             if _TEMPLATE_SYNTAX.search(line) and not line.lstrip().startswith("#") and "password" not in line.lower():
                 raise TemplateError(f"{source}:{number}") from None
         reason = tr("it is not valid YAML ({reason}).", reason=mistake.reason)
         raise UnusableSourceError(f"{source}:{mistake.line}", reason) from None
-    pending: list[Any] = list(documents)
-    for _ in range(MOST_VALUES):
-        if not pending:
-            return documents
-        value = pending.pop()
-        pending += value.values() if isinstance(value, dict) else value if isinstance(value, list | tuple) else ()
-        if len(pending) > MOST_VALUES:
-            break
-    raise UnusableSourceError(source, tr("it has more than {count} values.", count=MOST_VALUES))
 
 
 def repeated_keys(text: str) -> Iterator[tuple[str, int]]:

@@ -14,18 +14,23 @@ import json
 import os
 import re
 import subprocess
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
+from math import prod
 from pathlib import Path
+from string import ascii_letters
 from typing import Any
 
 from labhelpers.common.errors import UsageError, did_you_mean
-from labhelpers.common.i18n import LANGUAGES, Language, language, tr
+from labhelpers.common.i18n import LANGUAGES, Language, bytes_text, language, number, tr
+from labhelpers.common.yaml_text import YamlLimitError, require_within_limits
 from labhelpers.lifecycle.playbook import ansible_playbook
 
 SSH_PORT = 22
 GATEWAY = "gateway"
 READ_TIMEOUT_SECONDS = 60
+LARGEST_BYTES = 250_000
+MOST_NAMES_IN_RANGES = 2000
 
 STRICT = {
     "ANSIBLE_DUPLICATE_YAML_DICT_KEY": "error",  # otherwise the last of two equal names wins
@@ -44,6 +49,8 @@ HOST_VARIABLES = (
 """The variables of a machine that a :class:`TraineeHost` is made of."""
 
 TEMPLATE = re.compile(r"{[{%]")
+HOST_RANGE = re.compile(r"\[(\d*|[a-zA-Z]):(\d+|[a-zA-Z])(?::(\d+))?\]", re.ASCII)
+"""The first value, the last and the step in ``vm-[01:20]`` or ``vm-[a:f:2]``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,11 +130,12 @@ def read_class(file: Path) -> Classroom:
         The class, with at least one machine.
 
     Raises:
-        UsageError: The file is missing or invalid.
+        UsageError: The file is missing or invalid, or exceeds a limit.
         HostError: Ansible is not installed.
     """
     if not file.is_file():
         raise _inventory_error(file, tr("there is no such file"))
+    _require_within_limits(file)
     listing = json.loads(_run_ansible(file, "ansible-inventory", "--list"))
     _fill_in_templates(file, listing["_meta"]["hostvars"])
     hosts = {host.name: host for host in hosts_in(listing, file)}
@@ -135,12 +143,40 @@ def read_class(file: Path) -> Classroom:
     return Classroom(file.resolve(), tuple(hosts.values()), gateway)
 
 
+def _require_within_limits(file: Path) -> None:
+    """Refuse what would keep Ansible busy for minutes, which has no limits of its own."""
+    if file.stat().st_size > LARGEST_BYTES:
+        raise _inventory_error(file, tr("it is larger than {size}", size=bytes_text(LARGEST_BYTES)))
+    try:
+        text = file.read_text(encoding="utf-8", errors="replace")
+        require_within_limits(text)
+    except OSError as error:
+        raise _inventory_error(file, tr("it can't be read ({reason})", reason=error.strerror)) from None
+    except YamlLimitError as limit:
+        raise _inventory_error(file, str(limit)) from None
+    words = re.sub(r"(?m)(^|\s)[#;].*", "", text).split()
+    if (
+        sum(prod(map(_range_size, ranges)) for ranges in map(HOST_RANGE.findall, words) if ranges)
+        > MOST_NAMES_IN_RANGES
+    ):
+        raise _inventory_error(file, tr("its ranges have more than {limit} names", limit=number(MOST_NAMES_IN_RANGES)))
+
+
+def _range_size(bounds: Sequence[str]) -> int:
+    first, last, step = (ascii_letters.index(text) if text.isalpha() else int(text[:30] or 0) for text in bounds)
+    return max(last - first, 0) // (step or 1) + 1
+
+
 def _run_ansible(file: Path, program: str, *arguments: str) -> str:
     """Run an Ansible program on the inventory and return its output; raise ``UsageError`` if it fails."""
     argv = [str(Path(ansible_playbook()).with_name(program)), "-i", str(file.resolve()), *arguments]
-    process = subprocess.run(
-        argv, env=os.environ | STRICT, capture_output=True, text=True, timeout=READ_TIMEOUT_SECONDS
-    )
+    try:
+        process = subprocess.run(
+            argv, env=os.environ | STRICT, capture_output=True, text=True, timeout=READ_TIMEOUT_SECONDS
+        )
+    except subprocess.TimeoutExpired:
+        reason = tr("Ansible has not read it within {limit} s", limit=READ_TIMEOUT_SECONDS)
+        raise _inventory_error(file, reason) from None
     if process.returncode:
         raise _inventory_error(file, _first_error(process.stderr + process.stdout))
     return process.stdout

@@ -40,7 +40,7 @@ QUOTES = ("needs quotes", "guillemets")
         ("a:\n    b: 1\n  c: 2\n", 3, ("indentation", "indentation")),
         ('a: "\\UFFFFFFFF"', 1, ("quotes", "guillemets")),
         ("a: 1\nb: \x1b\n", 2, ("control character", "caractère de contrôle")),
-        ("- " * 2000, 1, ("too deeply", "imbriqué")),
+        ("- " * 2000, 1, ("more than 100 levels", "100 niveaux")),
     ],
     ids=lambda value: ascii(value)[:30],
 )
