@@ -14,10 +14,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
 
-from labhelpers.common.errors import BusyError
+from labhelpers.common.errors import BusyError, UsageError
 from labhelpers.common.i18n import Language, tr
 from labhelpers.common.locks import take
 from labhelpers.common.state_files import StateFileDamagedError, read, report_once, require_replaceable, write
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.authoring.errors import ForeignFileError, NothingToResumeError
 from labhelpers.course.authoring.provenance import has_work
 from labhelpers.course.execution.results import RunRecord
@@ -31,6 +32,17 @@ SUMMARY_PAGE = "summary.html"
 SUMMARY_JSON = "summary.json"
 SUMMARY_CSV = "summary.csv"
 LOCK = ".lock"
+
+
+class UnreadableBatchError(UsageError):
+    """The request of a batch, or the report of one of its runs, can't be read."""
+
+    def __init__(self, path: Path, reason: str | None) -> None:
+        if path.name == REPORT:
+            remedy = tr("Move that file away and resume: only this run is then executed again.")
+        else:
+            remedy = tr("Without it, the batch can't be resumed. Start a run: {run}", run=command_hint("run"))
+        super().__init__(tr("{path} can't be read ({reason})", path=path, reason=reason) + f". {remedy}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +66,10 @@ class RunRequest:
     repeat: int = 1
     edition: str = DEFAULT_EDITION.name
     sweep: dict[str, list[Any]] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        if self.repeat < 1 or not all(self.sweep.values()):
+            raise ValueError(tr("it asks for no run"))
 
     @property
     def runs(self) -> list[dict[str, Any]]:
@@ -123,7 +139,8 @@ def read_request(directory: Path) -> RunRequest:
         The request that ``begin`` wrote.
 
     Raises:
-        NothingToResumeError: There is no request, or it cannot be read.
+        NothingToResumeError: There is no request.
+        UnreadableBatchError: It cannot be read.
     """
     request = _read(directory / REQUEST, RunRequest)
     if request is None:
@@ -138,7 +155,7 @@ def read_record(directory: Path) -> RunRecord | None:
         The record, or None if the run has no report yet.
 
     Raises:
-        NothingToResumeError: The report cannot be read.
+        UnreadableBatchError: The report cannot be read.
     """
     return _read(directory / REPORT, RunRecord)
 
@@ -151,8 +168,7 @@ def _read(path: Path, kind: type[T]) -> T | None:
         return None
     except (StateFileDamagedError, PermissionError) as error:
         reason = error.why if isinstance(error, StateFileDamagedError) else error.strerror
-        message = tr("{path} can't be read ({reason})", path=path.name, reason=reason)
-        raise NothingToResumeError(path.parent, message) from None
+        raise UnreadableBatchError(path, reason) from None
 
 
 def is_interrupted(request: RunRequest, record: RunRecord | None) -> bool:
@@ -177,24 +193,30 @@ def is_unfinished(request: RunRequest, directory: Path) -> bool:
         True if a chapter of some run has no result yet.
 
     Raises:
-        NothingToResumeError: A report cannot be read.
+        UnreadableBatchError: A report cannot be read.
     """
     return any(is_interrupted(request, read_record(run_directory)) for run_directory in request.directories(directory))
 
 
 def last_unfinished(runs: Path) -> Path:
-    """Find the latest unfinished batch. A batch with a damaged file is reported and skipped.
+    """Find the latest unfinished batch.
 
     Raises:
         NothingToResumeError: No batch is unfinished.
+        UnreadableBatchError: That may be a batch with a damaged file.
     """
     request_files = sorted(runs.glob(f"*/{REQUEST}"), key=lambda path: path.stat().st_mtime, reverse=True)
+    damaged: list[UnreadableBatchError] = []
     for path in request_files:
         try:
             if is_unfinished(read_request(path.parent), path.parent):
+                for skipped in damaged:
+                    report_once(skipped)
                 return path.parent
-        except NothingToResumeError as error:
-            report_once(error)
+        except UnreadableBatchError as error:
+            damaged.append(error)
+    if damaged:
+        raise damaged[0]
     raise NothingToResumeError(runs, tr("every run there has finished"))
 
 
@@ -202,7 +224,8 @@ def require_something_to_do(request: RunRequest, directory: Path) -> None:
     """Require that a batch has a chapter that has not passed.
 
     Raises:
-        NothingToResumeError: Every chapter of every run has passed, or a report cannot be read.
+        NothingToResumeError: Every chapter of every run has passed.
+        UnreadableBatchError: A report cannot be read.
     """
     records = [read_record(run_directory) for run_directory in request.directories(directory)]
     if not any(record is None or not record.passed or is_interrupted(request, record) for record in records):

@@ -22,7 +22,6 @@ import msgspec
 from labhelpers.common import state_files
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import Language, megabytes, tr
-from labhelpers.course.authoring.errors import NothingToResumeError
 from labhelpers.course.execution.results import RunRecord
 from labhelpers.trainer.batch.report import report_html, summary_html
 from labhelpers.trainer.batch.resume import RunRequest, read_record
@@ -32,7 +31,7 @@ from labhelpers.trainer.classroom.playbook import HostProgressCallback, HostResu
 from labhelpers.trainer.classroom.status import HostConnections, without_answer
 from labhelpers.trainer.classroom.suggestions import class_command
 
-UNREADABLE = (NothingToResumeError, tarfile.TarError, zlib.error, EOFError, OSError, ValueError, KeyError)
+UNREADABLE = (UsageError, tarfile.TarError, zlib.error, EOFError, OSError, ValueError, KeyError)
 """The exceptions that a damaged archive or report raises."""
 
 UNPACKED_PATTERNS = ("*.json", "*.ipynb", "*.log", "log")

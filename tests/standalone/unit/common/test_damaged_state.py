@@ -23,7 +23,6 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.processes import Owner
 from labhelpers.common.state_files import set_aside_of, write, write_text
 from labhelpers.common.suggested_commands import default_lab
-from labhelpers.course.authoring.errors import NothingToResumeError
 from labhelpers.course.case_studies.reset import Baseline, read_baseline
 from labhelpers.course.challenges.state import ChallengeRecord, read_challenge
 from labhelpers.course.execution.results import RunRecord
@@ -42,7 +41,7 @@ from labhelpers.lifecycle.snapshots.disks.usage import collect, keep_named
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, Snapshot, read_position, read_snapshots
 from labhelpers.recording import archive
 from labhelpers.recording.lock import LabChange, LabChangeWatch
-from labhelpers.trainer.batch.resume import RunRequest, last_unfinished, read_record, read_request
+from labhelpers.trainer.batch.resume import RunRequest, UnreadableBatchError, last_unfinished, read_record, read_request
 from labhelpers.trainer.classroom.batch import Batch
 from labhelpers.trainer.classroom.links import ClassLinks
 from tests.support.disk_lab import go, make_lab
@@ -292,9 +291,9 @@ def test_damaged_run_is_reported_and_another_one_is_resumed(tmp_path: Path, dama
     (tmp_path / "two" / "order.json").write_bytes(damages(as_written(REQUEST))[damage])
     (tmp_path / "three" / "report.json").write_bytes(damages(as_written(RECORD))[damage])
     os.utime(tmp_path / "one" / "order.json", (0, 0))
-    with pytest.raises(NothingToResumeError, match=r"order\.json can't be read"):
+    with pytest.raises(UnreadableBatchError, match=r"order\.json can't be read"):
         read_request(tmp_path / "two")
-    with pytest.raises(NothingToResumeError, match=r"report\.json can't be read"):
+    with pytest.raises(UnreadableBatchError, match=r"report\.json can't be read"):
         read_record(tmp_path / "three")
     assert last_unfinished(tmp_path) == tmp_path / "one"
 

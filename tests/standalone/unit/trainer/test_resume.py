@@ -136,6 +136,23 @@ def test_damaged_report_gives_a_clear_error(tmp_path: Path, text: str) -> None:
         read_record(tmp_path)
 
 
+def test_damaged_report_is_not_called_finished_and_its_remedy_works(tmp_path: Path) -> None:
+    report = begun(tmp_path / "batch", "passed") / "report.json"
+    report.write_bytes(b"")
+    with pytest.raises(UsageError, match=r"report\.json can't be read.*Move that file away") as error:
+        last_unfinished(tmp_path)
+    assert "finished" not in str(error.value)
+    report.unlink()
+    assert last_unfinished(tmp_path) == report.parent
+
+
+@pytest.mark.parametrize("change", [{"repeat": 0}, {"sweep": {"ttl": []}}])
+def test_request_without_a_run_is_damaged(tmp_path: Path, change) -> None:
+    (tmp_path / "order.json").write_text(json.dumps(dataclasses.asdict(REQUEST) | change))
+    with pytest.raises(UsageError, match="asks for no run"):
+        read_request(tmp_path)
+
+
 def test_resuming_a_directory_without_a_run_is_a_usage_error(tmp_path: Path) -> None:
     result = CliRunner().invoke(run_command, ["--resume", str(tmp_path)])
     assert isinstance(result.exception, NothingToResumeError) and result.exception.exit_code == 2
