@@ -110,10 +110,10 @@ def print_table(headings: Sequence[str], rows: Iterable[Sequence[str]], *, right
         table.add_column(heading, justify="right" if index in right else "left", no_wrap=True)
     for row in rows:
         table.add_row(*map(printable, row))
-    console = Console(highlight=False, soft_wrap=True, emoji=False)
+    console = Console(markup=False, highlight=False, soft_wrap=True, emoji=False)
     table_width = console.measure(table, options=console.options.update(width=MAX_TABLE_WIDTH)).maximum
     console.width = max(console.width, table_width)
-    console.print(table, markup=False)
+    console.print(table)
 
 
 def host_path(path: Path) -> str:

@@ -133,7 +133,10 @@ def host_steps(names: Sequence[str], playbook: str) -> Iterator[HostProgressCall
     from labhelpers.trainer.classroom.playbook import task_count
 
     step_count = task_count(playbook)
-    columns = (TextColumn("{task.description}"), BarColumn(), TimeElapsedColumn(), TextColumn("{task.fields[step]}"))
+    name_column, step_column = (
+        TextColumn(text, markup=False) for text in ("{task.description}", "{task.fields[step]}")
+    )
+    columns = (name_column, BarColumn(), TimeElapsedColumn(), step_column)
     with Progress(*columns, console=Console(stderr=True), transient=True) as progress:
         bars = {name: progress.add_task(name, total=step_count, step="") for name in names}
         started_hosts: set[str] = set()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -15,6 +16,8 @@ from labhelpers.trainer.batch.parameters import value_text
 
 SAME_START_SECONDS = 1.0
 """Predictions are in whole seconds, so writes that stop within this time of the fault count as stopping with it."""
+_FORMULA = re.compile(r"\s*[-=+@]")
+_NUMBER = re.compile(r"[-+]?\d*\.?\d+(e[-+]?\d+)?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,8 +82,13 @@ def to_csv(measurements: Sequence[Measurement], parameter_names: Sequence[str]) 
     text = io.StringIO()
     writer = csv.DictWriter(text, list(rows[0]), lineterminator="\n")
     writer.writeheader()
-    writer.writerows(rows)
+    writer.writerows({name: _as_text(value) for name, value in row.items()} for row in rows)
     return text.getvalue()
+
+
+def _as_text(value: object) -> object:
+    """Put an apostrophe before text that a spreadsheet would execute as a formula. A number stays one."""
+    return f"'{value}" if isinstance(value, str) and _FORMULA.match(value) and not _NUMBER.fullmatch(value) else value
 
 
 def _csv_row(row: Measurement, parameter_names: Sequence[str]) -> dict[str, object]:

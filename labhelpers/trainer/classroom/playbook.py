@@ -141,7 +141,7 @@ def play(
                 report(name, "")
 
     output, errors = OutputStream(on_line), OutputStream()
-    extra_variables = json.dumps({**AS_THE_USER, "workshop_language": language(), **(variables or {})})
+    extra_variables = json.dumps(_as_text({**AS_THE_USER, "workshop_language": language(), **(variables or {})}))
     argv = [ansible_playbook(), "-i", str(classroom.file), "--forks", str(min(len(hosts), FORKS))]
     argv += [*(["--limit", ",".join(hosts)] if only else []), "-e", extra_variables, str(PLAYBOOKS / playbook)]
     exited = run_streaming(
@@ -158,6 +158,15 @@ def play(
         reason = "; ".join(last_lines) or tr("exit status {exited}", exited=exited)
         raise HostError(tr("Ansible did not finish {playbook}: {why}", playbook=playbook, why=reason))
     return {name: results[name] for name in hosts}
+
+
+def _as_text(value: Any) -> Any:
+    """Mark every string in a variable as no template, so that Ansible leaves ``{{ 7*7 }}`` as it is."""
+    if isinstance(value, Mapping):
+        return {key: _as_text(item) for key, item in value.items()}
+    if isinstance(value, list | tuple):
+        return [_as_text(item) for item in value]
+    return {"__ansible_unsafe": value} if isinstance(value, str) else value
 
 
 def _terminate(process: subprocess.Popen[bytes]) -> None:

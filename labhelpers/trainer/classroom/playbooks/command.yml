@@ -10,5 +10,6 @@
     - name: "{{ words | join(' ') }}"
       ansible.builtin.command:
         argv: "{{ ['./workshop'] + words }}"
+        expand_argument_vars: false
         chdir: ~/patroni-workshop
       changed_when: true

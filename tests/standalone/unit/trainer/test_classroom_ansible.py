@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 import getpass
 import json
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,8 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
-from labhelpers.cli.classroom.common import hosts_argument
+from labhelpers.cli.classroom.common import host_steps, hosts_argument
+from labhelpers.cli.printing import print_table
 from labhelpers.common.errors import HostError, UsageError
 from labhelpers.lifecycle.unlogged_tables import WARNING_MARK
 from labhelpers.trainer.classroom import preflight
@@ -267,3 +269,27 @@ def test_a_machine_whose_lab_runs_needs_room_for_a_snapshot_only() -> None:
         image=True,
     )
     assert list(preflight.problems(running)) == []
+
+
+@pytest.mark.slow
+def test_arguments_reach_the_machine_as_typed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (course := tmp_path / "patroni-workshop").mkdir()
+    (course / "workshop").write_text('#!/bin/sh\nprintf "%s|" "$@"\n')
+    (course / "workshop").chmod(0o755)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    classroom = read_class(inventory(tmp_path, "all: {hosts: {ada: {ansible_connection: local}}}"))
+    words = ["snapshot", "a{{ 7*7 }}", "{% if", "$HOME", "~"]
+    steps: list[str] = []
+    results = play(classroom, "command.yml", {"words": words}, report=lambda _, step: steps.append(step))
+    assert results["ada"].text.split("|")[:-1] == words and steps == [" ".join(words)]
+
+
+def test_names_and_steps_are_no_markup_on_a_terminal(monkeypatch: pytest.MonkeyPatch, capsys) -> None:
+    monkeypatch.setenv("FORCE_COLOR", "1")
+    monkeypatch.setenv("COLUMNS", "200")
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+    with host_steps(["[/ada]"], "command.yml") as report:
+        report("[/ada]", "snapshot [/x] :smile:")
+    print_table(["[/heading]"], [["[/cell]"]])
+    printed = "".join(capsys.readouterr())
+    assert all(text in printed for text in ("[/ada]", "snapshot [/x] :smile:", "[/heading]", "[/cell]"))

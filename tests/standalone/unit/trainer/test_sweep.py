@@ -160,6 +160,7 @@ def test_french_summary_has_the_same_csv_and_json(tmp_path: Path) -> None:
         "1,20,07,passed,07-freeze,21,4,20,6,5,first commit,13,23,20.95",
     ]
     summary = document(tmp_path)
+    assert summary.pop("format") == 1
     assert set(summary) == {"passed", "planned", "runs", "outages", "causes", "percentiles", "sweep", "measurements"}
     assert [run["parameters"] for run in summary["runs"]] == [{"ttl": 20}, {"ttl": 60}]
     assert (summary["sweep"], summary["measurements"][1]["seconds"]) == ({"ttl": [20, 60]}, 61)
@@ -170,3 +171,11 @@ def test_report_names_its_parameters_in_the_heading(tmp_path: Path) -> None:
     html = report_html(RunRecord("test-none", "en", STARTED_AT, 1.0, chapters, {"ttl": 60, "x": "<b>"}), tmp_path)
     assert "<h1>Patroni Workshop · Report · ttl = 60, x = &lt;b&gt;</h1>" in html
     assert html.count("has no parameter ttl") == 1
+
+
+def test_spreadsheet_gets_no_formula_and_negative_numbers_stay_numbers(tmp_path: Path) -> None:
+    values = ["=1+1", "@SUM(A1)", "-1+1", "\t=1", -5, -0.25, "a=b"]
+    write_sweep(tmp_path, {"x": values}, lambda x: [chapter(outage(1, '=HYPERLINK("x")'))])
+    rows = table(tmp_path)
+    assert [row["parameter_x"] for row in rows] == ["'=1+1", "'@SUM(A1)", "'-1+1", "'\t=1", "-5", "-0.25", "a=b"]
+    assert rows[0]["experiment"] == """'=HYPERLINK("x")"""
