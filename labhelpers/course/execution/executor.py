@@ -205,11 +205,12 @@ def findings(notebook: Mapping[str, Any]) -> tuple[dict[str, Any], ...]:
     ``phases`` as pairs of a word and seconds; the rest in :mod:`labhelpers.recording.analysis.summary`). Others are in
     ``report.json`` alone. The last value of a ``name`` in a cell counts, so that an output updated in place (or a check
     run twice) appears once. The kind ``status`` only marks an output for the book, and is not returned.
-    An output has only one such mapping, so that of ``%outcome --outage`` holds a second one under ``outage``.
+    ``%check`` writes a list of such mappings, and that of ``%outcome --outage`` holds a second one under ``outage``.
     """
     result: dict[tuple[Any, ...], dict[str, Any]] = {}
     for cell in notebook["cells"]:
-        entries = [output.get("metadata", {}).get("workshop") for output in cell.get("outputs", [])]
+        reports = [output.get("metadata", {}).get("workshop") for output in cell.get("outputs", [])]
+        entries = [entry for report in reports for entry in (report if isinstance(report, list) else [report])]
         entries += [entry.get("outage") for entry in entries if isinstance(entry, Mapping)]
         for position, finding in enumerate(entry for entry in entries if isinstance(entry, Mapping)):
             kind, name = finding.get("kind", "note"), finding.get("name")

@@ -31,6 +31,7 @@ from tests.support import cluster_lab, jupyterlab
 from tests.support.course_lab import CourseLab
 from tests.support.instance import EDITION
 from tests.support.labs import CHOSEN_LAB, session_lab
+from tests.support.real_report import assert_reported
 from tests.support.recount import lost_and_acknowledged
 from tests.support.this_machine import workshop
 from tests.support.trainee import Trainee
@@ -74,6 +75,7 @@ def test_chapter_passes_under_papermill(course: CourseLab, number: str, language
     [file] = choose([number], chapter_files())
     record = course.execute(file, language, OUTPUT)
     assert record.outcome == "passed", (OUTPUT / f"{file.name}.log").read_text(encoding="utf-8")
+    assert_reported(record, OUTPUT)
 
 
 @pytest.mark.slow

@@ -42,6 +42,7 @@ from tests.support.leaked_secrets import leaks, leaks_in_git, secrets_of
 from tests.support.notebook_selection import selected_chapters
 from tests.support.portrait import Portrait, changes, portrait
 from tests.support.prediction_positions import is_usually_last, right_positions
+from tests.support.real_report import assert_reported
 from tests.support.screen import open_lines
 from tests.support.slide_page import assert_complete_and_fitting
 from tests.support.small_notebooks import write_notebook
@@ -135,6 +136,11 @@ def executed(course: Course) -> list[tuple[Path, Any]]:
     paths = [course.output / f"{record.name}.ipynb" for record in course.records]
     assert paths
     return [(path, nbformat.read(path, as_version=4)) for path in paths]
+
+
+def test_report_has_the_checks_charts_and_outages_of_each_chapter(course: Course) -> None:
+    for record in course.records:
+        assert_reported(record, course.output)
 
 
 def test_each_task_is_unsolved_before_its_solution_runs(course: Course) -> None:
