@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.common.i18n import Language, LazyText, speaking, translator
 from labhelpers.course.authoring.generator import other
 from labhelpers.course.authoring.tasks import TASK_GOAL
+from labhelpers.course.authoring.terminal import IN_THE_CELL
 from labhelpers.recording.charts.embedding import PLOTLY_MIME, with_inline_picture
 from labhelpers.trainer.book.cells import is_own, select_cells
 from labhelpers.trainer.book.code_listing import listings
@@ -79,6 +80,7 @@ def render_chapter(
         glossary: The file name of the glossary's page.
     """
     soup = _parsed_cells(notebook, language)
+    _split_at_headings(soup)
     sections = tuple(_sections(soup))
     _group_tasks(soup, language)
     if page != glossary:
@@ -180,6 +182,16 @@ def _rewrite_links(soup: BeautifulSoup) -> None:
             link["href"] = RUNBOOK_PAGE.format(name=match["name"]) + match["fragment"]
 
 
+def _split_at_headings(soup: BeautifulSoup) -> None:
+    """Give each heading in the middle of a cell a cell of its own, with an ID that is the same in both languages."""
+    for cell in soup.select("section.prose"):
+        headings = [heading for heading in cell.select(":scope > :is(h2, h3)") if heading.find_previous_sibling(True)]
+        for number, heading in reversed(list(enumerate(headings, start=2))):
+            part = soup.new_tag("section", attrs={"class": "cell prose", "id": f"{cell['id']}-{number}"})
+            part.extend([heading, *heading.next_siblings])
+            cell.insert_after(part)
+
+
 def _sections(soup: BeautifulSoup) -> Iterator[Section]:
     """Divide the page into sections, at cells that begin with a heading of the first three levels."""
     anchor = ""
@@ -218,6 +230,7 @@ def _group_tasks(soup: BeautifulSoup, language: Language) -> None:
         fold = explanation.select_one(":scope > details:only-child") if explanation else None
         if explanation and fold and fold.summary and fold.summary.get_text() == "Solution":
             box.insert(0, explanation)
+            _drop_copy_of_cell(fold, language)
             terminal = _terminal_fold(soup, fold, language)
             fold.summary.decompose()
             fold.unwrap()
@@ -237,6 +250,15 @@ def _group_tasks(soup: BeautifulSoup, language: Language) -> None:
 
 def _is_prediction(cell: Tag) -> bool:
     return "prediction" in cell.get_attribute_list("class")
+
+
+def _drop_copy_of_cell(solution: Tag, language: Language) -> None:
+    """Remove the block that says what to type into the task's cell. The page shows the solution's cell below it."""
+    for listing in solution.select(":scope > p + .highlight"):
+        caption = listing.find_previous_sibling("p")
+        if caption and caption.get_text().startswith(IN_THE_CELL.translate(language)):
+            caption.decompose()
+            listing.decompose()
 
 
 def _terminal_fold(soup: BeautifulSoup, solution: Tag, language: Language) -> list[Tag]:
@@ -300,7 +322,7 @@ def _make_scrollable(soup: BeautifulSoup, language: Language) -> None:
     for table in soup.select("table"):
         label = {"class": "scroll", "tabindex": "0", "role": "region", "aria-label": name}
         table.wrap(soup.new_tag("div", attrs=label))
-    for block in soup.select("pre, figure.chart .canvas"):
+    for block in soup.select("pre"):
         block["tabindex"] = "0"
 
 

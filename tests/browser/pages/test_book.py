@@ -14,7 +14,7 @@ from labhelpers.trainer.book import build_book
 from labhelpers.trainer.selection import Selection
 from tests.support import executed_course
 from tests.support.axe import serious_findings
-from tests.support.book_page import PHONE, reading
+from tests.support.book_page import PHONE, WIDE, assert_chart_fits_and_scrolls, reading
 from tests.support.jupyterlab import extent, settled
 from tests.support.slide_outputs import write_runs
 
@@ -96,11 +96,18 @@ def test_search_leads_to_the_matching_section(
         page.keyboard.press("/")
         page.keyboard.type(typed)
         first = page.locator(".results a").first
-        expect(first).to_have_attribute("href", place)
         expect(first.locator("mark").first).to_be_visible()
         expect(page.locator(".contents")).not_to_be_visible()
         first.click()
         page.wait_for_url(f"**/{language}/{place}")
+        expect(page.locator("main mark")).to_be_in_viewport()
+
+
+def test_search_hit_in_a_fold_is_shown(page: Page) -> None:
+    page.get_by_role("searchbox").fill("patronictl")
+    page.locator(".results a").first.click()
+    expect(page.locator("main details mark")).to_have_text("patronictl")
+    expect(page.locator("main details mark")).to_be_visible()
 
 
 def test_search_reports_no_results_and_escape_restores_the_contents(page: Page) -> None:
@@ -124,6 +131,17 @@ def test_theme_follows_the_system_until_it_is_chosen_and_the_chart_follows_too(b
         with page.expect_navigation():
             page.get_by_role("link", name="Next").click()
         assert ground_of(page) > 240
+
+
+def test_chart_follows_a_theme_that_is_chosen_while_it_loads(browser: Browser, book: Path) -> None:
+    with reading(browser, f"{book.as_uri()}/{CHAPTER}", color_scheme="dark") as page:
+        draw_chart(page)
+        on_dark = label_of(page)
+    with reading(browser, f"{book.as_uri()}/{CHAPTER}") as page:
+        toggle_once = "(_, observer) => { observer.disconnect(); window.toggleTheme() }"
+        page.evaluate(f"new MutationObserver({toggle_once}).observe(document.head, {{childList: true}})")
+        draw_chart(page)  # the first addition to the head is the script of plotly.js
+        assert settled(lambda: label_of(page), on_dark) == on_dark
 
 
 def ground_of(page: Page) -> int:
@@ -188,9 +206,13 @@ def test_other_language_opens_at_the_same_place(page: Page) -> None:
 @pytest.mark.parametrize("name", ["en/index.html", CHAPTER, "fr/06_loss.html", "en/99_glossary.html"])
 def test_phone_reads_without_scrolling_sideways(browser: Browser, book: Path, name: str) -> None:
     with reading(browser, f"{book.as_uri()}/{name}", viewport=PHONE, has_touch=True) as page:
-        if page.locator("figure.chart").count():
-            draw_chart(page)
         assert settled(lambda: page.evaluate("document.documentElement.scrollWidth") <= PHONE["width"], True)
+
+
+@pytest.mark.parametrize("viewport", [PHONE, WIDE])
+def test_chart_fits_a_touch_screen_and_lets_it_scroll(browser: Browser, book: Path, viewport: dict[str, int]) -> None:
+    with reading(browser, f"{book.as_uri()}/{CHAPTER}", viewport=viewport, has_touch=True) as page:
+        assert_chart_fits_and_scrolls(page)
 
 
 def test_phone_has_the_contents_behind_a_button(browser: Browser, book: Path) -> None:
@@ -230,6 +252,8 @@ CUT_OFF = """() => [...document.querySelectorAll('main :is(pre, table, img, svg,
   const isWider = part.scrollWidth > part.clientWidth + 1 && part.clientWidth > 0;
   return isWider || part.getBoundingClientRect().right > document.documentElement.clientWidth + 1;
 }).map(part => part.textContent.slice(0, 60))"""
+BROKEN_SETTINGS = """() => [...document.querySelectorAll('main td code')]
+  .filter(code => /^\\w+$/.test(code.textContent) && code.getClientRects().length > 1).map(code => code.textContent)"""
 PAPER = {"width": 660, "height": 1000}
 """The text's width on A4, in CSS pixels."""
 
@@ -245,4 +269,5 @@ def test_no_line_of_the_courses_handout_or_runbooks_is_cut_off_in_print(
             page.emulate_media(media="print")
             page.evaluate("dispatchEvent(new Event('beforeprint'))")
             assert page.evaluate(CUT_OFF) == [], path.name
+            assert page.evaluate(BROKEN_SETTINGS) == [], path.name
             expect(page.locator("main details:not([open]):visible")).to_have_count(0)

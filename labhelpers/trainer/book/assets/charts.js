@@ -25,19 +25,22 @@
   }
 
   async function draw(chart) {
-    const { data, layout, config } = figure(chart);
     const library = await plotly();
+    drawn.add(chart);
+    const { data, layout, config } = figure(chart); // only now: the theme may have changed meanwhile
+    if (matchMedia("(any-pointer: coarse)").matches) {
+      layout.dragmode = false; // a swipe scrolls the page
+    }
     await library.react(chart.querySelector(".drawn"), data, layout, { ...config, responsive: true });
     chart.classList.add("live");
-    drawn.add(chart);
   }
 
   const near = new IntersectionObserver((entries) => {
     for (const entry of entries.filter((one) => one.isIntersecting)) {
       near.unobserve(entry.target);
-      draw(entry.target);
+      draw(entry.target.closest("figure.chart"));
     }
   }, { rootMargin: "600px" });
-  document.querySelectorAll("figure.chart").forEach((chart) => near.observe(chart));
+  document.querySelectorAll("figure.chart .drawn").forEach((place) => near.observe(place));
   addEventListener("workshop-theme", () => drawn.forEach(draw));
 })();

@@ -42,6 +42,8 @@
   const beginning = (word) =>
     new RegExp(`(?<![\\p{L}\\p{N}])${escaped(word).replaceAll(" ", "[^\\p{L}\\p{N}]+")}`, "gu");
 
+  const anyOf = (asked) => new RegExp(asked.map((word) => beginning(word).source).join("|"), "gu");
+
   function longestPhrase(entries, parts) {
     const occurs = (pattern) => entries.some((entry) => entry.foldedText.search(pattern) >= 0);
     let longest = "";
@@ -76,10 +78,9 @@
   // The text from one place to another, with what was asked for marked.
   function marked(text, folded, asked, from = 0, to = text.length) {
     const line = document.createElement("span");
-    const any = new RegExp(asked.map((word) => beginning(word).source).join("|"), "gu");
     let done = from;
     line.append(from ? "… " : "");
-    for (const hit of folded.slice(from, to).matchAll(any)) {
+    for (const hit of folded.slice(from, to).matchAll(anyOf(asked))) {
       const mark = document.createElement("mark");
       const at = from + hit.index;
       mark.textContent = text.slice(at, at + hit[0].length);
@@ -102,7 +103,7 @@
     const link = document.createElement("a");
     const title = document.createElement("strong");
     const chapter = document.createElement("small");
-    link.href = `${entry.page}#${entry.anchor}`;
+    link.href = `${entry.page}?${new URLSearchParams(asked.map((word) => ["find", word]))}#${entry.anchor}`;
     title.append(marked(entry.title, entry.foldedTitle, asked));
     chapter.textContent = entry.chapter;
     link.append(chapter, title, snippet(entry, asked));
@@ -133,6 +134,44 @@
     contents.hidden = asked.length > 0;
   }
 
+  // Mark the first hit in the section that a result has led to, open the folds around it, and scroll to it.
+  function showHit(asked, section) {
+    const walker = document.createTreeWalker(section.closest("main"), NodeFilter.SHOW_TEXT);
+    const nodes = [];
+    for (walker.currentNode = section; walker.nextNode(); ) {
+      const parent = walker.currentNode.parentElement;
+      if (parent.closest(".prose, .listing, legend") && !parent.closest("button, .place, .folded")) {
+        nodes.push(walker.currentNode);
+      }
+    }
+    const text = nodes.map((node) => node.data).join("").replace(/[\ud800-\udfff]/g, "□");
+    const hit = anyOf(asked).exec(fold(text));
+    if (!hit) {
+      return;
+    }
+    let offset = hit.index;
+    while (offset >= nodes[0].length) {
+      offset -= nodes.shift().length;
+    }
+    const range = new Range();
+    const mark = document.createElement("mark");
+    range.setStart(nodes[0], offset);
+    range.setEnd(nodes[0], Math.min(offset + hit[0].length, nodes[0].length));
+    range.surroundContents(mark);
+    for (let closed; (closed = mark.closest("details:not([open])")); ) {
+      closed.open = true;
+    }
+    mark.scrollIntoView({ block: "center", behavior: "instant" });
+  }
+
+  addEventListener("load", () => {
+    const asked = new URLSearchParams(location.search).getAll("find").filter(Boolean);
+    const section = document.querySelector("main :target");
+    if (asked.length && section) {
+      showHit(asked, section);
+      history.replaceState(null, "", location.pathname + location.hash); // so the next result loads the page again
+    }
+  });
   box.hidden = false;
   field.addEventListener("focus", load, { once: true });
   field.addEventListener("input", search);

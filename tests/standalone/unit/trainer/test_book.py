@@ -18,6 +18,7 @@ from labhelpers.cli.main import main
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.course.authoring.catalogue import notebooks_directory, read_course
+from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.predict import PredictionMagics
 from labhelpers.jupyter.widgets.question import parse_question
@@ -478,6 +479,19 @@ def test_each_case_study_of_the_course_has_its_answer_marked() -> None:
 def test_handout_does_not_repeat_a_solution_for_the_terminal(book: Book) -> None:
     assert "psql" in soup(book, "en/05_switchover.html").get_text()
     assert "psql" not in soup(book, "en/handout.html").get_text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_real_chapter_has_each_heading_as_a_section_and_each_solution_once(language: Language) -> None:
+    [chapter] = [chapter for chapter in read_course() if chapter.number == "11"]
+    notebook = nbformat.reads(notebook_json(chapter, language, [chapter], for_batch=True), as_version=4)
+    rendered = render_chapter(notebook, language, "11.html", {}, "99.html")
+    page = BeautifulSoup(rendered.html, "html.parser")
+    assert [first(page, f"[id='{section.anchor}'] :is(h1, h2, h3)") for section in rendered.sections] == page.select(
+        "h1, h2, h3"
+    )
+    assert page.get_text().count("alter role clicks set synchronous_commit") == 1
 
 
 def test_handout_prints_a_long_output_without_the_title_of_its_fold(runs: Path, course: Path, tmp_path: Path) -> None:
