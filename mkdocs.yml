@@ -28,7 +28,6 @@ nav:
       - Write your own experiment: experiment.md
       - Simulate your own cluster: simulate.md
       - How accurate the simulator is: simulator-accuracy.md
-      - Responding to alerts: alerts.md
       - Surprises: surprises.md
       - Patroni's behave suite: behave.md
   - For trainers:
@@ -38,6 +37,7 @@ nav:
       - A chapter of your own: own-chapter.md
   - Runbooks:
       - By symptom or alert: runbooks/index.md
+      - Responding to alerts: runbooks/alerts.md
       - From a message to its cause: runbooks/messages.md
       - Manual failover: runbooks/manual-failover.md
       - Split brain: runbooks/split-brain.md

@@ -24,7 +24,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The probe cannot commit on {{ $labels.scope }}. Read its log: journalctl -u postgres-probe"
-          runbook_url: REPOSITORY_URL/docs/alerts.md#writeprobefailing
+          runbook_url: REPOSITORY_URL/notebooks/en/runbooks/alerts.md#writeprobefailing
 
       # Keep "for" above the time of a failover: ttl, plus the promotion.
       # patroni_primary alone can stay at 1 while PostgreSQL is down.
@@ -67,7 +67,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "etcd refuses writes, so no failover is possible. Do not restart Patroni. Run etcdctl alarm list."
-          runbook_url: REPOSITORY_URL/docs/alerts.md#etcdnospace
+          runbook_url: REPOSITORY_URL/notebooks/en/runbooks/alerts.md#etcdnospace
 
       # This also fires if somebody turns synchronous_mode off. Keep "for" above the time that Patroni needs to replace
       # a synchronous standby: the longer of ttl and wal_sender_timeout, plus two HA loop cycles.
@@ -77,7 +77,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.scope }} has no synchronous standby: losing the primary now can lose commits."
-          runbook_url: REPOSITORY_URL/docs/alerts.md#nosynchronousstandby
+          runbook_url: REPOSITORY_URL/notebooks/en/runbooks/alerts.md#nosynchronousstandby
 
       - alert: MemberDown
         expr: up{job="patroni"} == 0
@@ -85,7 +85,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Patroni does not answer at {{ $labels.instance }}."
-          runbook_url: REPOSITORY_URL/docs/alerts.md#memberdown
+          runbook_url: REPOSITORY_URL/notebooks/en/runbooks/alerts.md#memberdown
 
       - alert: EtcdMemberUnhealthy
         expr: up{job="etcd"} unless on (job, instance) etcd_server_has_leader == 1
@@ -112,7 +112,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize }}B of WAL to replay."
-          runbook_url: REPOSITORY_URL/docs/alerts.md#replicalagging
+          runbook_url: REPOSITORY_URL/notebooks/en/runbooks/alerts.md#replicalagging
 
   - name: maintenance
     rules:
@@ -150,7 +150,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.scope }} is still in maintenance mode, so it has no automatic failover."
-          runbook_url: REPOSITORY_URL/docs/alerts.md#clusterpaused
+          runbook_url: REPOSITORY_URL/notebooks/en/runbooks/alerts.md#clusterpaused
 
   - name: events
     rules:

@@ -132,7 +132,7 @@ def test_etcd_quota_alert_fires_until_the_documented_repair(lab: Lab) -> None:
         alerts.wait_for(lab, "EtcdNoSpace")
         assert critical_count(lab) == 1
     finally:
-        page = (clone_root() / "docs" / "alerts.md").read_text(encoding="utf-8")
+        page = (clone_root() / "notebooks/en/runbooks/alerts.md").read_text(encoding="utf-8")
         (repair,) = re.findall(r"(?s)## EtcdNoSpace.*?```bash\n(.*?)```", page)
         lab.nodes["e1"].run(repair)
     alerts.wait_until_quiet(lab)
