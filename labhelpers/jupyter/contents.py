@@ -5,6 +5,7 @@ https://jupyter-server.readthedocs.io/en/latest/developers/contents.html
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +18,8 @@ from traitlets import default
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.state_files import StateFileTooNewError, require_format
-from labhelpers.course.authoring.updates import Json, updated
+from labhelpers.course.authoring.repairs import Json, delivered_claim, repaired, replace_unreadable
+from labhelpers.course.authoring.updates import updated
 from labhelpers.jupyter.reference import find_reference
 
 COLLAPSED = "jp-MarkdownHeadingCollapsed"
@@ -37,7 +39,7 @@ class TextNotary(NotebookNotary):
 
 
 class CourseContentsManager(AsyncLargeFileManager):
-    """A contents manager that updates a chapter, and lets an untrusted notebook hide nothing.
+    """A contents manager that repairs and updates a chapter, and lets an untrusted notebook hide nothing.
 
     **Invariant.** The widgets and folding that are withheld from the browser stay in the file, and no save signs them.
     """
@@ -46,14 +48,25 @@ class CourseContentsManager(AsyncLargeFileManager):
     def _notary_default(self) -> NotebookNotary:
         return TextNotary(parent=self)
 
+    async def _read_notebook(self, os_path: str, *arguments: Any, **options: Any) -> Any:
+        try:
+            return await super()._read_notebook(os_path, *arguments, **options)
+        except HTTPError as error:
+            name = Path(os_path).relative_to(self.root_dir)
+            if error.status_code != 400 or not await asyncio.to_thread(replace_unreadable, Path(self.root_dir), name):
+                raise
+        return await super()._read_notebook(os_path, *arguments, **options)
+
     def mark_trusted_cells(self, nb: Any, path: str = "") -> None:
         """Prepare a notebook that was just read. Unless this user has saved it, withhold what hides or runs."""
         _refuse_later_format(nb, path)
         is_trusted = self.notary.check_signature(nb)
-        reference = _reference_of(nb)
+        reference = _reference_of(nb.metadata.get("workshop") or delivered_claim(Path(self.root_dir), Path(path)))
         # A notebook that papermill has executed is a report.
         if reference and "papermill" not in nb.metadata and _is_valid(nb):
-            nb.update(nbformat.from_dict(updated(nb, reference)))
+            chapter = repaired(nb, reference)
+            if chapter["metadata"].get("workshop") and chapter["nbformat_minor"] == reference["nbformat_minor"]:
+                nb.update(nbformat.from_dict(updated(chapter, reference)))
         self.notary.mark_cells(nb, is_trusted)
         if is_trusted:
             return
@@ -92,8 +105,8 @@ def _refuse_later_format(notebook: Any, path: str) -> None:
 
 
 def _is_valid(notebook: Any) -> bool:
-    """Return whether a notebook has the generator's format, in which each cell has an ID."""
-    return notebook.get("nbformat_minor") == 5 and next(iter_validate(notebook), None) is None
+    """Return whether a notebook has the generator's format, or an earlier one, whose cells have no IDs."""
+    return notebook.get("nbformat_minor") in range(6) and next(iter_validate(notebook), None) is None
 
 
 def _hides_foreign_text(cell: Any, reference: Json | None) -> bool:
@@ -107,7 +120,7 @@ def _hides_foreign_text(cell: Any, reference: Json | None) -> bool:
 def _put_back(saved: Any, notebook: Any) -> bool:
     """Copy an untrusted file's widgets and folding into its next version, and return whether that lacked any."""
     missing = [(notebook.metadata, "widgets", saved.metadata.get("widgets"))]
-    reference, cells = _reference_of(saved), list(notebook.cells)
+    reference, cells = _reference_of(saved.metadata.get("workshop")), list(notebook.cells)
     for old in saved.cells:
         same_text = (cell for cell in cells if cell.get("source") == old.get("source"))
         if cell := next((cell for cell in same_text if old.get("id") in (None, cell.get("id"))), None):
@@ -132,9 +145,9 @@ def _drop_prototypes(value: object) -> None:
             _drop_prototypes(item)
 
 
-def _reference_of(notebook: Any) -> Json | None:
-    """Return the chapter that a notebook claims to be."""
+def _reference_of(claim: object) -> Json | None:
+    """Return the chapter that a notebook's metadata ``workshop`` names."""
     try:
-        return find_reference(notebook.metadata.get("workshop"))
+        return find_reference(claim)
     except LabError:  # the notebook must still open; the extension reports the error
         return None

@@ -10,14 +10,11 @@ import re
 import uuid
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import takewhile
-from typing import Any
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.authoring.provenance import digest, has_tag, is_added, is_generated
+from labhelpers.course.authoring.repairs import Json, repaired_cells
 from labhelpers.course.authoring.source import TEXT_MAGICS
-
-Json = dict[str, Any]
-"""A notebook or a cell in nbformat's structure, with each cell's text in one string."""
 
 STEPS, UPDATED = "workshop_steps", "workshop_updated"
 """Keys of a notebook's metadata, as in ``steps.js``."""
@@ -77,6 +74,7 @@ def restarted_cells(cells: Sequence[Json], reference: Json, *, is_update: bool =
         is_update: Keep edited commands as the trainee's cells. Without an update, starting again undoes such edits.
     """
     course = {cell["id"]: cell for cell in reference["cells"]}
+    cells = repaired_cells(cells, reference["cells"])
     return _with_work(cells, course, {}, reference["metadata"]["workshop"], keeps_edits=is_update)
 
 

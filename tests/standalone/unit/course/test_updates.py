@@ -11,8 +11,9 @@ import pytest
 from labhelpers.course.authoring.errors import InvalidSourcesError
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.course.authoring.provenance import CHECKSUM, has_tag, is_added
+from labhelpers.course.authoring.repairs import Json
 from labhelpers.course.authoring.source import parse_chapter
-from labhelpers.course.authoring.updates import Json, restarted_cells, updated
+from labhelpers.course.authoring.updates import restarted_cells, updated
 from tests.support.small_chapter import code, prose, task
 
 QUESTION = code("%%predict count\nquestion: teh count?\nanswers:\n  - teh one: 1\n  - a pair: 2", "predict")
@@ -154,3 +155,8 @@ def test_second_cell_with_the_same_id_is_the_trainees(begun: Json) -> None:
     for cells in (restarted, updated(begun, generated(SOURCE + code("last()")))["cells"]):
         assert own_texts(cells) == ["note", "dragged()"]
         assert "answer()" in texts(cells)
+
+
+def test_starting_again_does_not_double_renumbered_cells(begun: Json) -> None:
+    renumbered = [cell | {"id": str(number)} for number, cell in enumerate(begun["cells"])]
+    assert texts(restarted_cells(renumbered, generated(SOURCE))) == texts(begun["cells"])
