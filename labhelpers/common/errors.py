@@ -96,7 +96,7 @@ class LabError(Exception):
         super().__init__(printable(message))
 
     def _render_traceback_(self) -> list[str]:
-        return [self.brief or f"{type(self).__name__}: {self}"]
+        return [self.brief or str(self)]
 
 
 class BusyError(LabError):

@@ -78,7 +78,7 @@ alter role rewind login password :'password';
 SQL"""
 
 
-@check("07.home", title=LazyText("pg-1 is the leader, and automatic failover is on"))
+@check("07.home", title=LazyText("pg-1 is the leader, and automatic failover is on"), is_momentary=True)
 def home(lab: Lab) -> Findings:
     """Check that pg-1 is the leader and that the cluster is not paused, as the experiments require."""
     cluster = lab.patroni.cluster()

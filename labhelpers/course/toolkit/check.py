@@ -40,12 +40,14 @@ class Check:
         title: What holds when the check passes.
         body: Yields the findings. Another check may call it to include them in its own.
         hints: A task's first hint and its command, if they are the same for every finding.
+        is_momentary: True if the chapter's next steps undo what it checks, so that it cannot explain a later failure.
     """
 
     name: str
     title: LazyText
     body: Body
     hints: tuple[LazyText, str] | None = field(default=None, kw_only=True)
+    is_momentary: bool = field(default=False, kw_only=True)
 
     @property
     def chapter(self) -> str:
@@ -96,17 +98,18 @@ class CheckResult:
         return progress.CheckEntry(self.check.name, self.passed, keys, chapter=self.check.own_chapter)
 
 
-def check(name: str, *, title: LazyText) -> Callable[[Body], Check]:
+def check(name: str, *, title: LazyText, is_momentary: bool = False) -> Callable[[Body], Check]:
     """Turn a function into a check.
 
     Args:
         name: The check's name, such as ``03.packages``.
         title: What holds when the check passes.
+        is_momentary: True if the chapter's next steps undo that on purpose.
 
     Returns:
         A decorator that replaces the function by a :class:`Check`.
     """
-    return lambda body: Check(name, title, body)
+    return lambda body: Check(name, title, body, is_momentary=is_momentary)
 
 
 def _findings(lab: Lab, check: Check) -> Iterator[Finding]:

@@ -27,7 +27,13 @@ from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.shell.host import run_on_host
 from labhelpers.jupyter.magics.shell.magic import host_name
 from labhelpers.jupyter.magics.shell.output import Block, note, wrapped
-from labhelpers.jupyter.magics.watch_conditions import Condition, find_obstacle, observe, parse_conditions
+from labhelpers.jupyter.magics.watch_conditions import (
+    Condition,
+    describe_awaited,
+    find_obstacle,
+    observe,
+    parse_conditions,
+)
 from labhelpers.jupyter.widgets.display import WARN, Canvas, NotebookCanvas, colour_of, escape
 
 COMMAND_TIMEOUT_SECONDS = 15.0
@@ -103,8 +109,7 @@ def watch(
                 missing = _goal_of(unmet)
                 message = tr("Gave up after {took} of waiting until {goal}.", took=in_seconds(elapsed, 0), goal=missing)
                 _draw(canvas, command, block, f"✗ {message}", WARN)
-                last_state = tr("Last seen: {state}.", state=observation.cluster or observation.reason)
-                raise LabError(f"{message} {obstacle or last_state}")
+                raise LabError(f"{message} {obstacle or describe_awaited(unmet, observation)}")
             frame_seconds = time.monotonic() - frame_started_at
             # The refresh interval, not a wait. A slow command pauses as long as it ran, so that watching causes little
             # load.

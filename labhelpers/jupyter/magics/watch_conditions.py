@@ -23,7 +23,7 @@ from typing import Any
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError, UsageError
-from labhelpers.common.i18n import plural, tr
+from labhelpers.common.i18n import plural, state_text, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.cluster import WRITABLE_ROLES, Cluster, health
 
@@ -172,6 +172,17 @@ def _count_streaming(observation: Observation) -> int:
 
 def _is_healthy(observation: Observation) -> bool:
     return bool(observation.cluster and observation.lab.patroni.is_healthy(observation.cluster))
+
+
+def describe_awaited(conditions: Sequence[Condition], observation: Observation) -> str:
+    """Return sentences about the members that the conditions still lack, and about the cluster."""
+    last_state = tr("Last seen: {state}.", state=observation.cluster or observation.reason)
+    needed = dict.fromkeys(node for condition in conditions for node in condition.needed_nodes)
+    if not (cluster := observation.cluster) or not (nodes := health(cluster, needed).unhealthy_nodes):
+        return last_state
+    states = (state_text(member.state) if (member := cluster.on(node)) else tr("not a member") for node in nodes)
+    members = ", ".join(f"{node} ({state})" for node, state in zip(nodes, states, strict=True))
+    return f"{tr('Still waiting for {members}.', members=members)} {last_state}"
 
 
 def find_obstacle(conditions: Sequence[Condition], observation: Observation, since: float) -> str | None:

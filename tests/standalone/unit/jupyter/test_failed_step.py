@@ -47,6 +47,12 @@ def test_earlier_task_counts_only_if_it_was_skipped() -> None:
     assert "task.pg-1-frozen" in names_above("07", "%task task.rewind-rule", "task.pg-1-frozen")
 
 
+def test_what_the_lesson_changes_on_purpose_is_no_cause() -> None:
+    assert names_above("07", "--until leader!=pg-1") == ["task.pg-1-frozen"]
+    after_the_failover = names_above("07", "--until leader=pg-1")
+    assert "start.healthy" in after_the_failover and "07.home" not in after_the_failover
+
+
 def test_task_whose_result_must_last_is_checked_again() -> None:
     assert "task.archiving-stored" in names_above("09", "%task 09.backup")
 

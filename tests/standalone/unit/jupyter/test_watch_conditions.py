@@ -238,3 +238,11 @@ def test_a_watch_gives_up_early_only_if_the_condition_cannot_come_true(
     with pytest.raises(LabError, match=cause or "Last seen"):
         watch(fake_lab, "pg-1", "x", RecordingCanvas(), until=until, timeout=timeout, every=0.01)
     assert (time.monotonic() - started_at < timeout) is bool(cause)
+
+
+def test_a_watch_that_times_out_names_the_member_that_it_waits_for() -> None:
+    fake_lab = lab({}, patroni=ChangingPatroni(SHORT), containers=SimpleNamespace(state=lambda node: "running"))
+    with pytest.raises(LabError) as failure:
+        watch(fake_lab, "pg-1", "x", RecordingCanvas(), until="healthy", timeout=0.05, every=0.01)
+    [shown] = failure.value._render_traceback_()
+    assert shown.startswith("Gave up") and "Still waiting for pg-1 (not a member)." in shown
