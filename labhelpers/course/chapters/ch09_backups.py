@@ -45,6 +45,7 @@ See https://pgbackrest.org/configuration.html
 """
 SCRIPT = "/var/lib/postgresql/leader.sh"
 AS_POSTGRES = "runuser -u postgres --"
+LOCKS = "/tmp/pgbackrest"
 EXCHANGE_KEYS = """\
 %%host
 cd "$PLAYBOOK"
@@ -168,7 +169,7 @@ def _config_findings(lab: Lab, node: str, file: str, fact: Facts) -> Findings:
         )
         return
     if path.rstrip("/") != data_directory:
-        hint = tr("Does this directory exist on the PostgreSQL nodes? The handout's PostgreSQL is older than yours.")
+        hint = tr("Does this directory exist on the PostgreSQL nodes?")
         yield Finding(
             "stanza-path",
             node,
@@ -296,6 +297,22 @@ def _not_installed(node: str) -> Finding:
     )
 
 
+def _locked_by_root(lab: Lab, node: str) -> Finding | None:
+    """Return a finding if root has left pgBackRest's lock directory on a node, which postgres then cannot use."""
+    facts, _ = run_probes(lab, [node], {"files": f"find {LOCKS} -user root"})
+    if node not in facts or not facts[node].ok("files") or not facts[node]["files"]:
+        return None
+    return Finding(
+        "stanza-as-root",
+        node,
+        observed=tr("there is no stanza, and pgBackRest was run as root: {path} belongs to root", path=LOCKS),
+        expected=STANZA,
+        hint=tr("Only postgres has SSH keys for the backup server. It also needs to write its lock file (error 050)."),
+        remedy=tr("As root on {node}, give that directory to postgres. Then create the stanza as postgres.", node=node),
+        command=on_cell(node, f"chown -R postgres: {LOCKS}"),
+    )
+
+
 def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
     """Return the stanza, and findings if it is unreadable, is missing or belongs to another cluster."""
     repository, failures = read_stanza(lab)
@@ -303,19 +320,18 @@ def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
         return None, failures
     backup = lab.topology.backup[0]
     create = postgres_cell("leader", f"pgbackrest --stanza {STANZA} stanza-create")
+    leader = leader_or_first(lab)
     if repository is None:
+        if finding := _locked_by_root(lab, leader):
+            return None, [finding]
         observed = tr("the repository has no stanza {stanza}", stanza=STANZA)
         hint = tr("What does pgbackrest info say on the backup server?")
-        remedy = tr(
-            "Create the stanza once, as postgres on the leader. If pgBackRest may not use its lock file (error 050), "
-            "it was run as root before: as root on that node, run chown -R postgres: /tmp/pgbackrest"
-        )
+        remedy = tr("Create the stanza once, as postgres on the leader.")
         return None, [
             Finding(
                 "stanza-missing", backup, observed=observed, expected=STANZA, hint=hint, remedy=remedy, command=create
             )
         ]
-    leader = leader_or_first(lab)
     script = "set -o pipefail; $bin_dir/pg_controldata $data_dir | sed -n 's/^Database system identifier: *//p'"
     facts, failures = run_probes(lab, [leader], {"system": lab.topology.fill(script)})
     if failures:

@@ -5,6 +5,15 @@
       pgbackrest --stanza ${{ instance }} stanza-create
     shows: the repository has no stanza main
     seconds: 1
+  - name: as root
+    do: |
+      %%on leader --expect-failure
+      rm -rf /tmp/pgbackrest
+      pgbackrest --stanza main stanza-create
+    shows: pgBackRest was run as root
+    undo: |
+      %%on leader
+      chown -R postgres: /tmp/pgbackrest
 
 task.archiving-stored:
   - name: nothing yet
