@@ -241,14 +241,35 @@ def megabytes(size: int) -> str:
     return f"{size / 1e6:.0f} M{tr('B')}"
 
 
-STATES = {"running": LazyText("running"), "frozen": LazyText("frozen"), "stopped": LazyText("stopped")}
+STATES = {
+    text.english: text
+    for text in (
+        LazyText("running"),
+        LazyText("frozen"),
+        LazyText("stopped"),
+        LazyText("starting"),
+        LazyText("stopping"),
+        LazyText("restarting"),
+        LazyText("crashed"),
+        LazyText("start failed"),
+        LazyText("stop failed"),
+        LazyText("restart failed"),
+        LazyText("streaming"),
+        LazyText("in archive recovery"),
+        LazyText("creating replica"),
+        LazyText("initializing new cluster"),
+        LazyText("initdb failed"),
+        LazyText("running custom bootstrap script"),
+        LazyText("custom bootstrap failed"),
+    )
+}
 
 
 def state_text(state: str) -> str:
-    """Translate a node's state.
+    """Translate the state of a node, or that of a member as Patroni names it.
 
     Args:
-        state: ``running``, ``frozen`` or ``stopped``. Any other state is returned unchanged.
+        state: Such as ``frozen`` or ``starting``. An unknown state is returned unchanged.
 
     Returns:
         For example ``frozen``; in French ``gelé``.

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from labhelpers.common.i18n import Language, LazyText
 from labhelpers.common.typography import french
 from labhelpers.course.authoring.source import Cell, Chapter
+from labhelpers.course.authoring.terminal import with_messages
 
 TASK_GOAL = re.compile(r"Your turn|À vous")
 """The bold words, or the heading, with which a chapter's text begins the goal of a task."""
@@ -81,4 +82,4 @@ def notebook_cells(chapter: Chapter, language: Language, *, has_cards: bool) -> 
             body = task.solution.text.partition("\n")[2]
             texts[task.solution.id] = f"%%solution {task.number}  # {SOLUTION_CAPTION.translate(language)}\n{body}"
     cells = (cell for cell in chapter.cells_in(language) if cell.id not in left_out)
-    return [replace(cell, text=texts.get(cell.id, cell.text)) for cell in cells]
+    return [replace(cell, text=with_messages(texts.get(cell.id, cell.text), language)) for cell in cells]

@@ -34,6 +34,7 @@ CAPTION = LazyText("{shell}:")
 PRINTS_PASSWORD = LazyText("prints the password of {role}")
 
 TRANSLATED_COMMENT = re.compile(r"(?<!\S)# (?P<en>(?:(?! # ).)*?) +# fr: (?P<fr>.*)")
+TRANSLATED_MESSAGE = re.compile(r"""\becho (?P<en>"[^"\n]*"|'[^'\n]*')(?P<rest>.*?) +# fr: (?P<fr>".*")$""", re.M)
 HERE_DOCUMENT = re.compile(r"(?<!<)<<'?(?P<end>\w+)'?[^\n]*\n(?P<text>.*?^(?P=end)$)", re.M | re.S)
 LEXERS = {"%%on": "bash", "%%host": "bash", "%%sql": "sql", "%%file": ""}
 CHANGES_THE_SHELL = re.compile(r"^(set -e|export )", re.M)
@@ -74,7 +75,7 @@ class Block:
         return blocks
 
     def _captioned(self, language: Language) -> str:
-        script = TRANSLATED_COMMENT.sub(lambda comment: f"# {comment[language]}", self.script)
+        script = TRANSLATED_COMMENT.sub(lambda comment: f"# {comment[language]}", with_messages(self.script, language))
         return "\n\n".join(filter(None, [self._caption(language), f"```{self.lexer}\n{script}\n```", self.listing]))
 
     def _caption(self, language: Language) -> str:
@@ -89,6 +90,11 @@ class Block:
         if self.is_second:
             shell = IN_SECOND_TERMINAL.translate(language, shell=shell)
         return CAPTION.translate(language, shell=shell)
+
+
+def with_messages(script: str, language: Language) -> str:
+    """Return a script in which each line ``echo "English" …  # fr: "French"`` prints one language."""
+    return TRANSLATED_MESSAGE.sub(lambda line: f"echo {line[language]}{line['rest']}", script)
 
 
 def written_block(arguments: str, script: str, topology: Topology) -> Block:

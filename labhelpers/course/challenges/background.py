@@ -30,8 +30,9 @@ def start(lab_name: str) -> None:
 
 
 def _say(message: str) -> None:
+    text = "\n".join(map(engine.wrapped, message.splitlines()))
     # While ssh runs in the terminal, a line feed does not return the cursor to the left.
-    print(f"\n{message}\n".replace("\n", "\r\n"), end="", flush=True)
+    print(f"\n{text}\n".replace("\n", "\r\n"), end="", flush=True)
 
 
 def _interrupt_at_hangup() -> None:

@@ -377,10 +377,10 @@ def explanation(record: ChallengeRecord, lab: str) -> str:
             guidance = next(other.guidance for other in candidates if other.guidance and fault in other.faults)
             _, problem, repair = guidance.texts(record.values, topology)
             lines.append(f"{problem} {repair}")
-    return "\n".join([tr("The cause, and a good repair:"), *(_wrapped(f"- {line}") for line in lines)])
+    return "\n".join([tr("The cause, and a good repair:"), *(wrapped(f"- {line}") for line in lines)])
 
 
-def _wrapped(text: str) -> str:
+def wrapped(text: str) -> str:
     """Break a paragraph between words, which a terminal does not do."""
     return textwrap.fill(text, shutil.get_terminal_size().columns, break_long_words=False, break_on_hyphens=False)
 
@@ -405,7 +405,7 @@ class Solved:
         goto_command = command_hint(f"goto {self.record.snapshot_name}", self.lab)
         summary = self.record.summary(self.at)
         lines = [tr("Solved in {took}, and the repair holds.", took=summary)]
-        lines += [_wrapped(tr("It works, but it is bad practice. {remark}", remark=remark)) for remark in self.remarks]
+        lines += [wrapped(tr("It works, but it is bad practice. {remark}", remark=remark)) for remark in self.remarks]
         if self.record.can_write:
             lines.append(str(self.record.cost))
         lines.append(explanation(self.record, self.lab))
@@ -437,10 +437,11 @@ def begin_or_continue(
 
 def introduction(record: ChallengeRecord, lab: str) -> str:
     """Return a challenge's symptom, and the commands with which the trainee goes on in the lab of that name."""
-    shell, hints, end = (command_hint(words, lab) for words in ("ssh NODE", "challenge --hint", "challenge --give-up"))
+    shell = command_hint(tr("ssh NODE"), lab)
+    hints, end = command_hint("challenge --hint", lab), command_hint("challenge --give-up", lab)
     repeat_command = command_hint(f"challenge --seed {record.seed} {record.name}", lab)
     lines = (
-        _wrapped(find(record.name).symptom(record.values)),
+        wrapped(find(record.name).symptom(record.values)),
         "",
         tr("Find the cause and repair it, in a free terminal: {shell}. The challenge ends by itself.", shell=shell),
         tr("A hint: {hints}. Give up: {end}", hints=hints, end=end),

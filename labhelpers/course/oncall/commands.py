@@ -185,10 +185,11 @@ def _news(shift: ShiftState, lxc: str) -> Iterator[str]:
     )
     yield tr(
         "Work in another terminal, in new shells: {ssh}. What you type on the nodes goes into the report.",
-        ssh=command_hint("ssh NODE"),
+        ssh=command_hint(tr("ssh NODE")),
     )
     yield tr("On the host, LXC's commands have this form: {command}", command=f"sudo lxc-info{lxc} pg-1")
-    yield tr("After each alert, repair the fault and name its cause: {cause}", cause=command_hint("shift --cause WORD"))
+    cause = command_hint(tr("shift --cause WORD"))
+    yield tr("After each alert, repair the fault and name its cause: {cause}", cause=cause)
     yield _causes()
     if not shift.exam:
         yield tr("A hint costs a point: {hint}", hint=command_hint("shift --hint"))

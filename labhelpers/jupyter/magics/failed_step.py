@@ -9,6 +9,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import language, tr
 from labhelpers.course.authoring.catalogue import chapter_files, choose
 from labhelpers.course.authoring.source import Cell, read_chapter
+from labhelpers.course.authoring.terminal import with_messages
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import Check, CheckFailedError
 from labhelpers.course.earlier_checks import earlier_checks, failures
@@ -52,10 +53,14 @@ def announce_step(session: NotebookSession, step: Step) -> None:
         step.show_activity(tr("Waiting for {goal}", goal=goal))
         return
     activity.listen(step.show_activity)
-    if cells and cells[-1].is_automatic and (command := cells[-1].text).startswith(_COMMAND_MAGICS):
+    if cells and (command := _hidden_command(cells[-1])):
         heading = tr("The command of this step")
         folded = f"<details><summary>{escape(heading)}</summary>{pre(escape(command))}</details>"
         NotebookCanvas().draw(folded, f"{heading}\n{command}")
+
+
+def _hidden_command(cell: Cell) -> str:
+    return with_messages(cell.text, language()) if cell.is_automatic and cell.text.startswith(_COMMAND_MAGICS) else ""
 
 
 def _goal_of(cell: Cell) -> str | None:
@@ -80,7 +85,7 @@ def explain_failure(session: NotebookSession, cell_id: str, error: BaseException
         return
     if goal := _goal_of(cells[-1]):
         NotebookCanvas().draw_card(tr("Stopped waiting for {goal}", goal=goal))
-    if cells[-1].is_automatic and (command := cells[-1].text).startswith(_COMMAND_MAGICS):
+    if command := _hidden_command(cells[-1]):
         heading = tr("This step ran:")
         NotebookCanvas().draw(card(f"{escape(heading)}{pre(escape(command))}"), f"{heading}\n{command}")
     checks = checks_above(session, cell_id)

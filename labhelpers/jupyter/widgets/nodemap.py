@@ -11,7 +11,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.batch import in_batch
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import state_text, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.jupyter.widgets import display
 from labhelpers.jupyter.widgets.display import BAD, FAINT, GOOD, LINE, MONO, MUTED, escape
@@ -51,7 +51,7 @@ def _member_words(status: LabStatus, name: str) -> str:
             is_leader = name == _leader(status)
             role = tr("leader") if is_leader else tr("replica")
             normal_states = ("running",) if is_leader else ("streaming", "running")
-            parts = [role] + ([member.state] if member.state not in normal_states else [])
+            parts = [role] + ([state_text(member.state)] if member.state not in normal_states else [])
             if member.timeline:
                 parts.append(f"TL {member.timeline}")
             return " · ".join(parts)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import state_text, tr
 from labhelpers.incidents.catalogue import CATALOGUE, IncidentSpec, title_of
 from labhelpers.incidents.errors import IncidentNotPossibleError
 from labhelpers.incidents.journal import Incident, named
@@ -107,7 +107,7 @@ def _member_chip(node: str, lab_state: LabState) -> Chip:
         return Chip(node, "leader", "leader")
     if member.works:
         return Chip(node, tr("sync replica") if member.role == "sync_standby" else tr("replica"), "replica")
-    return Chip(node, member.state, "unknown")
+    return Chip(node, state_text(member.state), "unknown")
 
 
 def _button(kind: IncidentSpec, lab_state: LabState, busy: str) -> IncidentButton:

@@ -13,6 +13,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from labhelpers.common.i18n import speaking
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.processes import Owner
 from labhelpers.incidents import HealReport
@@ -305,3 +306,13 @@ def test_panel_is_in_the_cell_where_there_is_no_side_area(panel: Panel, monkeypa
     monkeypatch.setattr("IPython.display.display", display := Mock())
     add_beside(panel.lab, is_open=True)
     assert display.call_args.args[0][WIDGET_MIME]["model_id"] == panel.view.widget.model_id
+
+
+@pytest.mark.parametrize("state", ["stopped", "starting", "start failed", "creating replica"])
+def test_chip_translates_patronis_state(engine: Engine, state: str) -> None:
+    lab_state = engine.lab_state()
+    assert lab_state.cluster
+    members = tuple(replace(member, state=state) for member in lab_state.cluster.members)
+    with speaking("fr"):
+        panel = panel_state(replace(lab_state, cluster=replace(lab_state.cluster, members=members)))
+    assert state not in chip(panel, "pg-2")
