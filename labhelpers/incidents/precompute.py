@@ -64,7 +64,7 @@ def _all_queries(topology: Topology) -> Iterator[SimQuery | None]:
 
 
 def write_table() -> None:
-    """Simulate all queries in parallel, and write ``table.json`` for the installed version of Patroni."""
+    """Simulate all queries in parallel, and replace the installed Patroni's section of ``table.json``."""
     from patroni.version import __version__
 
     from labhelpers.incidents.prediction.worker import answer
@@ -72,10 +72,14 @@ def write_table() -> None:
     queries = questions()
     with Pool() as pool:
         answers = pool.starmap(answer, [(query.text, RUNS) for query in queries.values()], chunksize=1)
-    rows = (
-        f'"{key}": {msgspec.json.encode(prediction).decode()}' for key, prediction in zip(queries, answers, strict=True)
-    )
-    TABLE.write_text(f"{{{json.dumps(__version__)}: {{\n" + ",\n".join(rows) + "\n}}\n", encoding="utf-8")
+    table = json.loads(TABLE.read_bytes()) | {__version__: dict(zip(queries, answers, strict=True))}
+    sections = (f'"{version}": {{\n{_rows(table[version])}\n}}' for version in sorted(table))
+    TABLE.write_text("{" + ",\n".join(sections) + "}\n", encoding="utf-8")
+
+
+def _rows(predictions: dict[str, Any]) -> str:
+    """Return a line of JSON for each prediction, so that a diff shows which have changed."""
+    return ",\n".join(f'"{key}": {msgspec.json.encode(value).decode()}' for key, value in predictions.items())
 
 
 if __name__ == "__main__":

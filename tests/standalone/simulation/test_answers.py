@@ -23,6 +23,7 @@ from labhelpers.incidents.prediction.query_builder import DEBIANS
 from labhelpers.incidents.prediction.worker import answer
 from labhelpers.simulation import Fault
 from labhelpers.simulation.model import RUNS
+from labhelpers.simulation.patroni_versions import supported_versions
 from labhelpers.simulation.report.formatting import span_text
 from labhelpers.simulation.report.pool import Simulator
 from labhelpers.simulation.report.scenarios import scenario_named
@@ -38,10 +39,16 @@ REGENERATE_HINT = "make the table again: python -m labhelpers.incidents.precompu
 def test_precomputed_predictions_match_the_simulation(every: int) -> None:
     table, queries = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), precompute.questions()
     if table is None:
-        pytest.skip("the table is that of the lock's Patroni, and no other uses it")
+        pytest.skip("the table has the lock's Patroni and the newest, and no other uses it")
     assert table.keys() == queries.keys(), REGENERATE_HINT
     for key in list(queries)[::every]:
         assert decode(json.dumps(table[key]), Prediction) == answer(queries[key].text, RUNS), REGENERATE_HINT
+
+
+def test_table_has_every_query_for_the_patroni_of_the_lock_and_of_an_installer() -> None:
+    table, queries = json.loads(TABLE.read_text(encoding="utf-8")), precompute.questions()
+    for version in (supported_versions()[0], supported_versions()[-1]):
+        assert table[version].keys() == queries.keys(), f"with Patroni {version}, {REGENERATE_HINT}"
 
 
 def test_prediction_is_reused_whichever_member_leads() -> None:
