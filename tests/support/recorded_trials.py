@@ -1,6 +1,6 @@
 """Results from the real lab, to compare predictions with: ``trials.csv``, ``cuts.csv`` and ``times.csv``.
 
-``docs/simulator-accuracy.md`` says how and when they were measured.
+``docs/simulator-accuracy.md`` says how they were measured.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The trials with real Consul and Kubernetes servers, and their results in ``dcs_trials.jsonl``.
 
-``python -m benchmarks.dcs_trials`` runs them; ``docs/simulator-accuracy.md`` says when they were recorded.
+``python -m benchmarks.dcs_trials`` runs them; ``docs/simulator-accuracy.md`` says how they were recorded.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Regression tests for the bugs that hostile input revealed."""
+"""Hostile arguments and files get a message, and never a traceback."""
 
 from __future__ import annotations
 
