@@ -5,7 +5,6 @@ Each step of the playbook may be repeated, so that an interrupted ``up`` is comp
 
 from __future__ import annotations
 
-import json
 import os
 import re
 import shutil
@@ -16,7 +15,7 @@ import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from labhelpers.common.environment import C_LOCALE, as_child
 from labhelpers.common.errors import HostError
@@ -31,6 +30,7 @@ from labhelpers.lab.nodes.host import network_is_up, require_sudo_did_not_refuse
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lab.nodes.network import require_route
 from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, Topology
+from labhelpers.lifecycle.ansible_io import JSON_LINES, event_in, extra_variables
 from labhelpers.lifecycle.proxy import WITH_VARIABLES, encoded, proxy_variables
 
 T = TypeVar("T")
@@ -201,7 +201,7 @@ def play(playbook: str, topology: Topology, report: ProgressCallback, *, only: s
         without: The tags of the tasks to skip, separated by commas.
 
     Raises:
-        HostError: A task failed, or Ansible did not finish. The message is that of the first failure.
+        HostError: A task failed, or Ansible did not finish. The message is that of the failure.
         NodesRefusedError: The nodes did not start because their disks could not be mounted.
     """
     containers = Containers(topology)
@@ -214,41 +214,34 @@ def play(playbook: str, topology: Topology, report: ProgressCallback, *, only: s
         "Take down the network": tr("Taking down the network"),
         "Remove the lab's files": tr("Removing the lab's files"),
     }
-    current_task = tr("Starting Ansible")
+    events: dict[str, dict[str, Any]] = {}  # the latest of each kind
     started = time.time()
 
     def step() -> str:
-        return _image_step(started) if current_task == "Warm up the image" else current_task
+        task = events["start"]["task"] if "start" in events else tr("Starting Ansible")
+        return _image_step(started) if task == "Warm up the image" else steps.get(task, task)
 
     def on_line(line: str) -> None:
-        nonlocal current_task
-        if task := re.match(r"TASK \[(.*?)\]", line):
-            current_task = steps.get(task[1], task[1])
+        if event := event_in(line):
+            events[event["event"]] = event
 
+    variables = {"lab": topology.lab, "network": topology.network, "state": STATE, "edition": topology.edition.name}
     argv = [ansible_playbook(), "-f", str(len(topology.nodes)), "-i", str(INVENTORY), str(PLAYBOOK / playbook)]
-    argv += ["-e", f"lab={topology.lab}", "-e", f"network={topology.network}", "-e", f"state={STATE}"]
-    argv += ["-e", f"edition={topology.edition.name}", "--tags", only, *(["--skip-tags", without] if without else [])]
+    argv += extra_variables({name: str(value) for name, value in variables.items()})
+    argv += ["--tags", only, *(["--skip-tags", without] if without else [])]
     output = _run_as_root(argv, lambda: report(step(), containers.states()), on_line)
-    if failure := _failure(output):
-        if current_task == steps["Start the nodes"]:
+    if failure := events.get("failed") or events.get("unreachable"):
+        if failure["task"] == "Start the nodes":
             containers.require_not_refused("all")
-        raise HostError(failure)
-    if "PLAY RECAP" not in output:
+        raise HostError(_reason(failure))
+    if "end" not in events:
         raise HostError(tr("Ansible did not finish: {output}", output=output.strip()[-300:]))
 
 
-def _failure(output: str) -> str | None:
-    """Return the message of the first failed task in Ansible's output, or None if no task failed."""
-    match = re.search(r"^fatal: .*?=> (\{.*)$", output, re.MULTILINE)
-    if match is None:
-        return None
-    try:
-        result = json.loads(match[1])
-    except ValueError:
-        return match[1][:500]
-    outputs = (str(result.get(key, "")) for key in ("stderr", "stdout", "msg"))
-    message = next(filter(str.strip, outputs), match[1]).strip()
-    return "; ".join(message.splitlines()[-5:])
+def _reason(failure: Mapping[str, Any]) -> str:
+    """Return the last lines that a failed task has printed."""
+    outputs = (str(failure.get(key, "")).strip() for key in ("stderr", "stdout", "msg", "task"))
+    return "; ".join(next(filter(None, outputs)).splitlines()[-5:])
 
 
 def _run_as_root(argv: list[str], tick: Callable[[], None], on_line: Callable[[str], None] = lambda line: None) -> str:
@@ -257,11 +250,10 @@ def _run_as_root(argv: list[str], tick: Callable[[], None], on_line: Callable[[s
         "WORKSHOP_LANGUAGE": language(),
         "ANSIBLE_CONFIG": str(PLAYBOOK / "ansible.cfg"),
         "STATE": str(STATE),
-        "ANSIBLE_NOCOLOR": "1",
+        **JSON_LINES,
         "ANSIBLE_HOME": str(STATE / "ansible"),
         **C_LOCALE,
         "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
-        "PYTHONUNBUFFERED": "1",
     }
     user_settings = proxy_variables() | {name: os.environ[name] for name in MIRROR_VARIABLES if name in os.environ}
     assignments = (f"{name}={value}" for name, value in settings.items())

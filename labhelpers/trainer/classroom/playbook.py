@@ -24,6 +24,7 @@ from labhelpers.common.errors import HostError, printable
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.output_buffer import OutputStream
 from labhelpers.lab.nodes.local_commands import run_streaming
+from labhelpers.lifecycle.ansible_io import JSON_LINES, event_in, extra_variables
 from labhelpers.lifecycle.playbook import ansible_playbook
 from labhelpers.lifecycle.unlogged_tables import WARNING_MARK
 from labhelpers.trainer.classroom.inventory import SSH_PORT, Classroom, TraineeHost
@@ -51,15 +52,12 @@ PLAYBOOK_TIMEOUT_SECONDS = 4 * 3600.0
 EXIT_TIMEOUT_SECONDS = 20.0
 
 SETTINGS = {
-    "ANSIBLE_STDOUT_CALLBACK": "json_lines",
-    "ANSIBLE_CALLBACK_PLUGINS": str(PLAYBOOKS / "callback_plugins"),
+    **JSON_LINES,
     "ANSIBLE_PIPELINING": "True",
     "ANSIBLE_SSH_RETRIES": "1",
     "ANSIBLE_INJECT_FACT_VARS": "False",
     "ANSIBLE_HOST_PATTERN_MISMATCH": "ignore",  # `all:!gateway`, in a class without one
     "ANSIBLE_DEPRECATION_WARNINGS": "False",
-    "ANSIBLE_NOCOLOR": "1",
-    "PYTHONUNBUFFERED": "1",
 }
 
 AS_THE_USER = {"ansible_become": False}
@@ -127,9 +125,9 @@ def play(
     results: dict[str, HostResult] = {}
 
     def on_line(line: str) -> None:
-        if not line.startswith('{"event":'):  # one of Ansible's own lines, such as a warning
+        event = event_in(line)
+        if not event or event["event"] == "end":
             return
-        event = json.loads(line)
         name = event["host"]
         if event["event"] == "start":
             report(name, event["task"])
@@ -141,9 +139,9 @@ def play(
                 report(name, "")
 
     output, errors = OutputStream(on_line), OutputStream()
-    extra_variables = json.dumps(_as_text({**AS_THE_USER, "workshop_language": language(), **(variables or {})}))
     argv = [ansible_playbook(), "-i", str(classroom.file), "--forks", str(min(len(hosts), FORKS))]
-    argv += [*(["--limit", ",".join(hosts)] if only else []), "-e", extra_variables, str(PLAYBOOKS / playbook)]
+    argv += extra_variables({**AS_THE_USER, "workshop_language": language(), **(variables or {})})
+    argv += [*(["--limit", ",".join(hosts)] if only else []), str(PLAYBOOKS / playbook)]
     exited = run_streaming(
         argv,
         {"stdout": output, "stderr": errors},
@@ -158,15 +156,6 @@ def play(
         reason = "; ".join(last_lines) or tr("exit status {exited}", exited=exited)
         raise HostError(tr("Ansible did not finish {playbook}: {why}", playbook=playbook, why=reason))
     return {name: results[name] for name in hosts}
-
-
-def _as_text(value: Any) -> Any:
-    """Mark every string in a variable as no template, so that Ansible leaves ``{{ 7*7 }}`` as it is."""
-    if isinstance(value, Mapping):
-        return {key: _as_text(item) for key, item in value.items()}
-    if isinstance(value, list | tuple):
-        return [_as_text(item) for item in value]
-    return {"__ansible_unsafe": value} if isinstance(value, str) else value
 
 
 def _terminate(process: subprocess.Popen[bytes]) -> None:

@@ -26,7 +26,7 @@ from labhelpers.lab.nodes.host import SUDO_REFUSED, RootNeedsPasswordError, as_r
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lab.playbook.files import kernel_features, preflight
 from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, room
-from labhelpers.lifecycle.playbook import _failure
+from labhelpers.lifecycle.playbook import _reason, no_progress, play
 
 
 def lab_in(state: Path, name: str, network: str = "10.0.3") -> None:
@@ -217,8 +217,7 @@ def somebody_with_sudo(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     ],
 )
 def test_failed_ansible_task_is_reported_with_its_own_message(failed: dict[str, str], reason: str) -> None:
-    assert _failure(f"TASK [x]\nfatal: [localhost]: FAILED! => {json.dumps(failed)}\nPLAY RECAP") == reason
-    assert _failure("TASK [x]\nok: [localhost]\nPLAY RECAP") is None
+    assert _reason(failed) == reason
 
 
 def test_root_command_times_out_under_sudo(somebody_with_sudo: None) -> None:
@@ -294,3 +293,17 @@ def test_firewall_that_cuts_the_nodes_off_is_reported_with_the_rules_to_add(tmp_
 def test_firewall_that_allows_node_traffic_passes(listing: str, tmp_path: Path) -> None:
     assert firewall("main", listing, tmp_path).remedy is None
     assert "filter" not in firewall("main", listing, tmp_path).found
+
+
+@pytest.mark.slow
+@pytest.mark.root
+@pytest.mark.parametrize(
+    ("command", "message"), [("echo no room >&2; false", "^no room$"), ("kill -9 $PPID", "did not finish")]
+)
+def test_playbook_that_fails_or_is_killed_is_an_error(tmp_path, command, message):
+    tasks = [{"name": "First", "raw": "true"}, {"raw": command}]
+    (playbook := tmp_path / "playbook.yml").write_text(
+        json.dumps([{"hosts": "localhost", "gather_facts": False, "tasks": tasks}])
+    )
+    with pytest.raises(HostError, match=message):
+        play(str(playbook), load_topology("test-none"), no_progress)

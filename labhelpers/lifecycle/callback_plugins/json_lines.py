@@ -1,6 +1,6 @@
 """An Ansible callback plugin that prints each event of a playbook as one line of JSON, as soon as it happens.
 
-``labhelpers.trainer.classroom.playbook`` reads the lines. Ansible's own callbacks print for people.
+``labhelpers.lifecycle.ansible_io`` reads the lines. Ansible's own callbacks print for people.
 ``ansible.posix.jsonl`` would do, but is not part of ansible-core.
 """
 
@@ -15,7 +15,7 @@ DOCUMENTATION = """
 name: json_lines
 type: stdout
 short_description: one line of JSON for each event
-description: [For labhelpers.trainer.classroom.playbook.]
+description: [For labhelpers.lifecycle.ansible_io.]
 """
 
 RESULT_FIELDS = ("stdout", "stderr", "msg", "rc")
@@ -48,3 +48,7 @@ class CallbackModule(CallbackBase):
     def v2_runner_on_unreachable(self, result: Any) -> None:
         """Print that a host is unreachable."""
         self._print_event("unreachable", result.host, result.task, result.result)
+
+    def v2_playbook_on_stats(self, stats: Any) -> None:
+        """Print that the playbook has reached its end."""
+        self._display.display(json.dumps({"event": "end"}))
