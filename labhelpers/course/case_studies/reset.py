@@ -196,10 +196,11 @@ def _reset_config(lab: Lab, present: Mapping[str, Any], target: Mapping[str, Any
 
 
 def _reset_role_settings(lab: Lab, present: list[str], target: list[str]) -> list[str]:
+    from psycopg import sql
+
     statements = [f"alter {row.partition('=')[0].replace(' set ', ' reset ')}" for row in present if row not in target]
     for setting, _, value in (row.partition("=") for row in target if row not in present):
-        quoted_value = value.replace("'", "''")
-        statements.append(f"alter {setting} = '{quoted_value}'")
+        statements.append(f"alter {setting} = {sql.quote(value)}")
     scripts = [Script("leader", f"psql -X -c {shlex.quote(statement)}", "postgres") for statement in statements]
     run_scripts(lab, scripts, {})
     return statements

@@ -140,7 +140,9 @@ def read_rows(lab: Lab, nodes: Iterable[str], clients: Collection[str]) -> dict[
     Returns:
         The sequence numbers, by node and then by client. A node that does not answer is left out, not counted as empty.
     """
-    names = ", ".join("'" + client.replace("'", "''") + "'" for client in clients)
+    from psycopg import sql
+
+    names = ", ".join(sql.quote(client) for client in clients)
     query = f"select client, sequence from {TABLE} where client in ({names})"
     rows_by_node: dict[str, dict[str, set[int]]] = {}
     for node in nodes:

@@ -133,18 +133,7 @@ def summarise(runs: Sequence[RunRecord], planned: int, swept: Collection[str] = 
 
 
 def nearest_rank(values: Iterable[float], percent: float) -> float:
-    """Compute a percentile by the nearest-rank method.
-
-    Args:
-        values: The measurements, in any order.
-        percent: The percentile, from 0 to 100.
-
-    Returns:
-        One of the values.
-
-    Raises:
-        ValueError: There are no values.
-    """
+    """Return a percentile, from 0 to 100; ``ValueError`` without values. NumPy would delay ``class status``."""
     ordered = sorted(values)
     if not ordered:
         raise ValueError("no values")
