@@ -98,7 +98,7 @@ def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
         elif "prediction" in classes and title:
             prediction_count += 1
             title.string = heading = tr("Prediction {number}", number=prediction_count)
-            parts = [_tag(soup, "p", place.select("legend")[0].get_text()), *place.select(".result")]
+            parts = [_tag(soup, "p", place.select("legend")[0].get_text()), *place.select(".result"), *_reveals(place)]
         elif summary and "case-answer" in classes:
             heading, parts = tr("Case study"), summary.find_next_siblings(True)
             place.extract()
@@ -111,6 +111,14 @@ def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
         answer = soup.new_tag("div", attrs={"class": "answer prose"})
         answer.extend([_tag(soup, "p", heading, "kind"), *parts])
         yield answer
+
+
+def _reveals(prediction: Tag) -> Iterator[Tag]:
+    """Yield the cells with the tag ``answer`` between a prediction and the next one."""
+    for cell in prediction.find_all_next("section", class_=["prediction", "reveals"]):
+        if "prediction" in cell.get_attribute_list("class"):
+            return
+        yield cell
 
 
 def _make_links_local(soup: BeautifulSoup, number: str) -> None:
