@@ -1,4 +1,4 @@
-"""The public names that only one or two chapters need: ``from labhelpers.chapter_tools import alerts``."""
+"""The public names that declare a chapter's tasks, and those that only one or two chapters need."""
 
 from __future__ import annotations
 
@@ -6,6 +6,9 @@ from pkgutil import resolve_name
 from typing import Any
 
 _LOCATIONS = {
+    "ChapterSpec": "labhelpers.course.toolkit.chapter:ChapterSpec",
+    "NotDoneError": "labhelpers.course.toolkit.tasks:NotDoneError",
+    "task": "labhelpers.course.toolkit.own_tasks:task",
     "MONITORING": "labhelpers.course.authoring.catalogue:MONITORING",
     "PLAYBOOK": "labhelpers.lab.nodes.topology:PLAYBOOK",
     "alerts": "labhelpers.course.chapters.ch23_monitoring.prometheus_alerts:",

@@ -52,6 +52,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     from labhelpers.course.authoring.errors import UnknownChapterError
     from labhelpers.course.challenges.state import require_no_challenge
     from labhelpers.course.changes import describe_changes
+    from labhelpers.course.chapters.loader import load_chapter
     from labhelpers.course.checks import chapters, nothing_to_check
     from labhelpers.lab import progress
     from labhelpers.lab.lab import open_lab
@@ -60,7 +61,8 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     if selected and selected not in with_checks:
         numbers = chapter_numbers()
         if selected not in numbers:
-            raise UnknownChapterError(str(chapter), numbers or with_checks)
+            raise UnknownChapterError(str(chapter), numbers)
+        load_chapter(selected)  # a faulty declaration is reported, and not taken for an empty one
         if as_json:
             schemas.print_document(schemas.CheckJson(lab=lab, chapters=[{"chapter": selected, "checks": []}]))
         else:

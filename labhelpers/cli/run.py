@@ -15,8 +15,8 @@ import click
 from labhelpers.cli.decorators import workshop_command
 from labhelpers.cli.lab import ensure_up
 from labhelpers.cli.options import DIRECTORY, chapters_argument, lab_option, language_option, postgres_option
-from labhelpers.cli.printing import host_path, warn
-from labhelpers.cli.selection import path_option
+from labhelpers.cli.printing import host_path
+from labhelpers.cli.selection import path_option, warn_left_out
 from labhelpers.common import i18n
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, duration, tr
@@ -79,8 +79,9 @@ LAST = "\0last"
     multiple=True,
     metavar="NAME VALUE",
     help=tr(
-        "A parameter of the notebooks: ttl, pace (06, 07, 11 to 17), target (06). Repeat a name to run each of its "
-        "values, in every combination with the values of other parameters."
+        "A parameter of the notebooks: ttl, pace (06, 07, 11 to 17), target (06), or one that a chapter of your "
+        "own declares. Repeat a name to run each of its values, in every combination with the values of other "
+        "parameters."
     ),
 )
 @click.option(
@@ -109,6 +110,7 @@ def run(
     repeat: int,
     resumed_run: str | None,
 ) -> None:
+    from labhelpers.course.validation import select_usable
     from labhelpers.trainer.batch import resume
     from labhelpers.trainer.batch.parameters import parse_parameters, require_known
 
@@ -121,14 +123,12 @@ def run(
         resume.require_something_to_do(request, directory)
     else:
         edition = lab_edition(lab, edition)
-        selected, errors = select_chapters((*PATHS[path], *chapters) if path else chapters, edition=edition)
-        for error in errors:
-            warn(tr("A chapter was left out: {error}", error=error))
+        selected, errors = select_usable((*PATHS[path], *chapters) if path else chapters, edition=edition)
+        warn_left_out(errors)
         names = tuple(chapter.name for chapter in selected)
-        files = choose(names, chapter_files())
         fixed, sweep = parse_parameters(parameters)
         request = resume.RunRequest(lab, language or i18n.language(), names, fixed, repeat, edition.name, sweep)
-        require_known(request.runs, [file.notebook(request.language) for file in files])
+        require_known(request.runs, selected)
         directory = fresh_directory(output)
     os.environ["WORKSHOP_LANGUAGE"] = request.language
     with resume.held(directory), selecting(request.lab):

@@ -17,6 +17,7 @@ from labhelpers.course.authoring.catalogue import PATHS, own_folder
 from labhelpers.lab.edition import Edition, lab_edition
 
 if TYPE_CHECKING:
+    from labhelpers.course.authoring.errors import SourceError
     from labhelpers.trainer.selection import Material, Translation
 
 path_option = click.option(
@@ -70,10 +71,15 @@ def selection_options(command: Callable[..., Any]) -> Any:
     return decorated
 
 
+def warn_left_out(errors: Iterable[SourceError]) -> None:
+    """Name each error of the faulty chapters."""
+    for error in errors:
+        warn(tr("A chapter was left out: {error}", error=error))
+
+
 def warn_of_runs(material: Material, incomplete: Iterable[Translation]) -> None:
     """Say which chapters were left out, and which have no complete run with their present commands and defaults."""
-    for error in material.errors:
-        warn(tr("A chapter was left out: {error}", error=error))
+    warn_left_out(material.errors)
     for path in material.unreadable:
         warn(tr("{path} is not a notebook and was skipped.", path=path))
     for run in (run for run in material.translations if run.parameters):

@@ -15,6 +15,7 @@ from labhelpers.cli.decorators import workshop_command
 from labhelpers.cli.lab import ensure_up
 from labhelpers.cli.options import any_lab_option, postgres_option
 from labhelpers.cli.printing import warn
+from labhelpers.cli.selection import warn_left_out
 from labhelpers.common import state_files
 from labhelpers.common.errors import HostError, LabError
 from labhelpers.common.i18n import LANGUAGES, Language, tr
@@ -162,8 +163,11 @@ def _bring_up(lab: str, edition: Edition) -> None:
 def _prepare_notebooks(edition: Edition) -> Path:
     """Copy the notebooks into the user's folder, and return that folder for JupyterLab to show."""
     from labhelpers.course.authoring.installer import edition_folder, install
+    from labhelpers.course.validation import usable_own_chapters
 
-    if edited := install(edition):
+    own_chapters, errors = usable_own_chapters(edition)
+    warn_left_out(errors)
+    if edited := install(edition, own_chapters):
         message = tr(
             "There are newer versions of files that you have edited. Yours stay: {names}. JupyterLab updates a chapter "
             "when you open it. To get a new copy of a file, rename yours and start again.",

@@ -70,6 +70,7 @@ def test(
     if not (root / "tests").is_dir():
         raise LabError(tr("{root} has no tests. They run from the course's clone: ./workshop test", root=root))
     os.environ.pop("WORKSHOP_LAB", None)  # the course's terminal names the trainee's lab, which nbval would then use
+    os.environ.pop("WORKSHOP_CHAPTERS", None)  # the tests ask more of a chapter than a trainer's must offer
     if edition:
         os.environ[EDITION_VARIABLE] = edition.name
     sys.path.insert(0, str(root))  # so that no other package named `tests` is found first

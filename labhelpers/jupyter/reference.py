@@ -18,15 +18,13 @@ from tornado import web
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import write_text
 from labhelpers.common.suggested_commands import default_lab
 from labhelpers.course.authoring.build_cells import FIRST_THAT_CHANGES
-from labhelpers.course.authoring.catalogue import chapter_files, chapter_numbers, choose
-from labhelpers.course.authoring.errors import InvalidSourcesError
+from labhelpers.course.authoring.catalogue import chapter_files, chapter_numbers, choose, read_headers
 from labhelpers.course.authoring.generator import notebook_json
-from labhelpers.course.authoring.source import read_chapter, read_header
+from labhelpers.course.authoring.source import read_chapter
 from labhelpers.course.authoring.updates import restarted_cells
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.lab.edition import DEFAULT_EDITION, EDITIONS, Edition
@@ -45,13 +43,9 @@ def reference_notebook(
     Raises:
         LabError: There is no such chapter, or its source has errors.
     """
-    files = chapter_files(directory)
-    [file] = choose([number], files)
-    chapter, course = read_chapter(file.source, edition), []
-    for other in files:
-        with suppress_and_log(InvalidSourcesError):  # another chapter's error only leaves it out of the navigation
-            course.append(read_header(other.source))
-    return notebook_json(chapter, language, course)
+    [file] = choose([number], chapter_files(directory))
+    chapter = read_chapter(file.source, edition)
+    return notebook_json(chapter, language, read_headers(chapter, directory))
 
 
 def find_reference(claim: object) -> dict[str, Any] | None:

@@ -14,13 +14,16 @@ from pathlib import Path
 from typing import Any, Literal
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.catalogue import notebooks_directory, select_chapters
+from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.course.authoring.errors import SourceError
 from labhelpers.course.authoring.generator import notebook_json
+from labhelpers.course.authoring.own_chapters import is_own
 from labhelpers.course.authoring.provenance import has_tag
-from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.authoring.source import FILE_NAME, Chapter
 from labhelpers.course.authoring.updates import version_of
+from labhelpers.course.validation import select_usable
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
+from labhelpers.trainer.batch.parameters import parameters_of
 from labhelpers.trainer.titles import read_question
 
 State = Literal["unexecuted", "stopped", "executed"]
@@ -80,9 +83,16 @@ class Translation:
 
     @property
     def parameters(self) -> str:
-        """The parameters that the run was given, such as ``ttl = 60``; empty for the chapter's own values."""
+        """The run's parameters that differ from the chapter's own values, such as ``ttl = 60``."""
         values = self.notebook.metadata.get("papermill", {}).get("parameters", {})
-        return ", ".join(f"{name} = {value}" for name, value in values.items())
+        defaults = parameters_of(self.chapter) if values else {}
+        changed = {name: value for name, value in values.items() if defaults.get(name) not in _as_code(value)}
+        return ", ".join(f"{name} = {value}" for name, value in changed.items())
+
+
+def _as_code(value: object) -> tuple[str, str]:
+    """Return a value as one writes it in Python, with either kind of quotes."""
+    return repr(value), repr(value).replace("'", '"')
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +123,7 @@ def collect(selection: Selection, sources: Iterable[Path]) -> Material:
     """
     import nbformat
 
-    course, errors = select_chapters(selection.chapters, selection.notebooks, selection.edition)
+    course, errors = select_usable(selection.chapters, selection.notebooks, selection.edition)
     chosen = {}
     for language in selection.languages:
         for chapter in course:
@@ -130,9 +140,15 @@ def collect(selection: Selection, sources: Iterable[Path]) -> Material:
         claim = run.metadata.get("workshop", {})
         key = str(claim.get("chapter")), str(claim.get("language"))
         is_of_edition = claim.get("edition", DEFAULT_EDITION.name) == selection.edition.name
-        if is_of_edition and key in current and current[key].state == "unexecuted" and state_of(run) != "unexecuted":
+        is_of_chapter = is_of_edition and key in current and not _is_other_clients(path, current[key].chapter)
+        if is_of_chapter and current[key].state == "unexecuted" and state_of(run) != "unexecuted":
             chosen[key] = max(chosen[key], _with_run(current[key], run, path), key=_rank)
     return Material(tuple(chosen.values()), tuple(unreadable), tuple(errors))
+
+
+def _is_other_clients(run: Path, chapter: Chapter) -> bool:
+    """Return whether a run is named after another chapter. Each folder of own chapters may have its chapter 50."""
+    return is_own(chapter.path) and run.stem != chapter.name and bool(FILE_NAME.fullmatch(f"{run.stem}.md"))
 
 
 def _rank(run: Translation) -> tuple[object, ...]:

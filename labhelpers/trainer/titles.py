@@ -13,6 +13,8 @@ import yaml
 
 from labhelpers.common.i18n import Language
 from labhelpers.course.authoring.catalogue import chapter_files
+from labhelpers.course.authoring.own_chapters import is_own
+from labhelpers.course.validation import usable_own_chapters
 
 PREDICT = "%%predict "
 
@@ -61,11 +63,15 @@ def titles(language: Language) -> Titles:
     chapters: dict[str, str] = {}
     questions: dict[tuple[str, str], str] = {}
     for file in chapter_files():
-        if not file.notebook(language).exists():  # a draft
+        if is_own(file.source) or not file.notebook(language).exists():  # the latter is a draft
             continue
         notebook = json.loads(file.notebook(language).read_text(encoding="utf-8"))
         chapters[file.number] = notebook["metadata"]["workshop"]["title"]
         for cell in notebook["cells"]:
             if question := read_question("".join(cell["source"])):
                 questions[file.number, question.key] = question.text
+    for chapter in usable_own_chapters()[0]:
+        chapters[chapter.number] = chapter.title[language]
+        own_questions = filter(None, (read_question(cell.text) for cell in chapter.cells_in(language)))
+        questions |= {(chapter.number, question.key): question.text for question in own_questions}
     return Titles(chapters, questions)

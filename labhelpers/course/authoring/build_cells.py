@@ -19,7 +19,7 @@ from pathlib import Path
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.course.authoring.catalogue import ChapterFile, chapter_files, foundations
 from labhelpers.course.authoring.errors import InvalidSourcesError
-from labhelpers.course.authoring.source import read_header
+from labhelpers.course.authoring.source import read_header, read_source
 from labhelpers.course.authoring.template import render
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
@@ -72,14 +72,12 @@ def all_chapter_code(directory: Path | None = None, edition: Edition = DEFAULT_E
 
 def read_chapter_code(file: ChapterFile, edition: Edition = DEFAULT_EDITION) -> ChapterCode:
     """Return a chapter's prerequisites and building cells, cached until its source changes."""
-    stat = file.source.stat()
-    return _read(file, edition, stat.st_mtime_ns, stat.st_size)
+    return _read(file, edition, read_source(file.source))
 
 
 @lru_cache
-def _read(file: ChapterFile, edition: Edition, changed_ns: int, size: int) -> ChapterCode:
+def _read(file: ChapterFile, edition: Edition, text: str) -> ChapterCode:
     builds_on = read_header(file.source).builds_on
-    text = file.source.read_text(encoding="utf-8")
     if BUILDS.search(text):  # few chapters have such cells
         text = render(file.source, text, edition).text
     cells = CODE_CELL.finditer(text)

@@ -1,4 +1,4 @@
-"""Finds the chapters of the course, which are the files in ``notebooks/src``."""
+"""Finds the chapters of the course, which are the files in ``notebooks/src`` and a trainer's own."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from typing import Protocol
 
 from labhelpers.common.i18n import Language, LazyText
 from labhelpers.common.installation import CLONE, COURSE_FILES
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.course.authoring.errors import (
     InvalidSourcesError,
     NoCloneError,
@@ -18,7 +19,8 @@ from labhelpers.course.authoring.errors import (
     UnknownChapterError,
 )
 from labhelpers.course.authoring.figures import require_figures
-from labhelpers.course.authoring.source import FILE_NAME, Chapter, read_chapter
+from labhelpers.course.authoring.own_chapters import is_own, own_sources
+from labhelpers.course.authoring.source import FILE_NAME, Chapter, read_chapter, read_header
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
 MINE = "mine"
@@ -93,8 +95,12 @@ class ChapterFile:
     source: Path
 
     def notebook(self, language: Language) -> Path:
-        """Return the path of the chapter's generated notebook."""
+        """Return the path of the chapter's generated notebook. A trainer's own chapter has none."""
         return self.source.parent.parent / language / f"{self.name}.ipynb"
+
+    def working_directory(self, language: Language) -> Path | None:
+        """Return the directory in which a batch executes the chapter; None, the run's own, for a trainer's chapter."""
+        return None if is_own(self.source) else self.notebook(language).parent
 
 
 def chapter_files(directory: Path | None = None) -> list[ChapterFile]:
@@ -103,11 +109,17 @@ def chapter_files(directory: Path | None = None) -> list[ChapterFile]:
     Args:
         directory: A ``notebooks/`` directory to use instead of the course's.
     """
-    directory = directory or notebooks_directory()
-    paths = sorted((directory / "src").glob("*.md"))
+    paths, _ = _sources(directory)
     return [
         ChapterFile(match["number"], path.stem, path) for path in paths if (match := FILE_NAME.fullmatch(path.name))
     ]
+
+
+def _sources(directory: Path | None) -> tuple[list[Path], list[SourceError]]:
+    """Return the course's sources and the trainer's, in order, and the errors in the names of the trainer's."""
+    course = list(((directory or notebooks_directory()) / "src").glob("*.md"))
+    own, errors = own_sources({path.name[:2] for path in course})
+    return sorted([*course, *own], key=lambda path: path.name), errors
 
 
 def chapter_numbers() -> list[str]:
@@ -162,13 +174,27 @@ def read_valid_chapters(
     directory: Path | None = None, edition: Edition = DEFAULT_EDITION
 ) -> tuple[list[Chapter], list[SourceError]]:
     """Return the chapters without errors, in order, and the errors of the others. A draft then fails only itself."""
+    paths, errors = _sources(directory)
+    return _read_valid(paths, edition, errors, [])
+
+
+def read_own_chapters(edition: Edition = DEFAULT_EDITION) -> tuple[list[Chapter], list[SourceError]]:
+    """Return the trainer's part of ``read_valid_chapters``, without the seconds that the course's take to read."""
+    paths, errors = _sources(None)
+    course_numbers = [path.name[:2] for path in paths if not is_own(path)]
+    return _read_valid(filter(is_own, paths), edition, errors, course_numbers)
+
+
+def _read_valid(
+    paths: Iterable[Path], edition: Edition, errors: list[SourceError], other_numbers: Sequence[str]
+) -> tuple[list[Chapter], list[SourceError]]:
     chapters: list[Chapter] = []
-    errors: list[SourceError] = []
-    for path in sorted(((directory or notebooks_directory()) / "src").glob("*.md")):
+    for path in paths:
         try:
             chapter = read_chapter(path, edition)
             require_figures(chapter)
-            _require_order(chapter, [earlier.number for earlier in chapters])
+            earlier_numbers = [number for number in other_numbers if number < chapter.number]
+            _require_order(chapter, earlier_numbers + [earlier.number for earlier in chapters])
         except InvalidSourcesError as error:
             errors += error.errors
         except SourceError as error:
@@ -176,6 +202,19 @@ def read_valid_chapters(
         else:
             chapters.append(chapter)
     return chapters, errors
+
+
+def read_headers(chapter: Chapter, directory: Path | None = None) -> list[Chapter]:
+    """Return the chapters that a chapter's notebook may link to, without their cells.
+
+    The course's notebooks are committed, so they do not link to a trainer's. A faulty header is left out.
+    """
+    headers = []
+    for file in chapter_files(directory):
+        if is_own(chapter.path) or not is_own(file.source):
+            with suppress_and_log(InvalidSourcesError):
+                headers.append(read_header(file.source))
+    return headers
 
 
 def _require_order(chapter: Chapter, earlier_numbers: Sequence[str]) -> None:
@@ -200,7 +239,11 @@ def select_chapters(
         UnknownChapterError: A name matches no chapter.
         InvalidSourcesError: A chapter that was named has errors.
     """
-    sources = {file.source for file in choose(names, chapter_files(directory))}
+    try:
+        sources = {file.source for file in choose(names, chapter_files(directory))}
+    except UnknownChapterError as unknown:
+        misnamed = [error for error in _sources(directory)[1] if error.path.name.startswith(unknown.name)]
+        raise InvalidSourcesError(misnamed) if misnamed else unknown from None
     chapters, errors = read_valid_chapters(directory, edition)
     if not names:
         return chapters, errors

@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+import os
+import traceback
 from collections.abc import Iterable
 from pathlib import Path
 
 from labhelpers.common.errors import LabError, UsageError, did_you_mean
 from labhelpers.common.i18n import tr
 from labhelpers.common.suggested_commands import command_hint
+
+CHAPTERS = "WORKSHOP_CHAPTERS"
+"""The environment variable that names the folder of a trainer's own chapters."""
+OWN_NUMBERS = tuple(map(str, range(28, 90)))
+"""The numbers that those chapters may have."""
 
 
 class SourceError(LabError):
@@ -24,6 +31,19 @@ class SourceError(LabError):
         self.line = line
         self.why = why
         super().__init__(f"{path}:{line}: {why}")
+
+    @classmethod
+    def of(cls, error: BaseException, path: Path) -> SourceError:
+        """Return the error for an exception, at the last line of that Python file through which it has passed."""
+        frames = reversed(traceback.extract_tb(error.__traceback__))
+        line = next((frame.lineno for frame in frames if frame.filename == str(path)), getattr(error, "lineno", 1))
+        return cls(path, line or 1, f"{type(error).__name__}: {error}")
+
+    @classmethod
+    def at(cls, path: Path, text: str, why: str) -> SourceError:
+        """Return an error at the first line of a file that has this text, or else at line 1."""
+        lines = path.read_text(encoding="utf-8", errors="replace").split("\n")
+        return cls(path, next((number for number, line in enumerate(lines, start=1) if text in line), 1), why)
 
 
 class InvalidSourcesError(LabError):
@@ -49,10 +69,10 @@ class UnknownChapterError(UsageError):
     def __init__(self, name: str, known: Iterable[str], names: Iterable[str] = ()) -> None:
         self.name, self.known = name, tuple(known)
         listed = ", ".join(self.known) or "-"
-        super().__init__(
-            tr("There is no chapter {name!r}. The chapters are: {listed}.", name=name, listed=listed)
-            + did_you_mean(name, names)
-        )
+        message = tr("There is no chapter {name!r}. The chapters are: {listed}.", name=name, listed=listed)
+        if name[:2] in OWN_NUMBERS and not os.environ.get(CHAPTERS):
+            message += " " + tr("For chapters of your own, name their folder in {variable}.", variable=CHAPTERS)
+        super().__init__(message + did_you_mean(name, names))
 
 
 class NothingToResumeError(UsageError):
@@ -68,13 +88,6 @@ class NothingToResumeError(UsageError):
         super().__init__(
             tr("Nothing to resume in {directory}: {why}. Start a run: {run}", directory=directory, why=why, run=run)
         )
-
-
-class NotebooksMissingError(LabError):
-    """A chapter's notebook was not generated."""
-
-    def __init__(self, notebook: Path) -> None:
-        super().__init__(tr("{path} does not exist. Generate the notebooks: ./workshop notebooks", path=notebook))
 
 
 class NoCloneError(LabError):

@@ -11,14 +11,24 @@ import os
 import shutil
 import stat
 import tempfile
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.state_files import write_text
-from labhelpers.course.authoring.catalogue import LINKED_FOLDERS, notebooks_directory, own_folder, read_valid_chapters
-from labhelpers.course.authoring.generator import generate
+from labhelpers.course.authoring.catalogue import (
+    LINKED_FOLDERS,
+    notebooks_directory,
+    own_folder,
+    read_headers,
+    read_valid_chapters,
+)
+from labhelpers.course.authoring.errors import OWN_NUMBERS
+from labhelpers.course.authoring.generator import generate, notebook_json
+from labhelpers.course.authoring.own_chapters import chapters_folder, is_own
 from labhelpers.course.authoring.runbook_pages import RUNBOOKS, course_pages, without_documentation_links
+from labhelpers.course.authoring.source import Chapter
 from labhelpers.course.authoring.user_files import DELIVERED, has_link, is_replaceable
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
@@ -37,11 +47,12 @@ def generated_folder(edition: Edition) -> Path:
     return notebooks_directory() if edition == DEFAULT_EDITION else edition_folder(edition) / DELIVERED
 
 
-def install(edition: Edition) -> list[str]:
+def install(edition: Edition, own_chapters: Sequence[Chapter] = ()) -> list[str]:
     """Install or update an edition's notebooks in its ``edition_folder``.
 
     Args:
         edition: The versions. The default's notebooks are committed; the others are generated.
+        own_chapters: The trainer's chapters, whose notebooks are generated too.
 
     Returns:
         The edited notebooks that were kept although there is a newer version.
@@ -51,8 +62,13 @@ def install(edition: Edition) -> list[str]:
         UsageError: The edition's folder is a link.
     """
     course, folder = notebooks_directory(), edition_folder(edition)
+    own_notebooks = {
+        Path(language, f"{chapter.name}.ipynb"): notebook_json(chapter, language, read_headers(chapter))
+        for chapter in own_chapters
+        for language in LANGUAGES
+    }
     if edition == DEFAULT_EDITION:
-        return deliver(course, folder)
+        return deliver(course, folder, own_notebooks)
     if folder.is_symlink():
         raise UsageError(
             tr("{folder} is a link, which the course does not follow. Replace it by a folder.", folder=folder)
@@ -62,21 +78,23 @@ def install(edition: Edition) -> list[str]:
         (own_folder() / "runs").mkdir(exist_ok=True)
         (folder / "runs").symlink_to("../runs")
     with tempfile.TemporaryDirectory() as temporary:
-        generate(read_valid_chapters(course, edition)[0], Path(temporary))
+        chapters, _ = read_valid_chapters(course, edition)
+        generate([chapter for chapter in chapters if not is_own(chapter.path)], Path(temporary))
         for path, text in course_pages(course, edition).items():
             write_text(temporary / path, text)
         for linked in LINKED_FOLDERS:
             shutil.copytree(linked, Path(temporary, linked.name))
-        return deliver(Path(temporary), folder)
+        return deliver(Path(temporary), folder, own_notebooks)
 
 
-def deliver(notebooks: Path, own: Path) -> list[str]:
+def deliver(notebooks: Path, own: Path, texts: Mapping[Path, str] | None = None) -> list[str]:
     """Install or update the notebooks of both languages, and the files that they link to. A deleted one is restored.
 
     A file that the course has withdrawn is removed, unless the user has edited it.
 
     Args:
         notebooks: The course's ``notebooks/`` directory.
+        texts: Further notebooks, by their path in the user's folder.
 
     Returns:
         The edited notebooks that were kept although there is a newer version, such as ``en/05_switchover.ipynb``.
@@ -85,12 +103,12 @@ def deliver(notebooks: Path, own: Path) -> list[str]:
         OSError: A file cannot be read or written.
     """
     outdated_names = []
-    names = _deliverable_names(notebooks)
-    for name in sorted(names):
-        source = notebooks / name
+    files = {name: (text.encode(), False) for name, text in (texts or {}).items()}
+    for name in _deliverable_names(notebooks):
+        files[name] = (notebooks / name).read_bytes(), _is_executable(notebooks / name)
+    for name, (content, is_script) in sorted(files.items()):
         user_copy = own / name
         delivered_copy = own / DELIVERED / name
-        content, is_script = source.read_bytes(), _is_executable(source)
         if name.suffix == ".md":
             content = without_documentation_links(content.decode()).encode()
         if is_replaceable(own, name):
@@ -99,8 +117,9 @@ def deliver(notebooks: Path, own: Path) -> list[str]:
             outdated_names.append(str(name))
         if not has_link(own, DELIVERED / name):
             _put(delivered_copy, content, is_script)
-    for name in _deliverable_names(own / DELIVERED) - names:
-        if has_link(own, DELIVERED / name):
+    for name in _deliverable_names(own / DELIVERED) - files.keys():
+        # A second `start`, from a terminal without the variable, must not take a chapter from the running JupyterLab.
+        if has_link(own, DELIVERED / name) or (name.name[:2] in OWN_NUMBERS and not chapters_folder()):
             continue
         if is_replaceable(own, name):
             (own / name).unlink(missing_ok=True)

@@ -42,6 +42,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, TypeGuard
 
+from labhelpers.common.errors import did_you_mean
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.commands import (
     CellKind,
@@ -68,6 +69,9 @@ ANCHOR = re.compile(r"""<a\s[^>]*\b(?:id|name)\s*=\s*["'](?P<anchor>[^"']+)["']"
 ANCHOR_RULE = re.compile(r"[a-z0-9][a-z0-9_-]{0,60}")
 HEADING = re.compile(r"(?P<level>#{1,6})\s+(?P<text>.+)")
 SLIDES = ("text", "output", "question", "notes")
+TAG = re.compile(r"[\w-]+")
+OPTIONS = ("advice", "anchor", "awaits", "button", "expect", "lang", "slide", "tags", *SLIDE_FILTERS)
+"""The course's keys in a cell's metadata. Others, such as Jupyter's, are passed on unless they look like a typo."""
 KNOWN_KEYS = {"title", "minutes", "builds_on", "jupytext", "kernelspec", "file_format", "language_info"}
 
 
@@ -156,14 +160,18 @@ def read_chapter(path: Path, edition: Edition = DEFAULT_EDITION) -> Chapter:
     Raises:
         InvalidSourcesError: The source has errors; it lists each with its file and line.
     """
-    return parse_chapter(path, _read_text(path), edition)
+    return parse_chapter(path, read_source(path), edition)
 
 
-def _read_text(path: Path) -> str:
+def read_source(path: Path) -> str:
+    """Return a source's text, without the byte order mark of some editors. Raises ``InvalidSourcesError``."""
     try:
-        return path.read_text(encoding="utf-8")
-    except UnicodeDecodeError:
-        raise InvalidSourcesError([SourceError(path, 1, "the file is not in UTF-8")]) from None
+        return path.read_text(encoding="utf-8-sig")
+    except UnicodeDecodeError as error:
+        line = error.object.count(b"\n", 0, error.start) + 1
+        raise InvalidSourcesError([SourceError(path, line, "the file is not in UTF-8")]) from None
+    except OSError as error:
+        raise InvalidSourcesError([SourceError(path, 1, f"the file can't be read: {error.strerror}")]) from None
 
 
 def read_header(path: Path) -> Chapter:
@@ -176,7 +184,7 @@ def read_header(path: Path) -> Chapter:
         InvalidSourcesError: The header has errors.
     """
     errors: list[SourceError] = []
-    header, _ = _take_header(path, _read_text(path))
+    header, _ = _take_header(path, read_source(path))
     title, minutes, builds_on = _check_header(path, header, errors)
     if errors:
         raise InvalidSourcesError(errors)
@@ -201,6 +209,8 @@ def parse_chapter(path: Path, text: str, edition: Edition = DEFAULT_EDITION) -> 
         )
     metadata, source_cells, source_slides, errors = _read_cells(path, text, edition)
     title, minutes, builds_on = _check_header(path, metadata, errors)
+    if option_errors := list(_option_errors(path, [*source_cells, *source_slides])):
+        raise InvalidSourcesError(errors + option_errors)
     cells = _with_ids(name_match["number"], source_cells)
     slides = _with_ids(name_match["number"], source_slides)
     errors += _language_errors(path, cells)
@@ -293,7 +303,7 @@ def _take_header(path: Path, text: str) -> tuple[dict[str, Any], str]:
     end = next(number for number, line in enumerate(lines[1:], start=1) if line.strip() == "---")
     try:
         header = yaml.safe_load("\n".join(lines[1:end]))
-    except yaml.YAMLError as error:
+    except (yaml.YAMLError, ValueError) as error:  # the latter for a date that does not exist
         mark = getattr(error, "problem_mark", None)
         line = mark.line + 2 if mark else 1
         reason = getattr(error, "problem", None) or "it can't be read"
@@ -353,7 +363,7 @@ def _check_header(
     minutes = metadata.get("minutes")
     if minutes is not None and (not isinstance(minutes, int) or minutes <= 0):
         report(f"minutes is a whole number of minutes, not {minutes!r}")
-    for key in sorted(set(metadata) - KNOWN_KEYS):
+    for key in sorted(set(metadata) - KNOWN_KEYS, key=str):
         report(f"the header has an unknown key {key!r}; it may have title, minutes and builds_on")
     builds_on = None
     try:
@@ -400,6 +410,24 @@ def _with_ids(number: str, cells: Sequence[SourceCell]) -> list[Cell]:
             metadata["jupyter"] = {**metadata.get("jupyter", {}), "source_hidden": True}
         result.append(Cell(cell_id, cell.kind, language, cell.text, metadata, cell.line))
     return result
+
+
+def _option_errors(path: Path, cells: Sequence[SourceCell]) -> Iterator[SourceError]:
+    for cell in cells:
+        for name, value in cell.metadata.items():
+            if name not in OPTIONS and (suggestion := did_you_mean(str(name), OPTIONS)):
+                yield SourceError(path, cell.line, f"a cell has no option {name!r}.{suggestion}")
+            elif name == "tags" and not _is_tag_list(value):
+                yield SourceError(
+                    path, cell.line, f"tags are a list of different words, as in [hide-input], not {value!r}"
+                )
+        if cell.kind == "code" and cell.text.split() == ["%task"]:
+            yield SourceError(path, cell.line, "%task needs the name of its check")
+
+
+def _is_tag_list(value: Any) -> bool:
+    are_words = isinstance(value, list) and all(isinstance(tag, str) and TAG.fullmatch(tag) for tag in value)
+    return are_words and len(set(value)) == len(value)
 
 
 def _language_errors(path: Path, cells: Sequence[Cell]) -> Iterator[SourceError]:

@@ -283,7 +283,7 @@ def execute_chapter(lab: Lab, chapter: str, *, progress: ProgressCallback = no_p
     source = read_chapter(file.source, lab.topology.edition)
     path = lab.paths.log / "states" / f"{file.name}.ipynb"
     write_text(path, notebook_json(source, language(), [source], for_batch=True))
-    record = execute_notebook(path, path, lab=lab.name, language=language(), cwd=file.notebook(language()).parent)
+    record = execute_notebook(path, path, lab=lab.name, language=language(), cwd=file.working_directory(language()))
     lab.nodes.close()
     if record.outcome == "interrupted":
         raise KeyboardInterrupt

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from labhelpers.common.i18n import tr
@@ -30,17 +31,21 @@ class ChapterSpec:
     """
 
     number: str
-    requires: tuple[str, ...] = ()
+    requires: Sequence[str] = ()
     needs_lab: bool = True
     opens_panel: bool = False
-    checks: tuple[Check, ...] = ()
+    checks: Sequence[Check] = ()
     leaves_no_trace: bool = False
-    tasks: tuple[Check, ...] = ()
+    tasks: Sequence[Check] = ()
     challenges: tuple[Challenge, ...] = ()
     case_study: CaseStudy | None = None
     min_postgres_version: int = 0
 
     def __post_init__(self) -> None:
+        for name, kind in (("requires", str), ("checks", Check), ("tasks", Check)):
+            items = getattr(self, name)  # in a trainer's draft, often one item in parentheses without a comma
+            if not isinstance(items, tuple | list) or not all(isinstance(item, kind) for item in items):
+                raise TypeError(f"{name} must be a list of {'names' if kind is str else 'functions with @task'}")
         self.challenges = tuple(replace(challenge, chapter=self.number) for challenge in self.challenges)
 
     def why_unavailable(self, edition: Edition) -> str | None:

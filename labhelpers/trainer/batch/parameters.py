@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
-from labhelpers.course.authoring.errors import NotebooksMissingError
+from labhelpers.course.authoring.source import Chapter
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.recording.parameters import Lease, ordinary_client
 
@@ -17,29 +16,25 @@ MOST_TTL_SECONDS = 60
 """The chapters wait at most 90 s, and after the lease's end ``loop_wait`` and a promotion may follow."""
 
 
-def parameters_of(notebook: Path) -> frozenset[str]:
-    """Read the parameters that a notebook declares.
+def parameters_of(chapter: Chapter) -> dict[str, str]:
+    """Return the parameters that a chapter declares, each with its default as Python code."""
+    from papermill.translators import PythonTranslator
 
-    Raises:
-        NotebooksMissingError: The notebook does not exist.
-    """
-    import papermill
-
-    if not notebook.is_file():
-        raise NotebooksMissingError(notebook)
-    return frozenset(papermill.inspect_notebook(str(notebook)))
+    cell = next((cell for cell in chapter.cells if "parameters" in cell.metadata.get("tags", ())), None)
+    parameters = PythonTranslator.inspect({"source": cell.text}) if cell else []
+    return {parameter.name: parameter.default for parameter in parameters}
 
 
-def require_known(combinations: Sequence[Mapping[str, Any]], notebooks: Iterable[Path]) -> None:
+def require_known(combinations: Sequence[Mapping[str, Any]], chapters: Iterable[Chapter]) -> None:
     """Check the names and values of parameters before anything runs.
 
     Args:
         combinations: For each run, the values to set, by name.
 
     Raises:
-        UsageError: No notebook declares one of the names, or ``require_in_range`` rejects a value.
+        UsageError: No chapter declares one of the names, or ``require_in_range`` rejects a value.
     """
-    declared = frozenset[str]().union(*(parameters_of(notebook) for notebook in notebooks))
+    declared = {name for chapter in chapters for name in parameters_of(chapter)} if any(combinations) else set()
     for name in (name for parameters in combinations for name in parameters):
         if name not in declared:
             listed = ", ".join(sorted(declared)) or "-"

@@ -107,10 +107,9 @@ def run_batch(
 
     Raises:
         UsageError: No chosen chapter has a parameter of a given name, or a value is invalid. Nothing was run.
-        NotebooksMissingError: A chapter's notebook was not generated. Nothing was run.
     """
     values = dict(parameters or {})
-    require_known([values], [file.notebook(language) for file, _ in chosen])
+    require_known([values], [chapter for _, chapter in chosen])
     sweep_sockets()
     output.mkdir(parents=True, exist_ok=True)
     with _terminate_is_interrupt():
@@ -233,7 +232,7 @@ class _Batch:
         log.unlink(missing_ok=True)
         # Generated afresh: the file in notebooks/ also holds whatever a trainee has typed into it.
         write_text(executed, notebook_json(chapter, self.language, self.chapters, for_batch=True))
-        declared = parameters_of(executed) if self.parameters else frozenset()
+        declared = parameters_of(chapter) if self.parameters else {}
         result = execute_notebook(
             executed,
             executed,
@@ -244,7 +243,7 @@ class _Batch:
             parameters={name: value for name, value in self.parameters.items() if name in declared},
             on_cell=lambda cell: self.watcher.cell_started(chapter, cell),
             log=log,
-            cwd=file.notebook(self.language).parent,
+            cwd=file.working_directory(self.language),
         )
         if result.outcome == "passed":
             try:

@@ -20,7 +20,6 @@ from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import Language
 from labhelpers.common.state_files import decode
 from labhelpers.course.authoring.catalogue import chapter_files, clone_root, foundations, read_course
-from labhelpers.course.authoring.errors import NotebooksMissingError
 from labhelpers.course.authoring.generator import generate
 from labhelpers.course.authoring.source import Chapter
 from labhelpers.course.execution.executor import CellStarted, first_line
@@ -179,20 +178,6 @@ def test_parameters_reach_the_chapters_that_have_them(tmp_path: Path) -> None:
         run(tmp_path, tmp_path / "out", parameters={"tll": 20})
     with pytest.raises(UsageError, match="ttl 60"):
         run(tmp_path, tmp_path / "out", parameters={"ttl": 120})
-
-
-def test_a_chapter_that_was_not_generated_is_reported_before_anything_runs(tmp_path: Path) -> None:
-    add_chapter(tmp_path, "00_first", "1")
-    with pytest.raises(NotebooksMissingError, match=r"en/00_first\.ipynb"):
-        runner.run_batch(
-            list(zip(chapter_files(tmp_path), read_course(tmp_path), strict=True)),
-            foundations={},
-            lab="test-none",
-            language="en",
-            output=tmp_path / "out",
-            watcher=Silent(),
-            checkpoints=NoCheckpoints(),
-        )
 
 
 def test_a_dead_kernel_is_a_failure_with_its_cell(tmp_path: Path) -> None:

@@ -21,6 +21,7 @@ PUBLIC_NAMES = {
         UsageError WaitTimeoutError
     """,
     "labhelpers:chapter_tools": """
+        ChapterSpec NotDoneError task
         MONITORING PLAYBOOK alerts client_routing consumer designs scratch_lab virtual_ip watchdog
     """,
     "labhelpers:charts": "LiveFigure incident_figure phases_figure show show_frozen",
