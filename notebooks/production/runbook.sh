@@ -88,6 +88,7 @@ check_archiving() {
   wait_for 120 "WAL is archived" is_true "last_archived_wal >= '$segment' collate \"C\" from pg_stat_archiver"
 }
 check_not_delayed() {  # also while PostgreSQL is stopped
+  [ -e "$data/standby.signal" ] || return 0  # a promotion leaves the setting in postgresql.conf
   check "$HOSTNAME is not a delayed replica (this runbook does not cover one)" grep -x 0 \
     <(as_postgres "$bin/postgres" -D "$data" --config-file="$conf_dir/postgresql.conf" -C recovery_min_apply_delay)
 }

@@ -8,7 +8,7 @@ from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster import cluster_in_use
 from tests.lab.runbooks.emergencies import ranking
 from tests.lab.runbooks.execute import Runbook
-from tests.support.instance import CONFIG, DATA, EDITION, UNIT
+from tests.support.instance import CONFIG, DATA, EDITION, UNIT, VERSION
 from tests.support.sql import psql, wait_for_sql
 
 DELAY = r"/^postgresql:/a\  recovery_conf: {recovery_min_apply_delay: 1h}"
@@ -49,6 +49,14 @@ def test_position_of_a_restarted_replica_includes_the_wal_that_it_has_not_replay
         wait_for_sql(lab, delayed, "current_setting('recovery_min_apply_delay') = '0'")
         outputs = Runbook(lab, "manual-failover", survivors=delayed).run("Compare the survivors")
         assert int(ranking(outputs, "candidate")[0]["position"]) >= position
+
+
+def test_a_promoted_replica_is_not_taken_for_a_delayed_one(lab: Lab) -> None:
+    leader = lab.patroni.wait_for_leader()
+    setting = f"pg_conftool {VERSION} main set recovery_min_apply_delay 1h"  # as a promotion leaves it
+    lab.nodes[leader].run(setting, user="postgres")
+    runbook = Runbook(lab, "site-switchover", leader=leader)
+    assert "OK: WAL is archived" in runbook.run_block(runbook.blocks_under("Preconditions")[0], leader)
 
 
 def test_check_before_resuming_shows_a_leader_without_patroni(lab: Lab) -> None:

@@ -182,9 +182,29 @@ def test_site_switchover_failback_and_loss(lab: Lab) -> None:
         _lose_paris(lab, baseline, leader, subscription)
 
 
+def test_promotion_can_be_pasted_again_but_not_rolled_back(lab: Lab) -> None:
+    """The connection is lost before step 4 prints ``DONE``. Paris then follows Lyon beyond the promotion."""
+    _build_lyon(lab)
+    with WritingClient(lab.postgres.conninfo(attributes="read-write")) as client:
+        runbook = Runbook(lab, "site-switchover")
+        runbook.run("Prepare the standby site", "Demote the primary site")
+        runbook.run_block(runbook.blocks_under("Promote the standby site")[0], "pg-3")
+        position = psql(lab, "pg-3", "select pg_create_restore_point('promoted'); checkpoint")
+        wait_for_sql(lab, "pg-2", f"pg_last_wal_replay_lsn() >= '{position}'")
+
+        runbook.run("Promote the standby site")
+
+        for block, node in zip(runbook.blocks_under("Rollback"), ("pg-2", "pg-3"), strict=True):
+            with pytest.raises(StoppedError, match=r"STOP: .*is not promoted"):
+                runbook.run_block(block, node)
+        runbook.run("Verification")
+        client.wait_for_commits()
+        assert not client.lost()
+
+
 def test_site_switchover_is_abandoned_and_paris_is_lost_during_a_batch(lab: Lab) -> None:
     _build_lyon(lab)
-    tables = Tables(lab, "pg-2")
+    tables, lyon_config = Tables(lab, "pg-2"), _lyon_config(lab)
     with WritingClient(lab.postgres.conninfo(attributes="read-write")) as client:
         switchover = Runbook(lab, "site-switchover")
         with open_batch(lab, "pg-2"):
@@ -198,11 +218,10 @@ def test_site_switchover_is_abandoned_and_paris_is_lost_during_a_batch(lab: Lab)
             "until patronictl list | grep 'pg-2.*Standby Leader'; do sleep 0.5; done", user="postgres", login=True
         )
         not_the_leader.assert_stops("Promote", because="no other member is the standby leader")
-        switchover.type("pg-2", "patronictl edit-config --force -s standby_cluster=null")
-        switchover.type("pg-3", "patronictl edit-config --force -s standby_cluster.host=pg-2,pg-1 -s slots.paris=null")
-        leader = lab.patroni.wait_for_leader("pg-1", "pg-2")
-        wait_for_sql(lab, leader, "not pg_is_in_recovery()")
-        psql(lab, leader, "alter role app login")
+        switchover.run("Rollback")
+        assert _lyon_config(lab) == lyon_config
+        leader = lab.patroni.wait_for_leader("pg-2")
+        client.wait_for_commits()
         assert not client.lost()
 
         with open_batch(lab, leader, "pg-3"):
