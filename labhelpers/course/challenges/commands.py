@@ -12,7 +12,7 @@ from textwrap import TextWrapper
 from labhelpers.common.i18n import plural, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.course.challenges import background, engine
+from labhelpers.course.challenges import background, engine, texts
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.state import read_challenge
 from labhelpers.course.toolkit.challenge import Challenge
@@ -115,19 +115,19 @@ def answer(
             result = engine.give_up(lab, progress=progress)
         say(result.describe())
         if record and record.began_at and record.name in CHALLENGES:
-            say(engine.explanation(record, lab.name))
+            say(texts.explanation(record, lab.name))
     else:
         with steps() as progress:
             record = engine.begin_or_continue(lab, name, seed=seed, progress=progress)
         if not wait:
             say(engine.status(lab))
             return True
-        say(engine.introduction(record, lab.name))
+        say(texts.introduction(record, lab.name))
         if background.is_possible():
             if not engine.is_awaited(lab):
                 background.start(lab.name)
             return True
         solution = engine.await_solution(lab, record, say)
-        say(str(solution) if solution else engine.gone())
+        say(str(solution) if solution else texts.gone())
         return solution is not None
     return True

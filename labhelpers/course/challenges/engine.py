@@ -3,28 +3,24 @@
 from __future__ import annotations
 
 import secrets
-import shutil
-import textwrap
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Collection
+from dataclasses import replace
 
 from labhelpers.common.errors import (
     BusyError,
     CommandFailedError,
     LabError,
     LabNotFoundError,
-    UsageError,
     WaitTimeoutError,
-    did_you_mean,
 )
 from labhelpers.common.i18n import plural, tr
 from labhelpers.common.locks import held, is_locked, take
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.challenges.catalogue import CHALLENGES
+from labhelpers.course.challenges.catalogue import CHALLENGES, find
+from labhelpers.course.challenges.meter import Meter, metered
 from labhelpers.course.challenges.state import (
     ChallengeRecord,
     current,
@@ -34,6 +30,7 @@ from labhelpers.course.challenges.state import (
     unmark,
     write_challenge,
 )
+from labhelpers.course.challenges.texts import Solved
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import run_check
 from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, run_scripts
@@ -42,13 +39,10 @@ from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.lab import exam
 from labhelpers.lab import progress as lab_progress
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.records import Snapshot
 from labhelpers.lifecycle.snapshots.results import RestoreResult, naming_kept_snapshot, notify
-from labhelpers.recording.impact import Cost, cost_of
-from labhelpers.recording.session import Session
 
 Say = Callable[[str], None]
 
@@ -64,24 +58,6 @@ EFFECT_TIMEOUT_SECONDS = 60.0
 POLL_SECONDS = 3.0
 RETEST_DELAY_SECONDS = 60.0
 """Minimum seconds between a failed test and the next one, so that the trainee can work."""
-
-
-def find(name: str) -> Challenge:
-    """Return a challenge by name.
-
-    Args:
-        name: A key of ``CHALLENGES``.
-
-    Raises:
-        UsageError: There is no such challenge.
-    """
-    if name not in CHALLENGES:
-        listing = command_hint("challenge")
-        raise UsageError(
-            tr("There is no challenge {name!r}. List them: {listing}.", name=name, listing=listing)
-            + did_you_mean(name, CHALLENGES)
-        )
-    return CHALLENGES[name]
 
 
 def first_failure(lab: Lab, challenge: Challenge) -> CheckResult | None:
@@ -361,58 +337,6 @@ def _log_entry(record: ChallengeRecord, until: float, *, solved: bool) -> lab_pr
 # --- the end ----------------------------------------------------------------------------------------------------------
 
 
-def explanation(record: ChallengeRecord, lab: str) -> str:
-    """Explain a challenge that has ended.
-
-    Returns:
-        A heading, and an item for each fault with the problem and a good repair, in the order of the repairs.
-    """
-    challenge, topology = find(record.name), load_topology(lab)
-    lines = []
-    for fault in reversed(challenge.faults):
-        if fault.explanation:
-            lines.append(fault.explanation.translate(**record.values))
-        else:
-            candidates = (challenge, *CHALLENGES.values())
-            guidance = next(other.guidance for other in candidates if other.guidance and fault in other.faults)
-            _, problem, repair = guidance.texts(record.values, topology)
-            lines.append(f"{problem} {repair}")
-    return "\n".join([tr("The cause, and a good repair:"), *(wrapped(f"- {line}") for line in lines)])
-
-
-def wrapped(text: str) -> str:
-    """Break a paragraph between words, which a terminal does not do."""
-    return textwrap.fill(text, shutil.get_terminal_size().columns, break_long_words=False, break_on_hyphens=False)
-
-
-@dataclass(frozen=True, slots=True)
-class Solved:
-    """The result of a solved challenge.
-
-    Attributes:
-        record: The challenge's final record, with its hints and cost.
-        at: The time of the repair, before the test, in seconds since 1970.
-        lab: The lab's name.
-        remarks: What is bad practice in the repair.
-    """
-
-    record: ChallengeRecord
-    at: float
-    lab: str
-    remarks: Sequence[str] = ()
-
-    def __str__(self) -> str:
-        goto_command = command_hint(f"goto {self.record.snapshot_name}", self.lab)
-        summary = self.record.summary(self.at)
-        lines = [tr("Solved in {took}, and the repair holds.", took=summary)]
-        lines += [wrapped(tr("It works, but it is bad practice. {remark}", remark=remark)) for remark in self.remarks]
-        if self.record.can_write:
-            lines.append(str(self.record.cost))
-        lines.append(explanation(self.record, self.lab))
-        lines.append(tr("Return the lab to its state before the challenge: {back}", back=goto_command))
-        return "\n".join(lines)
-
-
 def begin_or_continue(
     lab: Lab, name: str | None, *, seed: int | None = None, progress: ProgressCallback = no_progress
 ) -> ChallengeRecord:
@@ -433,21 +357,6 @@ def begin_or_continue(
         if name != previous.name:
             raise _busy_error(previous.name, lab.name)
     return _require_challenge(lab)
-
-
-def introduction(record: ChallengeRecord, lab: str) -> str:
-    """Return a challenge's symptom, and the commands with which the trainee goes on in the lab of that name."""
-    shell = command_hint(tr("ssh NODE"), lab)
-    hints, end = command_hint("challenge --hint", lab), command_hint("challenge --give-up", lab)
-    repeat_command = command_hint(f"challenge --seed {record.seed} {record.name}", lab)
-    lines = (
-        wrapped(find(record.name).symptom(record.values)),
-        "",
-        tr("Find the cause and repair it, in a free terminal: {shell}. The challenge ends by itself.", shell=shell),
-        tr("A hint: {hints}. Give up: {end}", hints=hints, end=end),
-        tr("Give somebody else the same challenge: {again}", again=repeat_command),
-    )
-    return "\n".join(lines)
 
 
 def is_awaited(lab: Lab) -> bool:
@@ -490,11 +399,6 @@ def await_solution(lab: Lab, record: ChallengeRecord, say: Say) -> Solved | None
         delete_challenge(lab.paths)
     lab_progress.write(lab.paths, _log_entry(record, solved_at, solved=True))
     return Solved(record, solved_at, lab.name, find(record.name).remarks(lab, record.values))
-
-
-def gone() -> str:
-    """Return the message for a challenge that is no longer in the lab."""
-    return tr("The challenge has ended: it was given up, or the lab was put into another state.")
 
 
 def _latest(lab: Lab, record: ChallengeRecord) -> ChallengeRecord | None:
@@ -559,57 +463,3 @@ def _busy_error(name: str, lab: str) -> BusyError:
 def _no_challenge_error(lab: str) -> LabError:
     listing = command_hint("challenge", lab)
     return LabError(tr("No challenge is in progress in this lab. List them: {listing}", listing=listing))
-
-
-class Meter:
-    """Measures the cost of the trainee's actions to one client.
-
-    Args:
-        session: The recording with that client; None if nothing is measured.
-
-    Attributes:
-        until: The monotonic time in seconds after which nothing counts; None to count until now.
-        has_seen_fault: False if the repair was made before the measurement began, as after ``--no-wait``.
-    """
-
-    def __init__(self, session: Session | None) -> None:
-        self._session = session
-        self.until: float | None = None
-        self.has_seen_fault = False
-
-    def cost(self) -> Cost:
-        """Return the cost, after ending the recording. Without a recording of the repair, the cost is unknown."""
-        if self._session is None or not self.has_seen_fault:
-            return Cost(None, None)
-        until = self.until or time.monotonic()
-        self._session.stop()
-        return cost_of(self._session, until)
-
-
-@contextmanager
-def metered(lab: Lab, can_write: bool, say: Callable[[str], None]) -> Iterator[Meter]:
-    """Record a client during the block, unless the lab has no application or is already being recorded.
-
-    Args:
-        can_write: True if a client can write to the lab.
-        say: Shows the message that another recording prevents the measurement.
-
-    Yields:
-        The meter, which has no recording if nothing is measured.
-    """
-    session = None
-    if can_write:
-        try:
-            session = Session(lab, "challenge").start()
-        except BusyError:
-            say(
-                tr(
-                    "Another recording of this lab is in progress, so the outage and the lost commits caused by your "
-                    "actions are not measured."
-                )
-            )
-    try:
-        yield Meter(session)
-    finally:
-        if session:
-            session.stop()

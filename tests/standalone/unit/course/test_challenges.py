@@ -19,10 +19,10 @@ from labhelpers.common.errors import BusyError, CommandFailedError, LabError, Pa
 from labhelpers.common.i18n import LANGUAGES, speaking
 from labhelpers.common.locks import held
 from labhelpers.course.authoring.catalogue import read_course
-from labhelpers.course.challenges import engine
+from labhelpers.course.challenges import engine, texts
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.commands import listing, symptoms
-from labhelpers.course.challenges.engine import Meter
+from labhelpers.course.challenges.meter import Meter
 from labhelpers.course.challenges.state import (
     ChallengeRecord,
     read_challenge,
@@ -206,7 +206,7 @@ def test_solved_challenge_explains_each_fault_in_both_languages(challenge: Chall
     explanations = set()
     for language in LANGUAGES:
         with speaking(language):
-            explanations |= set(str(engine.Solved(record, 2e9, LAB)).split("\n- ")[1:])
+            explanations |= set(str(texts.Solved(record, 2e9, LAB)).split("\n- ")[1:])
     assert len(explanations) == 2 * len(challenge.faults)
     assert not re.search(r"[{$]\w", "".join(explanations))
 
