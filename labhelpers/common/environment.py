@@ -9,10 +9,14 @@ tools.
 from __future__ import annotations
 
 import os
+import subprocess
 import sys
 from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from labhelpers.common.i18n import language
 from labhelpers.common.installation import CLONE
 
 if TYPE_CHECKING:
@@ -112,6 +116,25 @@ def python_argv(module: str, *arguments: str) -> list[str]:
     Nothing is imported from the current directory (``-P``) or from the user's own packages (``-s``).
     """
     return [sys.executable, "-P", "-s", "-m", module, *arguments]
+
+
+def start_detached(module: str, *arguments: str, log: Path | None = None) -> subprocess.Popen[bytes]:
+    """Start a module of this package in its own session, so that it survives Ctrl-C and its parent.
+
+    Args:
+        log: The file to which its output is appended; None for this process's output.
+    """
+    if log:
+        log.parent.mkdir(parents=True, exist_ok=True)
+    with log.open("ab") if log else nullcontext() as output:
+        return subprocess.Popen(
+            python_argv(module, *arguments),
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+            **as_child({**for_python(), "WORKSHOP_LANGUAGE": language()}),
+        )
 
 
 def for_kernel(direct_hosts: Sequence[str] = ()) -> dict[str, str]:

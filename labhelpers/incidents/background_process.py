@@ -10,7 +10,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from labhelpers.common.environment import as_child, for_python, python_argv
+from labhelpers.common.environment import start_detached
 from labhelpers.common.locks import holder_of, is_locked
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.nodes.host import as_root
@@ -20,21 +20,8 @@ _children: list[subprocess.Popen[bytes]] = []
 
 
 def start(log: Path, *arguments: str) -> None:
-    """Start ``python -m labhelpers.incidents`` in its own session, so that it survives Ctrl-C and its parent.
-
-    Args:
-        log: The file to which its output is appended.
-    """
-    log.parent.mkdir(parents=True, exist_ok=True)
-    with log.open("ab") as output:
-        process = subprocess.Popen(
-            python_argv("labhelpers.incidents", *arguments),
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=output,
-            start_new_session=True,
-            **as_child(for_python()),
-        )
+    """Start ``python -m labhelpers.incidents``, whose output is appended to a log."""
+    process = start_detached("labhelpers.incidents", *arguments, log=log)
     _children[:] = [child for child in (*_children, process) if child.poll() is None]
 
 

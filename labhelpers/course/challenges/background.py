@@ -5,15 +5,13 @@ from __future__ import annotations
 import os
 import select
 import signal
-import subprocess
 import sys
 import threading
 from contextlib import closing, suppress
 
-from labhelpers.common.environment import as_child, for_python, python_argv
+from labhelpers.common.environment import start_detached
 from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import language
-from labhelpers.course.challenges import engine
+from labhelpers.course.challenges import engine, texts
 from labhelpers.lab import progress
 from labhelpers.lab.lab import open_lab
 
@@ -25,12 +23,11 @@ def is_possible() -> bool:
 
 def start(lab_name: str) -> None:
     """Start the process that waits. It writes to this terminal, and ends with the challenge or with the terminal."""
-    argv, environment = python_argv(__name__, lab_name), {**for_python(), "WORKSHOP_LANGUAGE": language()}
-    subprocess.Popen(argv, stdin=subprocess.DEVNULL, start_new_session=True, **as_child(environment))
+    start_detached(__name__, lab_name)
 
 
 def _say(message: str) -> None:
-    text = "\n".join(map(engine.wrapped, message.splitlines()))
+    text = "\n".join(map(texts.wrapped, message.splitlines()))
     # While ssh runs in the terminal, a line feed does not return the cursor to the left.
     print(f"\n{text}\n".replace("\n", "\r\n"), end="", flush=True)
 
@@ -49,7 +46,7 @@ def _wait(lab_name: str) -> None:
     try:
         with closing(open_lab(lab_name)) as lab:
             solution = engine.await_solution(lab, engine.begin_or_continue(lab, None), _say)
-        _say(str(solution) if solution else engine.gone())
+        _say(str(solution) if solution else texts.gone())
     except LabError as error:
         _say(str(error))
 

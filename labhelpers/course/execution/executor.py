@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import datetime
 import os
-import re
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -16,6 +15,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+
+from click import unstyle
 
 from labhelpers.common.i18n import Language, tr
 from labhelpers.course.execution.kernels import batch_kernel_manager, environment
@@ -27,7 +28,6 @@ KERNEL_START_TIMEOUT_SECONDS = 60
 KERNEL_START_TRIES = 3
 OUTPUT_TIMEOUT_SECONDS = 60
 """The time to wait for outputs after a cell has finished. nbclient's 4 s are too short on a busy machine."""
-ANSI = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
 
 
 @dataclass(frozen=True, slots=True)
@@ -246,13 +246,13 @@ def _cell_records(notebook: Any, failure: BaseException | None) -> Iterator[Cell
 def _reason(errors: list[Any]) -> str:
     """Return one sentence about the last of a cell's errors."""
     error = errors[-1]
-    text = ANSI.sub("", str(error.evalue)).strip()
+    text = unstyle(str(error.evalue)).strip()
     return f"{error.ename}: {text.splitlines()[0]}" if text else str(error.ename)
 
 
 def _usage_error(outputs: list[Any]) -> str | None:
     """Return the message for a misspelt magic, which IPython prints to a stream instead of an error output."""
-    texts = [ANSI.sub("", str(item.text)) for item in outputs if item.output_type == "stream"]
+    texts = [unstyle(str(item.text)) for item in outputs if item.output_type == "stream"]
     lines = [line for text in texts for line in text.splitlines() if line.startswith("UsageError:")]
     return lines[0] if lines else None
 
@@ -261,7 +261,7 @@ def one_sentence(failure: BaseException) -> str:
     """Return an exception's message as one line for a table."""
     if isinstance(failure, KeyboardInterrupt):
         return tr("interrupted")
-    lines = [line for line in ANSI.sub("", str(failure)).splitlines() if line.strip(" -")]
+    lines = [line for line in unstyle(str(failure)).splitlines() if line.strip(" -")]
     return lines[0].strip() if lines else type(failure).__name__
 
 
@@ -274,13 +274,13 @@ def _whole_failure(notebook: Any, failure: BaseException) -> str:
         if has_exception or any(item.output_type == "error" for item in outputs):
             parts.append(f"{cell.source}\n\n{'-' * 80}")
             parts += [_as_text(item) for item in outputs]
-    parts.append(ANSI.sub("", f"{type(failure).__name__}: {failure}"))
+    parts.append(unstyle(f"{type(failure).__name__}: {failure}"))
     return "\n".join(parts) + "\n"
 
 
 def _as_text(output: Any) -> str:
     if output.output_type == "stream":
-        return ANSI.sub("", str(output.text))
+        return unstyle(str(output.text))
     if output.output_type == "error":
-        return ANSI.sub("", "\n".join(output.traceback) or f"{output.ename}: {output.evalue}")
+        return unstyle("\n".join(output.traceback) or f"{output.ename}: {output.evalue}")
     return str(output.get("data", {}).get("text/plain", ""))

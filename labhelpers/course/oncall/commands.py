@@ -8,16 +8,15 @@ from __future__ import annotations
 import os
 import secrets
 import signal
-import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
 from labhelpers.common import state_files
-from labhelpers.common.environment import as_child, for_python, python_argv
+from labhelpers.common.environment import start_detached
 from labhelpers.common.errors import LabError, UsageError
-from labhelpers.common.i18n import duration, language, plural, time_of_day, tr
+from labhelpers.common.i18n import duration, plural, time_of_day, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
@@ -93,15 +92,7 @@ def begin(
         real_time=real_time,
     )
     state_files.write(state.path_of(lab.paths), shift)
-    with (lab.paths.log / LOG).open("ab") as log:
-        process = subprocess.Popen(
-            python_argv("labhelpers.course.oncall", lab.name),
-            stdin=subprocess.DEVNULL,
-            stdout=log,
-            stderr=log,
-            start_new_session=True,
-            **as_child({**for_python(), "WORKSHOP_LANGUAGE": language()}),
-        )
+    process = start_detached("labhelpers.course.oncall", lab.name, log=lab.paths.log / LOG)
     waiter = threading.Thread(target=process.wait, daemon=True)
     waiter.start()
     description = tr("the shift to begin")

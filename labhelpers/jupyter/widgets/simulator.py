@@ -132,7 +132,7 @@ class Run:
         cell = "padding:0 12px 0 0;border:none;vertical-align:top;line-height:1.5"
         rows = "".join(
             f'<tr><td style="{cell};text-align:right;white-space:nowrap;{MUTED}">{time}</td>'
-            f'<td style="{cell};white-space:nowrap">{member}</td>'
+            f'<td style="{cell};white-space:nowrap">{escape(member)}</td>'
             f'<td style="{cell};text-align:left;{MONO}">{escape(text)}</td></tr>'
             for time, member, text in self.decisions()
         )
