@@ -87,7 +87,6 @@ def ensure_up(lab: str, edition: Edition | None = None, *, as_json: bool = False
     from labhelpers.lifecycle import up
     from labhelpers.lifecycle.requirements import require_lab_support
 
-    LabPaths(lab).require_current_format()
     ensure_packages()
     if not LabPaths(lab).exists:
         require_lab_support()
@@ -114,8 +113,6 @@ def down(lab: str, purge: bool, yes: bool) -> int:
     from labhelpers.lab.lock import say_waiting
     from labhelpers.lifecycle.down import destroy
 
-    if not purge:
-        LabPaths(lab).require_current_format()  # before the question, which would promise to keep its snapshots
     is_interactive = LabPaths(lab).root.exists() and not yes and sys.stdin.isatty()
     if is_interactive and not confirm(_data_loss_warning(lab, purge), tr("Destroy it?")):
         return 1

@@ -50,13 +50,12 @@ def warn_if_unfinished(lab: str) -> None:
 
 
 def lab_option(command: Callable[..., Any]) -> Any:
-    """Add ``--lab NAME`` as ``any_lab_option`` does, refuse a lab of an older format, and wait for its build."""
+    """Add ``--lab NAME`` as ``any_lab_option`` does, and wait for the lab's build."""
 
     @wraps(command)
     def with_usable_lab(*arguments: Any, lab: str, **options: Any) -> Any:
         from labhelpers.common.locks import await_release  # `simulate` also runs on systems without fcntl
 
-        LabPaths(lab).require_current_format()
         await_release(
             LabPaths(lab).build_lock,
             lambda: click.echo(tr("The lab is being started: waiting until it is up."), err=True),

@@ -66,7 +66,6 @@ def start(lab: str, edition: Edition | None, language: Language | None, port: in
     first_chapter = chapter_files()[0]
     opens_browser = not no_browser and _has_desktop()
     paths = LabPaths(lab)
-    paths.require_current_format()
     edition = lab_edition(lab, edition)
     missing, is_service = missing_requirement(), server_extension.stderr_is_journal()
     if missing and is_service:

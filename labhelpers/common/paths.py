@@ -11,9 +11,8 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.common.errors import LabError, UsageError
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.common.suggested_commands import command_hint
 
 STATE = Path(os.environ.get("WORKSHOP_STATE") or "/var/lib/patroni-workshop")
 """The workshop's directory on this machine: images, and a directory for each lab."""
@@ -185,17 +184,3 @@ class LabPaths:
     def exists(self) -> bool:
         """True if the lab's set-up has finished, that is, ``lab.json`` exists."""
         return self.description.exists()
-
-    def require_current_format(self) -> None:
-        """Refuse a lab, or the snapshots that it left, in an older format, whose disks are in a directory ``saves``.
-
-        Raises:
-            LabError: The lab has that format; the message says how to remove it.
-        """
-        if os.path.lexists(self.root / "saves"):
-            message = tr(
-                "The lab {lab!r} has an older format and must be removed, with its snapshots: {down}",
-                lab=self.lab,
-                down=command_hint("down --purge", self.lab),
-            )
-            raise LabError(message)

@@ -162,12 +162,10 @@ def open_lab(lab: str | None = None) -> Lab:
 
     Raises:
         LabNotFoundError: The lab does not exist.
-        LabError: The lab has an older format.
         UsageError: The name or the inventory is not valid.
     """
     topology = load_topology(lab)
     paths = LabPaths(topology.lab)
-    paths.require_current_format()
     if not paths.exists:
         raise LabNotFoundError(topology.lab)
     return Lab(topology)

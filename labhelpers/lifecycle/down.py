@@ -38,12 +38,9 @@ def destroy(
 
     Raises:
         HostError: The playbook or another command on this machine failed.
-        LabError: The lab has an older format, whose snapshots can't be kept, and ``purge`` is false.
         UsageError: The lab's name or the inventory is not valid.
     """
     paths = LabPaths(lab)
-    if not purge:
-        paths.require_current_format()
     with locked(lab, waiting):
         topology = load_topology(lab)
         existed = paths.root.exists() or bridge_is_ours(topology) or bridge_is_unfinished(topology)

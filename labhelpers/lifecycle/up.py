@@ -43,10 +43,8 @@ def ensure_up(
 
     Raises:
         HostError: The playbook or another command on this machine failed.
-        LabError: The lab has an older format.
         UsageError: The lab's name or the inventory is not valid, or the lab has other versions.
     """
-    LabPaths(lab).require_current_format()
     with locked(lab, waiting):
         edition = lab_edition(lab, edition)
         has_changed = _rewrite_damaged_config(lab, report)

@@ -250,17 +250,3 @@ def test_incident_list_is_grouped_under_headings(capsys: pytest.CaptureFixture[s
     heading, *lines = capsys.readouterr().out.splitlines()
     assert heading.split()[0] == "Incident"
     assert [line.split()[0] for line in lines[: len(CATALOGUE)]] == list(CATALOGUE)
-
-
-@pytest.mark.parametrize("command", ["up", "status", "goto 05", "snapshots", "progress", "down"])
-def test_a_lab_of_an_older_format_is_refused_and_left_alone(
-    state: Path, capsys: pytest.CaptureFixture[str], command: str
-) -> None:
-    record = state / "labs" / "test-old" / "saves" / "0a1b2c3d.json"
-    state_files.write(record, SNAPSHOT)
-    with pytest.raises(SystemExit) as end:
-        main([*command.split(), "--lab", "test-old"])
-    assert end.value.code == 1
-    [sentence] = capsys.readouterr().err.splitlines()
-    assert "older format" in sentence and "--purge" in sentence and "--lab test-old" in sentence
-    assert record.exists()
