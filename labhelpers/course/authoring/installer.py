@@ -143,13 +143,5 @@ def _is_executable(path: Path) -> bool:
 
 def _put(path: Path, content: bytes, is_script: bool) -> None:
     """Write a file unless it has this content and run bit. An interrupted copy leaves the old file."""
-    if _holds(path, content) and (_is_executable(path) or not is_script):
-        return
-    path.parent.mkdir(parents=True, exist_ok=True)
-    temporary = path.with_name(f".{path.name}.new")
-    temporary.unlink(missing_ok=True)  # it may be a link
-    with temporary.open("xb") as file:
-        file.write(content)
-    if is_script:
-        temporary.chmod(0o755)
-    temporary.replace(path)
+    if not _holds(path, content) or (is_script and not _is_executable(path)):
+        write_text(path, content, mode=0o755 if is_script else 0o644)

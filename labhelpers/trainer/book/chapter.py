@@ -5,7 +5,6 @@ The page needs no network: links to notebooks become links to pages, and scripts
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -371,7 +370,7 @@ def _chart(figure: Mapping[str, Any], html: str, summary: str) -> str:
     still = BeautifulSoup(with_inline_picture(html), "html.parser").select_one(".still")
     if still:
         still["aria-hidden"] = "true"  # the caption has the same text
-    figure_json = json.dumps(figure, separators=(",", ":"), ensure_ascii=False).replace("<", "\\u003c")
+    figure_json = htmlsafe_json_dumps(figure, separators=(",", ":"), ensure_ascii=False)
     return (
         f'<figure class="chart"><div class="canvas"><div class="drawn"></div>{still or ""}</div>'
         f"<figcaption>{escape(summary)}</figcaption>"
