@@ -366,6 +366,7 @@ def error_text(output: Mapping[str, Any]) -> str:
 def _chart(figure: Mapping[str, Any], html: str, summary: str) -> str:
     """Render a figure that charts.js draws when it comes into view; a static picture shows before, and on paper."""
     from bs4 import BeautifulSoup
+    from jinja2.utils import htmlsafe_json_dumps
 
     still = BeautifulSoup(with_inline_picture(html), "html.parser").select_one(".still")
     if still:
