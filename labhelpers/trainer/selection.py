@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.common.state_files import require_format
 from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.course.authoring.errors import SourceError
 from labhelpers.course.authoring.generator import notebook_json
@@ -138,6 +139,7 @@ def collect(selection: Selection, sources: Iterable[Path]) -> Material:
             unreadable.append(path)
             continue
         claim = run.metadata.get("workshop", {})
+        require_format(path, claim.get("format"))
         key = str(claim.get("chapter")), str(claim.get("language"))
         is_of_edition = claim.get("edition", DEFAULT_EDITION.name) == selection.edition.name
         is_of_chapter = is_of_edition and key in current and not _is_other_clients(path, current[key].chapter)

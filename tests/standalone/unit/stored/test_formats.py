@@ -148,6 +148,7 @@ def make_later(path):
         (f"{RECORDING}.audit.json", lambda _: experiment.recall(open_lab(LAB), "frozen")),
         ("batch/order.json", lambda stored: resume.read_request(stored / "batch")),
         ("batch/report.json", lambda stored: resume.begin(resume.read_request(stored / "batch"), stored / "batch")),
+        ("batch/05_switchover.ipynb", lambda stored: collect(Selection(["05"], ["en"]), [stored / "batch"])),
         ("class/links.json", lambda stored: choose_links(classroom(stored), "example.org", 2**31, True, 0)),
         (CHAPTER, opened_chapter),
     ],
