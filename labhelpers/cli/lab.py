@@ -266,21 +266,23 @@ def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:
     """Print the nodes and the clusters; with ``causes`` also the problems and incidents, which a challenge hides."""
     from rich.console import Console
     from rich.table import Table
+    from rich.text import Text
 
     from labhelpers.lab.diagnosis import listed
 
-    console = Console()
+    console = Console(markup=False, highlight=False, emoji=False)  # a member's name is whatever the trainee wrote
     title = tr("Lab {lab}, {subnet}", lab=lab_status.lab, subnet=lab_status.subnet)
     nodes = Table(tr("Node"), tr("Role"), tr("Address"), tr("Container"), title=title, title_justify="left")
     if any(node.service for node in lab_status.nodes):
         nodes.add_column(tr("Service"))
     for node in lab_status.nodes:
-        container = f"[{STYLES[node.state]}]{state_text(node.state)}[/]"
-        nodes.add_row(node.name, node.role, node.address, container, *([_service_text(node)] if node.service else []))
+        container = Text(state_text(node.state), STYLES[node.state])
+        service = [Text(*_service_state(node))] if node.service else []
+        nodes.add_row(node.name, node.role, node.address, container, *service)
     console.print(nodes)
-    console.print(tr("Built for these versions: {edition}.", edition=lab_status.edition), highlight=False)
+    console.print(tr("Built for these versions: {edition}.", edition=lab_status.edition))
     if lab_status.cluster is None:
-        console.print(lab_status.refusal or tr("Patroni does not answer on any node."), soft_wrap=True, markup=False)
+        console.print(lab_status.refusal or tr("Patroni does not answer on any node."), soft_wrap=True)
     for cluster in filter(None, (lab_status.cluster, *lab_status.others)):
         title = tr("Cluster {scope}", scope=cluster.scope)
         members = Table(tr("Member"), tr("Role"), tr("State"), "TL", tr("Lag"), title=title, title_justify="left")
@@ -291,14 +293,15 @@ def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:
     if causes:
         incidents = [incident_text(incident, lab_status.lab) for incident in lab_status.incidents]
         for sentence in (*listed(lab_status.problems), *incidents):
-            console.print(sentence, soft_wrap=True, markup=False, highlight=False)
+            console.print(sentence, soft_wrap=True)
 
 
-def _service_text(node: NodeStatus) -> str:
+def _service_state(node: NodeStatus) -> tuple[str, str]:
+    """Return whether the node's service answers, in words and as a colour."""
     service = "etcd" if node.role == "etcd" else "Patroni"
     if node.service == "answering":
-        return f"[green]{tr('{service} answers', service=service)}[/]"
-    return f"[red]{tr('{service} does not answer', service=service)}[/]"
+        return tr("{service} answers", service=service), "green"
+    return tr("{service} does not answer", service=service), "red"
 
 
 def incident_text(incident: Incident, lab: str) -> str:

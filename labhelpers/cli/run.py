@@ -270,7 +270,7 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
         cells = f"{passed_count}/{len(chapter.cells)}" if chapter.cells else ""
         elapsed = duration(chapter.seconds) if chapter.started_at else ""
         table.add_row(f"{chapter.number} {chapter.title}", str(OUTCOMES[chapter.outcome]), cells, elapsed)
-    console = Console(highlight=False, soft_wrap=True)
+    console = Console(markup=False, highlight=False, emoji=False, soft_wrap=True)
     console.print()
     console.print(table)
     report = host_path(directory / "report.html")

@@ -25,12 +25,15 @@ from labhelpers.course.checks import checks_of, leaves_no_trace
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.journal import new_incident
+from labhelpers.lab.cluster import Cluster, Member
+from labhelpers.lab.edition import DEFAULT_EDITION
 from labhelpers.lifecycle import down
 from labhelpers.lifecycle.labs import labs, state_of
 from labhelpers.lifecycle.playbook import _work_on_image
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.records import read_snapshots, record_path
 from labhelpers.lifecycle.snapshots.steps import Transition
+from labhelpers.lifecycle.status import LabStatus
 from labhelpers.trainer.batch.parameters import require_in_range
 from tests.standalone.unit.lifecycle.test_records import SNAPSHOT
 
@@ -250,3 +253,10 @@ def test_incident_list_is_grouped_under_headings(capsys: pytest.CaptureFixture[s
     heading, *lines = capsys.readouterr().out.splitlines()
     assert heading.split()[0] == "Incident"
     assert [line.split()[0] for line in lines[: len(CATALOGUE)]] == list(CATALOGUE)
+
+
+def test_status_shows_names_with_brackets_as_they_are(capsys: pytest.CaptureFixture[str]) -> None:
+    cluster = Cluster("[bold]shop", (Member("[/db1]", "leader", "running"),))
+    lab_commands._print_tables(LabStatus("scratch", DEFAULT_EDITION, "10.64.0.0/24", (), cluster, ()), causes=True)
+    printed = capsys.readouterr().out
+    assert "[bold]shop" in printed and "[/db1]" in printed
