@@ -90,7 +90,7 @@ def _require_own_names(chapter: ChapterSpec, path: Path) -> None:
             reason = f'the name of a check begins with its chapter\'s number: .alias("{chapter.number}.word")'
             raise SourceError.at(path, "checks=", reason)
     own_files = {number: file for number, file in _own_files().items() if number < chapter.number}
-    known = {}
+    known: dict[str, object] = {}
     for number in (*MODULES, *own_files):
         with suppress_and_log(SourceError):
             known |= {task.name: task for task in _import(number, own_files.get(number)).tasks}
