@@ -142,7 +142,9 @@ def diverged_from(leader: str, ends: Mapping[str, WalEnd | None], nodes: Runs, t
 
     def has_diverged(end: WalEnd) -> bool:
         if end.timeline == own.timeline:  # two primaries can have begun timelines with the same number
-            return end.position > own.position or (end.is_primary and end.rank != own.rank)
+            # A replica that was read after a primary that writes has a later position, but no other WAL.
+            is_ahead = end.position > own.position and not own.accepts_writes
+            return is_ahead or (end.is_primary and end.rank != own.rank)
         return end.accepts_writes or end.position > forks.get(end.timeline, 0)
 
     return [node for node, end in known.items() if has_diverged(end)]

@@ -80,7 +80,7 @@ def test_primary_that_was_started_by_hand_stays_the_primary(lab: Lab) -> None:
         assert all(f"only when {primary} is the leader" in remedies[node] for node in replicas)
         commands = {finding.node: finding.command for finding in run_check(lab, "04.enabled").findings}
         assert "heal" in commands[replicas[0]] and "systemctl" in commands[primary]
-        heal(lab)
+        assert not any("old data" in note for note in heal(lab).notes)
         assert lab.patroni.leader() == primary
         assert client.lost() == set()
 

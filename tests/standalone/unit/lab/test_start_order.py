@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from labhelpers.lab.diagnosis import Problem
-from labhelpers.lab.diagnosis.start_order import WalEnd, newest, ordered
+from labhelpers.lab.diagnosis.start_order import WalEnd, diverged_from, newest, ordered
 from labhelpers.lab.nodes.topology import load_topology
 
 TOPOLOGY = load_topology("test-unit")
@@ -45,3 +47,9 @@ def test_no_start_is_advised_while_a_members_data_is_unknown() -> None:
 
 def test_members_with_equal_data_start_in_any_order() -> None:
     assert ordered(STOPPED, by_node(*[WalEnd(3, 90)] * 3), TOPOLOGY) == STOPPED
+
+
+def test_replica_that_was_read_after_a_writing_primary_has_not_diverged() -> None:
+    nodes = SimpleNamespace(try_run=lambda *_, **__: [SimpleNamespace(ok=True, stdout="2\t0/32\tswitchover\n")])
+    ends = by_node(WalEnd(3, 90, accepts_writes=True, is_primary=True), WalEnd(3, 100), WalEnd(2, 60))
+    assert diverged_from("pg-1", ends, nodes, TOPOLOGY) == ["pg-3"]
