@@ -55,6 +55,8 @@ SETTINGS: dict[str, dict[str, Any]] = {
         "codeCellConfig": {"lineNumbers": False, "lineWrap": True},
         # A search or a double click would leave a paragraph as raw Markdown.
         "showEditorForReadOnlyMarkdown": False,
+        # By default, cells are drawn in idle time. Beside a live chart, the current step would take minutes.
+        "windowingMode": "none",
     },
     # Its height is better spent on the notebook, whose toolbar also shows the kernel's state.
     "@jupyterlab/statusbar-extension:plugin": {"visible": False},

@@ -1,5 +1,8 @@
 // Draws the figure of a ChartWidget (widget.py) with plotly.js, which a page loads once.
 
+// After a drawing, the chart rests this many times as long as it took. A slow browser would otherwise do nothing else.
+const REST_FACTOR = 3;
+
 function library(model) {
   const address = () => URL.createObjectURL(new Blob([model.get("library")], { type: "text/javascript" }));
   const failed = (error) => { globalThis.workshopPlotly = undefined; throw error; };
@@ -26,6 +29,7 @@ export default {
         // A busy kernel learns the size late. Until then the figure is stretched.
         const height = model.get("fills") ? Math.max(el.clientHeight, layout.height) : layout.height;
         const size = { autosize: false, width: el.clientWidth, height, dragmode: false };
+        const begin = performance.now();
         tried = number;
         try {
           await Plotly.react(plot, data, { ...layout, ...size }, { displayModeBar: false });
@@ -35,6 +39,7 @@ export default {
         if (el.clientWidth) drawing.set("size", [el.clientWidth, el.clientHeight]);
         drawing.set("drawn", number);
         drawing.save_changes();
+        await new Promise(resolve => setTimeout(resolve, REST_FACTOR * (performance.now() - begin)));
       }
       isDrawing = false;
     }
