@@ -12,6 +12,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Literal
 
+import msgspec
+
 from labhelpers.common.i18n import LazyText
 
 Action = Literal["run", "continue", "solve", "skip"]
@@ -77,6 +79,22 @@ TEXTS = {
 """The extension's texts. The server puts them into the page, in both languages."""
 
 
+class Submission(msgspec.Struct, frozen=True):
+    """What the trainee last typed on a question's card. The notebook keeps it in the metadata of the card's cell.
+
+    The verdict is kept too, because the lab may have changed by the time the card is shown again.
+
+    Attributes:
+        text: The answer.
+        is_right: True if it was accepted.
+        reason: Why it was not; empty if it could not be judged.
+    """
+
+    text: str = ""
+    is_right: bool = False
+    reason: str = ""
+
+
 @dataclass(frozen=True, slots=True)
 class Step:
     """A cell that the course's JupyterLab runs as a step of a chapter.
@@ -87,12 +105,14 @@ class Step:
             if it is not to be asked. Otherwise ``run``.
         is_resumed: True if the trainee is already past this cell, which only runs to set up the kernel.
         answer: The index of the answer that a prediction was given earlier.
+        submission: What a task's question was answered earlier.
     """
 
     cell_id: str
     action: Action = "run"
     is_resumed: bool = False
     answer: int | None = None
+    submission: Submission | None = None
 
     def request(self, action: Action, *, answer: int | None = None) -> None:
         """Ask the notebook to go on, from any thread. This has no effect unless it has stopped at this cell.
@@ -103,6 +123,10 @@ class Step:
             answer: The index of a prediction's answer, which the notebook keeps for a later kernel.
         """
         self._send({"action": action, "answer": answer})
+
+    def keep(self, submission: Submission) -> None:
+        """Have the notebook save an answer, for a later page or kernel."""
+        self._send({"submission": msgspec.to_builtins(submission)})
 
     def show_activity(self, text: str) -> None:
         """Say below the running cell what it is doing; "" if that is unknown. The text goes when the cell ends."""
@@ -120,7 +144,12 @@ def current_step(ipython: Any) -> Step | None:
     metadata = _request_metadata(ipython)
     if (step := metadata.get("workshop")) is None:
         return None
-    return Step(metadata["cellId"], step.get("action", "run"), step.get("isResumed", False), step.get("answer"))
+    try:
+        submission = msgspec.convert(step.get("submission"), Submission)
+    except msgspec.ValidationError:  # there is none, or the file has something else in its place
+        submission = None
+    action, is_resumed = step.get("action", "run"), step.get("isResumed", False)
+    return Step(metadata["cellId"], action, is_resumed, step.get("answer"), submission)
 
 
 def current_cell_id(ipython: Any) -> str | None:

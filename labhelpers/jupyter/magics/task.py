@@ -77,12 +77,17 @@ class ExerciseMagics(WorkshopMagics):
         if in_batch():
             NotebookCanvas().draw(view.as_html(), view.as_text())
             return
+        reloaded = previous.card if step and previous and not previous.card.is_finished else None
+        submission = reloaded.view.submission if reloaded else step.submission if step else None
+        if submission and submission.text and isinstance(check, QuestionCheck):
+            view = view.with_submission(submission)
+            self.session.answers[check.name] = submission.text
         for shown in self._cards.values():
             shown.card.close()
         earlier = checks_above(self.session, current_cell_id(self.shell))
         task_card = TaskCard(view, lambda: Lab(lab.topology), self.log_progress, self.session.answers, step, earlier)
-        if step and previous and not previous.card.is_finished:  # the page was reloaded
-            task_card.take_over(previous.card)
+        if reloaded:
+            task_card.take_over(reloaded)
         self._cards[_key(check, task)] = _ShownCard(task_card, self._requested_at())
         task_card.display()
 
@@ -229,7 +234,7 @@ class ExerciseMagics(WorkshopMagics):
         result = run_check(self.session.lab_for_checks(), check.name, timeout=timeout, answers=self.session.answers)
         if shown := self._cards.get(_key(check, task)):
             shown.card.show(result)
-        return TaskView(result, task)
+        return TaskView(result, task, self.session.answers.get(check.name, ""))
 
     def _run(self, cell: str) -> None:
         """Run a cell's code and display the value of its last expression, such as the rows of ``%%sql``."""

@@ -16,7 +16,7 @@ from labhelpers.course.checks import run_check
 from labhelpers.course.earlier_checks import failures
 from labhelpers.course.toolkit.check import Check, CheckResult
 from labhelpers.course.toolkit.questions import WRONG_ANSWER, QuestionCheck
-from labhelpers.jupyter.flow import Action, Step
+from labhelpers.jupyter.flow import Action, Step, Submission
 from labhelpers.jupyter.magics.check_results import merged
 from labhelpers.jupyter.widgets.display import (
     FAINT,
@@ -41,10 +41,28 @@ class TaskView:
     Attributes:
         result: The latest result of the task's check.
         task: The task in its chapter; None for a check that ``%task`` was given by name.
+        answer: The trainee's answer, if the task is a question.
     """
 
     result: CheckResult
     task: ChapterTask | None = None
+    answer: str = ""
+
+    @property
+    def submission(self) -> Submission:
+        """The answer and its verdict."""
+        findings = self.result.findings
+        reason = findings[0].observed if findings and findings[0].key == WRONG_ANSWER else ""
+        return Submission(self.answer, self.result.passed, reason)
+
+    def with_submission(self, submission: Submission) -> TaskView:
+        """Return the view of an unanswered question as it was after this answer."""
+        findings = self.result.findings
+        if submission.is_right:
+            findings = ()
+        elif submission.reason:
+            findings = (replace(findings[0], key=WRONG_ANSWER, observed=submission.reason),)
+        return replace(self, result=replace(self.result, findings=findings), answer=submission.text)
 
     @property
     def colour(self) -> str:
@@ -73,10 +91,15 @@ class TaskView:
         return tr("{observed} (checked on {nodes})", observed=observed, nodes=nodes) if nodes else observed
 
     @property
+    def given_answer(self) -> str:
+        """A line such as "Your answer: pg-2"; empty without an answer."""
+        return tr("Your answer: {answer}", answer=self.answer) if self.answer else ""
+
+    @property
     def status(self) -> str:
-        """The second line, such as "Now: pg-3 is the leader."; empty if the task is done."""
+        """The second line, such as "Now: pg-3 is the leader."; once the task is done, the answer if there is one."""
         if self.result.passed:
-            return ""
+            return self.given_answer
         if self.result.findings[0].key == WRONG_ANSWER:
             return tr("Your answer is not accepted: {reason}.", reason=self.observed)
         return tr("Now: {observed}.", observed=self.observed)
@@ -153,7 +176,7 @@ class TaskCard:
         self._is_checking = False
         self._drawing = threading.Lock()  # the polling thread and the kernel's both draw
         self._text, self._solution = ipywidgets.HTML(), ipywidgets.HTML()
-        self._field = ipywidgets.Text(placeholder=tr("Your answer, then Enter"), continuous_update=False)
+        self._field = ipywidgets.Text(view.answer, placeholder=tr("Your answer, then Enter"), continuous_update=False)
         self._field.observe(lambda change: self._answer(change.new), "value")
         self._hint_button = ipywidgets.Button(layout={"width": "auto"})
         self._hint_button.on_click(lambda _: self._give_hint())
@@ -172,6 +195,8 @@ class TaskCard:
         self._draw()
         if not self._is_question:
             threading.Thread(target=self._watch, name="workshop-task", daemon=True).start()
+        elif view.answer and not view.result.passed and not view.submission.reason:
+            self._answer(view.answer)  # the lab could not judge it before
 
     def display(self) -> None:
         """Show the card in the output of the running cell."""
@@ -180,9 +205,7 @@ class TaskCard:
     def take_over(self, previous: TaskCard) -> None:
         """Keep the hints, the solution and the success that an earlier card of this task showed."""
         self._hints_shown, self.solution_requested = previous._hints_shown, previous.solution_requested
-        if self._is_question and previous.view.result.passed:
-            self.view = previous.view
-        elif self.view.result.passed and not previous._was_done:
+        if not self._is_question and self.view.result.passed and not previous._was_done:
             self._log_progress(self.view.result.to_progress_entry())
         self._was_done |= previous._was_done
         self._draw()
@@ -191,8 +214,10 @@ class TaskCard:
         """Replace the widget with HTML, which outlasts the kernel."""
         self.is_finished, view = True, self.view
         solution = f'<details><summary style="{MUTED}">{tr("Show solution")}</summary>{view.solution}</details>'
-        html = card(f"<b>{escape(view.heading)}</b>{solution}", GOOD if view.result.passed else LINE)
-        self._canvas.draw(html, view.heading)
+        lines = [view.given_answer, view.status if view.submission.reason else ""]
+        answer = "".join(f'<div style="overflow-wrap:anywhere">{escape(line)}</div>' for line in lines if line)
+        html = card(f"<b>{escape(view.heading)}</b>{answer}{solution}", GOOD if view.result.passed else LINE)
+        self._canvas.draw(html, "\n".join(filter(None, [view.heading, *lines])))
 
     def close(self) -> None:
         """Stop polling the nodes. The card then no longer claims to show the present state."""
@@ -210,7 +235,11 @@ class TaskCard:
         """Show a newer result of the card's check. A right answer stays right, but a task can become undone."""
         if self._is_question and self.view.result.passed:
             result = self.view.result
-        self.view, self._is_checking = replace(self.view, result=result), False
+        else:
+            self.view = replace(self.view, result=result, answer=self._answers.get(self._name, ""))
+        self._is_checking = False
+        if self._is_question and self._step:
+            self._step.keep(self.view.submission)
         if result.passed and not self._was_done and not self._closed.is_set():
             self._log_progress(result.to_progress_entry())
         self._was_done |= result.passed

@@ -9,6 +9,7 @@ import { isUnedited } from "./reference.js";
 import { Steps, hasTag, isAutomatic, isQuestion, isStep, needsTrainee, runsByItself } from "./steps.js";
 
 const REQUEST_MIME = "application/vnd.patroni-workshop.request+json";
+const SUBMISSION_KEY = "workshop_submission";
 const KERNEL_STEPS = "getattr(get_ipython(), 'workshop_steps', None)";
 
 /**
@@ -261,7 +262,8 @@ export class Flow extends EventTarget {
     if (cell === this.failed) this.failed = null;
     this.#setRunning(cell);
     const confirmed = Object.entries(this.steps.finished).filter(([id]) => !this.#unconfirmed.has(id));
-    const workshop = { finished: Object.fromEntries(confirmed), finishes: {}, ...request };
+    const submission = cell.model.getMetadata(SUBMISSION_KEY);
+    const workshop = { finished: Object.fromEntries(confirmed), finishes: {}, submission, ...request };
     const reply = await this.#executeCell(/** @type {CodeCell} */ (cell), this.#panel.sessionContext, { workshop });
     if (cell === this.steps.all[0] && !this.steps.isBegun) {
       this.steps.labState = await this.#readLabState();
@@ -344,6 +346,9 @@ export class Flow extends EventTarget {
     // Two browser tabs with the same notebook must not both run its solution.
     if (request.action === "solve" && cause.session !== this.#panel.sessionContext.session.kernel.clientId) return;
     const cell = this.steps.all.find(step => step.model.id === request.cellId);
-    if (cell) void this.request(cell, request.action, request.answer);
+    if (cell && request.submission) {
+      cell.model.setMetadata(SUBMISSION_KEY, request.submission);
+      this.#save();
+    } else if (cell) void this.request(cell, request.action, request.answer);
   }
 }
