@@ -15,6 +15,7 @@ from typing import Any
 
 from jupyter_server.base.handlers import JupyterHandler
 from jupyter_server.utils import url_path_join
+from jupyterlab_server import settings_utils, translations_handler
 from tornado import web
 
 from labhelpers.common.i18n import LANGUAGES, Language, language, tr
@@ -30,6 +31,7 @@ from labhelpers.jupyter.settings import first_page
 from labhelpers.lab.nodes.host import user_name
 
 PATH = "/workshop"
+LANGUAGE_PACKS = {"en": "en", "fr": "fr_FR"}
 CHOSEN = "WORKSHOP_START_LANGUAGE"
 """The environment variable with the language of ``workshop start --language``, if given."""
 LISTEN = "WORKSHOP_LISTEN"
@@ -70,6 +72,9 @@ class FirstPageHandler(JupyterHandler):
         page_language = preferred_language(os.environ.get(CHOSEN) or self.request.headers.get("Accept-Language"))
         if terminals := self.settings.get("terminal_manager"):  # new terminals then speak the course's language
             terminals.extra_env["WORKSHOP_LANGUAGE"] = page_language
+        # JupyterLab's default for its menus is the locale of the server's process, which it reads when it is imported.
+        for module in (settings_utils, translations_handler):
+            vars(module)["SYS_LOCALE"] = LANGUAGE_PACKS[page_language]
         self.redirect(url_path_join(self.base_url, first_page(page_language, chapter_files()[0])))
 
 

@@ -145,7 +145,7 @@ def test_failure_stops_only_its_chapter_and_dependent_chapters(tmp_path: Path) -
 def test_report_is_complete_and_self_contained(tmp_path: Path) -> None:
     metadata = {"kind": "outage", "name": "freeze", "seconds": 31.8, "phases": [["lease", 28.5]]}
     source = f'from IPython.display import display\ndisplay("x", metadata={{"workshop": {metadata!r}}})'
-    check = 'display("y", metadata={"workshop": {"kind": "check", "name": "05.leader", "passed": True}})'
+    check = 'display("y", metadata={"workshop": [{"kind": "check", "name": "05.leader", "passed": True}]})'
     add_chapter(tmp_path, "05_switchover", source, check, "raise ValueError('<b>no</b>')")
     record = run(tmp_path, tmp_path / "out")
     write_report(record, tmp_path / "out")
