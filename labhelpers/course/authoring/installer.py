@@ -27,7 +27,7 @@ from labhelpers.course.authoring.catalogue import (
 from labhelpers.course.authoring.errors import OWN_NUMBERS
 from labhelpers.course.authoring.generator import generate, notebook_json
 from labhelpers.course.authoring.own_chapters import chapters_folder, is_own
-from labhelpers.course.authoring.runbook_pages import RUNBOOKS, course_pages, without_documentation_links
+from labhelpers.course.authoring.runbook_pages import RUNBOOKS, course_pages
 from labhelpers.course.authoring.source import Chapter
 from labhelpers.course.authoring.user_files import DELIVERED, has_link, is_replaceable
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
@@ -109,8 +109,6 @@ def deliver(notebooks: Path, own: Path, texts: Mapping[Path, str] | None = None)
     for name, (content, is_script) in sorted(files.items()):
         user_copy = own / name
         delivered_copy = own / DELIVERED / name
-        if name.suffix == ".md":
-            content = without_documentation_links(content.decode()).encode()
         if is_replaceable(own, name):
             _put(user_copy, content, is_script)
         elif not _holds(delivered_copy, content) and not _holds(user_copy, content):

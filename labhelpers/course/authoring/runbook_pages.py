@@ -21,8 +21,7 @@ RUNBOOKS = "runbooks"
 PART_START = re.compile(r"^(?=\+\+\+|```\{)", re.M)
 TEXT = re.compile(r'\+\+\+ \{"lang": "(?P<language>en|fr)"\}\n(?P<text>.*)', re.S)
 TERMINAL = re.compile(r"```\{terminal\}(?P<arguments>[^\n]*)\n(?P<script>(?:(?!\n```).)*)\n```\s*", re.S)
-DOCUMENTATION_LINK = re.compile(r"\[(?P<text>[^]]+)\]\((?:\.\./){3}(?P<path>docs/[^)#]+)[^)]*\)")
-PREFIXES_IN_DOCUMENTATION = {"../../../docs/": "../", "../../": "../../notebooks/", "../": "../../notebooks/en/"}
+PREFIXES_IN_DOCUMENTATION = {"../../": "../../notebooks/", "../": "../../notebooks/en/"}
 LINK_PREFIX = re.compile(rf"(?<=\]\()({'|'.join(map(re.escape, PREFIXES_IN_DOCUMENTATION))})")
 
 
@@ -72,11 +71,6 @@ def course_pages(notebooks: Path, edition: Edition = DEFAULT_EDITION) -> dict[Pa
         for source in runbook_sources(notebooks)
         for language, text in read_runbook(source, edition).items()
     }
-
-
-def without_documentation_links(page: str) -> str:
-    """Return a page for a user's folder or the book, which lack ``docs/``: it names those files instead of linking."""
-    return DOCUMENTATION_LINK.sub(r"\g<text> (`\g<path>`)", page)
 
 
 def documentation_pages(notebooks: Path) -> dict[str, str]:

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 from labhelpers.common.i18n import Language
-from labhelpers.course.authoring.runbook_pages import RUNBOOKS, course_pages, without_documentation_links
+from labhelpers.course.authoring.runbook_pages import RUNBOOKS, course_pages
 from labhelpers.lab.edition import Edition
 from labhelpers.trainer.book.chapter import RUNBOOK_PAGE, ChapterHtml, render_chapter
 
@@ -22,7 +22,6 @@ def render_runbooks(notebooks: Path, edition: Edition, language: Language) -> di
     for path, text in course_pages(notebooks, edition).items():
         if path.parts[0] != language:
             continue
-        text = without_documentation_links(text)
         with_links_of_a_chapter = LINK_TO_RUNBOOK.sub(f"]({RUNBOOKS}/", text).replace("](../", "](")
         sections = enumerate(SECTION_START.split(with_links_of_a_chapter))
         notebook = new_notebook(cells=[new_markdown_cell(section, id=f"part-{number}") for number, section in sections])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from functools import cache
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
@@ -53,7 +52,6 @@ def test_each_link_in_the_delivered_folder_leads_into_it(tmp_path: Path) -> None
     assert tmp_path / "fr/runbooks/alerts.md" in pages
     dead_ends = []
     for page in pages:
-        dead_ends += [(page.name, name) for name in re.findall(r"`docs/[\w/-]+\.md`", page.read_text(encoding="utf-8"))]
         for link in links_and_anchors(page)[0]:
             if (address := urlsplit(link)).scheme:
                 continue
