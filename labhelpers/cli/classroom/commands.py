@@ -25,6 +25,7 @@ from labhelpers.cli.classroom.run import run
 from labhelpers.cli.decorators import workshop_command
 from labhelpers.cli.options import EXISTING_FILE, force_option, postgres_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps
+from labhelpers.cli.selection import warn_left_out
 from labhelpers.cli.shift import shift_options
 from labhelpers.common.i18n import duration, megabytes, tr
 from labhelpers.common.installation import CLONE
@@ -98,11 +99,16 @@ def check(classroom: Classroom, hosts: list[str]) -> int:
 def setup(classroom: Classroom, hosts: list[str], edition: Edition | None) -> int:
     from labhelpers.cli.lab import ensure_packages
     from labhelpers.course.authoring.catalogue import clone_root
-    from labhelpers.trainer.classroom.bundle import prepare
+    from labhelpers.course.authoring.own_chapters import chapters_folder
+    from labhelpers.course.validation import usable_own_chapters
+    from labhelpers.trainer.classroom.bundle import pack_chapters, prepare
     from labhelpers.trainer.classroom.playbook import play
     from labhelpers.trainer.classroom.preflight import unfit
 
     clone_root()  # refuses at once without a clone
+    edition = edition or new_lab_edition()
+    own_chapters, errors = usable_own_chapters(edition)
+    warn_left_out(errors)
     ensure_packages()
     check_results = play(classroom, "check.yml", only=hosts)
     unfit_hosts = unfit(check_results)
@@ -110,7 +116,9 @@ def setup(classroom: Classroom, hosts: list[str], edition: Edition | None) -> in
     if not fit_hosts:
         return print_problems(unfit_hosts)
     with steps() as report:
-        shipment = prepare(classroom.directory, report, edition or new_lab_edition())
+        shipment = prepare(classroom.directory, report, edition)
+    if chapters_folder():  # otherwise the machines keep theirs: a forgotten variable must not take them from a class
+        shipment["chapters_archive"] = str(pack_chapters(own_chapters, classroom.directory / "chapters.tar"))
     with host_steps(fit_hosts, "setup.yml") as host_report:
         answers = play(classroom, "setup.yml", shipment, only=fit_hosts, report=host_report)
     return print_answers(answers) | print_problems(unfit_hosts)

@@ -26,6 +26,8 @@ STEPS = {
     "Install git": LazyText("Installing git"),
     "Copy the course": LazyText("Copying the course"),
     "Unpack the course": LazyText("Unpacking the course"),
+    "Copy your chapters": LazyText("Copying your chapters"),
+    "Unpack your chapters": LazyText("Unpacking your chapters"),
     "See whether the image is needed": LazyText("Inspecting the image"),
     "Copy the image": LazyText("Copying the image"),
     "Unpack the image": LazyText("Unpacking the image"),

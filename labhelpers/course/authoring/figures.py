@@ -33,6 +33,7 @@ URL = re.compile(r"\s*(?!data:)(\w+:|//)", re.IGNORECASE)
 PICTURE = re.compile(r"figures/(?P<name>[^/]+)\.(?P<type>png|svg)")
 PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
 SUFFIX = ".svg.j2"
+MACROS = "shapes.j2"
 COLOURS = {
     **dict(zip(("PG1", "PG2", "PG3"), palette.MEMBER_COLOURS, strict=False)),
     "RED": palette.RED,
@@ -68,7 +69,7 @@ def draw(template: Path, language: Language, edition: Edition = DEFAULT_EDITION)
 
     jinja = _environment(template.parent)
     try:
-        macros = vars(jinja.get_template("shapes.j2").module)
+        macros = vars(jinja.get_template(MACROS).module)
         svg = jinja.get_template(template.name).render(macros | variables(edition), t=translate)
         ElementTree.fromstring(svg)  # a browser would show a broken picture, and no reason
     except (TemplateError, TypeError, ElementTree.ParseError) as error:
@@ -101,6 +102,17 @@ def with_figures(text: str, cell: Cell, chapter: Chapter) -> str:
         return _image("workshop-figure workshop-picture", reference["description"], mime_type, content)
 
     return REFERENCE.sub(image, text)
+
+
+def figure_files(chapter: Chapter) -> set[Path]:
+    """Return the files from which the figures and pictures of a valid chapter are made."""
+    sources, files = chapter.path.parent, set()
+    for cell in (cell for cell in (*chapter.cells, *chapter.slides) if cell.kind == "markdown"):
+        for reference in REFERENCE.finditer(cell.text):
+            template = sources / f"{reference['path']}.j2"
+            is_drawn = template.name.endswith(SUFFIX) and template.exists()
+            files |= {template, template.with_name(MACROS)} if is_drawn else {sources / reference["path"]}
+    return files
 
 
 def require_figures(chapter: Chapter) -> None:

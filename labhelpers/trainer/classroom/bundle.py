@@ -1,4 +1,4 @@
-"""Packs the files that ``class setup`` ships to the machines: this clone's course, and the nodes' image.
+"""Packs what ``class setup`` ships to the machines: this clone's course, the trainer's chapters, and the image.
 
 The image is built once, on the trainer's machine. Otherwise thirty machines would each download Debian and build the
 same one.
@@ -7,12 +7,16 @@ same one.
 from __future__ import annotations
 
 import subprocess
+import tarfile
+from collections.abc import Iterable
 from pathlib import Path
 
 from labhelpers.common.environment import as_child
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.catalogue import clone_root
+from labhelpers.course.authoring.figures import figure_files
+from labhelpers.course.authoring.source import Chapter
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress, warm_up
@@ -58,6 +62,20 @@ def prepare(
         "image_archive": str(archive),
         "id_base": (image / "root").stat().st_uid,  # the nodes' first user id, to which the image's files belong
     }
+
+
+def pack_chapters(chapters: Iterable[Chapter], archive: Path) -> Path:
+    """Pack the trainer's chapters with their checks and figures. The rest of their folder may be confidential."""
+    with tarfile.open(archive, "w", dereference=True) as packed:
+        files = {
+            str(path.relative_to(chapter.path.parent)): path
+            for chapter in chapters
+            for path in (chapter.path, chapter.path.with_suffix(".py"), *figure_files(chapter))
+        }
+        for name, path in sorted(files.items()):
+            if path.exists():  # a chapter need not have checks
+                packed.add(path, name)
+    return archive
 
 
 def course_commit() -> str:

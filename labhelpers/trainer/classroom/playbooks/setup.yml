@@ -1,5 +1,6 @@
 # Puts the course on each machine, with its lab running. Each step may be repeated, so an interrupted set-up goes on.
-# `workshop class setup` makes the files and gives their names: bundle, commit, edition, image, image_archive, id_base.
+# `workshop class setup` makes the files and gives their names: bundle, commit, edition, image, image_archive, id_base,
+# and chapters_archive if the trainer names chapters of their own.
 - name: Set up the machines
   hosts: all:!gateway
   gather_facts: false
@@ -9,6 +10,7 @@
     WORKSHOP_POSTGRES: "{{ edition | default('') }}"
   vars:
     images: /var/lib/patroni-workshop/images
+    chapters: /usr/local/share/patroni-workshop/chapters
   tasks:
     - name: Install git
       ansible.builtin.raw: |
@@ -59,6 +61,41 @@
         git checkout -q -B main FETCH_HEAD
         [ $course = patroni-workshop ] || mv -T ~/$course ~/patroni-workshop
       changed_when: true
+
+    - name: Copy your chapters
+      ansible.builtin.copy:
+        src: "{{ chapters_archive }}"
+        dest: ~/.patroni-workshop-chapters.tar
+        mode: "600"
+      when: chapters_archive is defined
+
+    # Logins, JupyterLab's service and batches all read /etc/environment. JupyterLab delivers the notebooks when it starts.
+    - name: Unpack your chapters
+      ansible.builtin.shell: |
+        set -eu
+        archive=$(echo ~/.patroni-workshop-chapters.tar)
+        as_root=; [ "$(id -u)" = 0 ] || as_root=sudo
+        $as_root sh -eu -c '
+          umask 022
+          rm -rf {{ chapters }}.new
+          mkdir -p {{ chapters }}.new
+          tar -C {{ chapters }}.new --no-same-owner -xf "$1"
+          chmod -R a+rX,go-w {{ chapters }}.new
+          if ! diff -rq {{ chapters }}.new {{ chapters }} >/dev/null 2>&1; then
+            ! systemctl cat workshop-jupyterlab >/dev/null 2>&1 || systemctl stop workshop-jupyterlab
+            rm -rf {{ chapters }}
+            mv {{ chapters }}.new {{ chapters }}
+          fi
+          rm -rf {{ chapters }}.new
+          line=WORKSHOP_CHAPTERS={{ chapters }}
+          grep -qsx $line /etc/environment || printf "\n%s\n" $line >>/etc/environment
+        ' chapters "$archive"
+        rm "$archive"
+      when: chapters_archive is defined
+
+    # The next command of the trainer's would reuse this connection, which has read /etc/environment before that.
+    - name: Log in again
+      ansible.builtin.meta: reset_connection
 
     # Its files belong to the user ids of the nodes. A machine that has given these ids away builds an image of its own.
     - name: See whether the image is needed

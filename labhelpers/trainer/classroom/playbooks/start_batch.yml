@@ -35,7 +35,7 @@
           rm -f "$directory/exited" # of the time before
           as_root=; [ "$(id -u)" = 0 ] || as_root=sudo
           $as_root systemd-run --quiet --collect --unit $unit --description "$directory" \
-            --uid "$(id -u)" --gid "$(id -g)" --working-directory "$PWD" \
+            --uid "$(id -u)" --gid "$(id -g)" --working-directory "$PWD" -p EnvironmentFile=-/etc/environment \
             --setenv HOME="$HOME" --setenv WORKSHOP_LANGUAGE={{ workshop_language | default('en') }} \
             sh -c 'directory=$1; shift; ./workshop run "$@" >"$directory/log" 2>&1; echo $? >"$directory/exited"' \
             batch "$directory" "$@"

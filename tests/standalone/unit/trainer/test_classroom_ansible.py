@@ -211,7 +211,7 @@ def test_host_output_is_parsed_only_if_it_is_valid_json() -> None:
 
 
 def test_setup_progress_bar_matches_the_number_of_steps() -> None:
-    assert task_count("setup.yml") == 9
+    assert task_count("setup.yml") == 12
 
 
 GOOD = preflight.MachineFacts(
@@ -284,7 +284,9 @@ def test_arguments_reach_the_machine_as_typed(tmp_path: Path, monkeypatch: pytes
     assert results["ada"].text.split("|")[:-1] == words and steps == [" ".join(words)]
 
 
-def test_names_and_steps_are_no_markup_on_a_terminal(monkeypatch: pytest.MonkeyPatch, capsys) -> None:
+def test_names_and_steps_are_no_markup_on_a_terminal(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setenv("FORCE_COLOR", "1")
     monkeypatch.setenv("COLUMNS", "200")
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)

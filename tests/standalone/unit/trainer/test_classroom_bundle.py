@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import tarfile
 from pathlib import Path
 
 import pytest
@@ -11,9 +12,11 @@ import yaml
 from jinja2 import Template
 
 from labhelpers.common.errors import HostError
+from labhelpers.course.validation import usable_own_chapters
 from labhelpers.lab.nodes.topology import PLAYBOOK
 from labhelpers.trainer.classroom import bundle
 from labhelpers.trainer.classroom.playbook import PLAYBOOKS
+from tests.support.own_chapter import WITHOUT_LAB, save_chapter
 
 
 def git(clone: Path, *arguments: str) -> str:
@@ -129,3 +132,18 @@ def test_nodes_get_unused_subordinate_ids(tmp_path: Path, given_away: str, free:
     ]
     assert lines == ["yes" if free == 1048576 else "", str(free)]
     assert f"root:{free}:65536\n" in (tmp_path / "subuid").read_text(encoding="ascii")
+
+
+@pytest.mark.slow
+def test_only_usable_chapters_are_packed_with_their_checks_and_figures(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    folder = save_chapter(tmp_path)
+    monkeypatch.setenv("WORKSHOP_CHAPTERS", str(folder))
+    (folder / "51_sums.md").write_text(WITHOUT_LAB + "\n![](figures/drawn.svg)\n", encoding="utf-8")
+    picture = (folder / "figures/acme.svg").read_text(encoding="utf-8")
+    for name in ("figures/drawn.svg.j2", "figures/shapes.j2", "figures/unused.svg", "52_draft.md", "offer.md", ".env"):
+        (folder / name).write_text(picture, encoding="utf-8")
+    with tarfile.open(bundle.pack_chapters(usable_own_chapters()[0], tmp_path / "chapters.tar")) as packed:
+        figures = ["figures/acme.svg", "figures/drawn.svg.j2", "figures/shapes.j2"]
+        assert packed.getnames() == ["50_acme.md", "50_acme.py", "51_sums.md", *figures]
