@@ -13,6 +13,7 @@ from labhelpers.common.waiting import timeout_factor, wait_until
 from tests.machine.installation.conftest import COURSE, REPOSITORY, typed
 from tests.support.fresh_machine import USER, FreshMachine
 from tests.support.jupyterlab import PATIENCE_MILLISECONDS, choose_path, page_beside
+from tests.support.own_chapter import save_chapter
 
 HOME = f"/home/{USER}"
 INSTALL = {
@@ -70,6 +71,11 @@ def test_start_builds_the_lab_and_the_panels_button_freezes_a_node(machine: Fres
 def test_chapter_runs_and_becomes_a_handout(machine: FreshMachine) -> None:
     anywhere(machine, "workshop run 07 --language en")
     assert f"{HOME}/patroni-notebooks/book" in anywhere(machine, "workshop book 07 --language en")
+
+
+def test_documented_chapter_of_ones_own_runs(machine: FreshMachine) -> None:
+    save_chapter(machine.root / "srv")
+    anywhere(machine, "WORKSHOP_CHAPTERS=/srv/acme workshop run 50 --language en")
 
 
 def test_package_is_unchanged_and_uninstalling_leaves_no_file_of_roots(machine: FreshMachine, installer: str) -> None:
