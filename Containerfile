@@ -51,7 +51,6 @@ COPY . .
 RUN chmod +x container/workshop container/*.sh labhelpers/lab/playbook/*.sh labhelpers/lab/playbook/files/*.sh && \
     .venv/bin/pip install -q --no-index --no-build-isolation --no-deps --editable . && \
     .venv/bin/python3 -m compileall -q labhelpers && \
-    .venv/bin/python3 -c 'from labhelpers.jupyter.settings import ensure_settings; ensure_settings()' && \
     ln -s /opt/patroni-workshop/container/workshop /usr/local/bin/
 
 # reveal.js, so that the slides need no network. Without an npm registry, `workshop slides` downloads it when it first runs.

@@ -70,7 +70,7 @@ LAST = "\0last"
 @click.option(
     "--output",
     type=DIRECTORY,
-    help=tr("Where the executed notebooks and the report go. Default: notebooks/mine/runs/DATE."),
+    help=tr("Where the executed notebooks and the report go. Default: runs/DATE, in your folder."),
 )
 @click.option(
     "-p",

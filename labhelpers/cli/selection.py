@@ -37,7 +37,7 @@ OPTIONS = (
         metavar="DIR",
         help=tr(
             "A directory with executed notebooks, at any depth; may be given several times. Default: "
-            "notebooks/mine/runs."
+            "runs, in your folder."
         ),
     ),
     postgres_option,

@@ -77,7 +77,6 @@ def start(lab: str, edition: Edition | None, language: Language | None, port: in
     starting = click.get_current_context().with_resource(ExitStack())
     starting.enter_context(held(directory / "start.lock", "start", timeout=START_SECONDS))
     root = _prepare_notebooks(edition)
-    settings.ensure_settings()
     if server := _running_server(directory):
         is_port_chosen = click.get_current_context().get_parameter_source("port") is not ParameterSource.DEFAULT
         _require_same_server(server, root, port if is_port_chosen else None)

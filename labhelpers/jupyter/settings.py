@@ -1,6 +1,6 @@
 """Configures JupyterLab: chapters at the left, the first one open, and a terminal with the lab's commands.
 
-Settings lie in the environment's own ``overrides.d``, so that a person's own settings still win. The layout is a
+The defaults are in ``app_settings``, so that nothing is written into the Python environment. The layout is a
 workspace for each lab and language, so a trainee's own arrangement is kept. What no setting can do is in the
 course's own JupyterLab extension, in ``labextensions``.
 """
@@ -22,62 +22,7 @@ from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.lab.nodes.topology import load_topology
 
 LABEXTENSIONS = Path(__file__).with_name("labextensions")
-
-FIRST_PANE = {"options": {"ref": "no-such-widget"}}
-"""Opens a document in the first pane. JupyterLab would otherwise choose the pane with the focus, even the terminal's
-(``_addToMainArea``, https://github.com/jupyterlab/jupyterlab/blob/main/packages/application/src/shell.ts)."""
-
-SETTINGS: dict[str, dict[str, Any]] = {
-    "@jupyterlab/application-extension:shell": {
-        "layout": {"multiple": dict.fromkeys(("Notebook", "Editor", "HTML Viewer", "Image"), FIRST_PANE)},
-        # Since 4.7 a background tab keeps its size by default, but a chapter starts when its tab gets a size.
-        "hiddenMode": "display",
-    },
-    # No question about news at the first start, and no request to the network.
-    "@jupyterlab/apputils-extension:notification": {"fetchNews": "false", "checkForUpdates": False},
-    # A button in a stranger's text runs no JupyterLab command.
-    "@jupyterlab/apputils-extension:sanitizer": {"allowCommandLinker": False},
-    "@jupyterlab/docmanager-extension:plugin": {
-        # Seconds. A reload of the page loses the outputs since the last save, and their cells then look as if not run.
-        "autosaveInterval": 5,
-        # A link to a runbook opens the rendered page.
-        "defaultViewers": {"markdown": "Markdown Preview"},
-    },
-    "@jupyterlab/filebrowser-extension:browser": {
-        "navigateToCurrentDirectory": True,
-        # The chapters' names in full.
-        "showLastModifiedColumn": False,
-    },
-    # Milliseconds. On a busy machine the kernel's first completion takes more than the one second that is the default.
-    "@jupyterlab/completer-extension:manager": {"providerTimeout": 10_000},
-    "@jupyterlab/notebook-extension:tracker": {
-        # Beside the panel, long commands would be cut off.
-        "codeCellConfig": {"lineNumbers": False, "lineWrap": True},
-        # A search or a double click would leave a paragraph as raw Markdown.
-        "showEditorForReadOnlyMarkdown": False,
-        # By default, cells are drawn in idle time. Beside a live chart, the current step would take minutes.
-        "windowingMode": "none",
-    },
-    # Its height is better spent on the notebook, whose toolbar also shows the kernel's state.
-    "@jupyterlab/statusbar-extension:plugin": {"visible": False},
-    "@jupyterlab/terminal-extension:plugin": {"fontSize": 12},
-}
-
-DISABLED = ("@jupyterlab/cell-toolbar-extension:plugin", "jupyterlab-jupytext")
-"""The cell's buttons would cover the link to the other language, and one of them deletes the cell. Their setting
-(``showToolbar``) has an effect only in the first notebook that JupyterLab opens. jupytext's menus need its server
-extension, which ``course_arguments`` disables."""
-
-
-def ensure_settings() -> None:
-    """Write the environment's defaults for JupyterLab; without write permission they stay as they are."""
-    settings = Path(sys.prefix) / "share" / "jupyter" / "lab" / "settings" / "overrides.d" / "patroni-workshop.json"
-    plugins = Path(sys.prefix) / "etc" / "jupyter" / "labconfig" / "page_config.d" / "patroni-workshop.json"
-    try:
-        ensure_text(settings, json.dumps(SETTINGS, indent=1) + "\n")
-        ensure_text(plugins, json.dumps({"disabledExtensions": dict.fromkeys(DISABLED, True)}, indent=1) + "\n")
-    except PermissionError:
-        return
+APP_SETTINGS = Path(__file__).with_name("app_settings")
 
 
 def course_arguments(notebooks: Path, workspaces: Path) -> list[str]:
@@ -94,6 +39,7 @@ def course_arguments(notebooks: Path, workspaces: Path) -> list[str]:
         # An image in a notebook can request an export, and nbconvert's "script" imports any module that it names.
         "Exporter.enabled": False,
         "PageExporter.enabled": True,
+        "LabApp.app_settings_dir": APP_SETTINGS,
         "LabApp.extra_labextensions_path": LABEXTENSIONS,
         "LabApp.workspaces_dir": workspaces,
         "LabApp.news_url": None,

@@ -26,7 +26,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.authoring.catalogue import chapter_files, clone_root
 from labhelpers.course.authoring.installer import deliver
-from labhelpers.jupyter.settings import course_arguments, ensure_settings, ensure_workspaces
+from labhelpers.jupyter.settings import course_arguments, ensure_workspaces
 from tests.support import tracebacks
 from tests.support.sshd import free_port
 
@@ -123,7 +123,6 @@ def serving(directory: Path, lab: str, *options: str) -> Iterator[JupyterLab]:
 @contextmanager
 def serving_without_lab(directory: Path) -> Iterator[JupyterLab]:
     """The course's JupyterLab, with its settings, layout and extensions, for a lab that does not exist."""
-    ensure_settings()
     workspaces = directory / "workspaces"
     ensure_workspaces(workspaces, chapter_files()[0])
     arguments = [

@@ -20,7 +20,7 @@ INSTALL = {
     "pipx": f"pipx run build --wheel '{COURSE}' && pipx install '{COURSE}'/dist/*.whl",
     "uv tool": f"git clone -q '{COURSE}' /tmp/source && pipx install uv && ~/.local/bin/uv tool install git+file:///tmp/source",
 }  # fmt: skip
-PACKAGE = "$(dirname $(readlink -f $(command -v workshop)))/../lib/python3*/site-packages/labhelpers"
+ENVIRONMENT = "$(dirname $(readlink -f $(command -v workshop)))/.."
 
 expect.set_options(timeout=PATIENCE_MILLISECONDS)
 pytestmark = [pytest.mark.timeout(1800 * timeout_factor())]
@@ -79,6 +79,6 @@ def test_documented_chapter_of_ones_own_runs(machine: FreshMachine) -> None:
 
 
 def test_package_is_unchanged_and_uninstalling_leaves_no_file_of_roots(machine: FreshMachine, installer: str) -> None:
-    assert anywhere(machine, f"find {PACKAGE} -type f -newer ~/.installed ! -name '*.pyc'") == ""
+    assert anywhere(machine, f"find {ENVIRONMENT} -type f -newer ~/.installed ! -name '*.pyc'") == ""
     anywhere(machine, f"workshop down --purge --yes && {installer} uninstall patroni-workshop")
     assert anywhere(machine, "find ~ -uid 0") == ""

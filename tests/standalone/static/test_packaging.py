@@ -97,6 +97,7 @@ def test_wheel_carries_the_packages_data_and_the_course_but_not_the_users_work(w
     assert names >= playbook
     assert {
         "labhelpers/py.typed",
+        "labhelpers/jupyter/app_settings/overrides.json5",
         "labhelpers/jupyter/widgets/panel/panel.css",
         "labhelpers/recording/charts/widget.js",
         "labhelpers/trainer/batch/templates/report.html.j2",
@@ -121,7 +122,7 @@ def test_installed_package_has_the_chapters_and_asks_for_a_clone_where_it_needs_
 
     for command in ("test", "notebooks"):
         assert re.fullmatch("workshop: This command needs a clone of the course.*\n", workshop(command).stderr)
-    assert not re.search(r"\./workshop", workshop("--help").stdout + workshop("run", "--help").stdout)
+    assert not re.search(r"\./workshop|notebooks/mine", workshop("--help").stdout + workshop("run", "--help").stdout)
     assert "Chapters: 00" in workshop("run", "77").stderr.replace("The chapters are", "Chapters")
     assert set((tmp_path / "site").rglob("*")) == installed
 
