@@ -20,7 +20,7 @@ from labhelpers.trainer.batch.report import write_report
 def assert_reported(chapter: ChapterRecord, directory: Path) -> None:
     """Assert that a chapter's report has its checks and charts, and that a summary would have its outages."""
     chapter = replace(chapter, notebook=f"{chapter.name}.ipynb")
-    run = RunRecord("test", chapter.language, chapter.started_at, chapter.seconds, chapters=(chapter,), versions={})
+    run = RunRecord("test", chapter.language, str(chapter.started_at), chapter.seconds, chapters=(chapter,))
     cells = nbformat.read(directory / f"{chapter.name}.ipynb", as_version=4).cells
     code = "\n".join(cell.source for cell in cells if cell.cell_type == "code")
     names = set(re.findall(r"(?m)^%check (\S+\.\S+)", code))

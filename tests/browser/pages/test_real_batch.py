@@ -20,7 +20,7 @@ from tests.support.slide_page import assert_complete_and_fitting
 @pytest.fixture(scope="module")
 def batch(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("batch")
-    command = [sys.executable, "-m", "labhelpers.cli", "run", "27", "--language", "en", "--output", folder / "run"]
+    command = [sys.executable, "-m", "labhelpers.cli", "run", "27", "--language", "en", "--output", f"{folder}/run"]
     subprocess.run(command, env=os.environ | {"WORKSHOP_STATE": str(folder / "state")}, check=True)
     return folder / "run"
 
