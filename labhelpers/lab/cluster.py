@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.settings import may_lead, streams
+from labhelpers.simulation.settings import may_be_synchronous, may_lead, streams
 
 WRITABLE_ROLES = ("leader", "primary", "master")
 """The roles with which different versions of Patroni name the writable member, in the DCS and on the node."""
@@ -81,6 +81,11 @@ class Member:
     def may_lead(self) -> bool:
         """Whether its tags let it be promoted, as Patroni reads them."""
         return may_lead(self.tags)
+
+    @property
+    def may_be_synchronous(self) -> bool:
+        """Whether its tags let it be a synchronous standby, which streams from the leader itself."""
+        return may_be_synchronous(self.tags) and not self.tags.get("replicatefrom")
 
     @property
     def may_stream(self) -> bool:

@@ -21,6 +21,7 @@ from labhelpers.lab.clients.transport import Service, is_of_tls, patroni_service
 from labhelpers.lab.cluster import LEADER_ROLES, Cluster, Health, Member, health
 from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
+from labhelpers.simulation.settings import Settings
 
 T = TypeVar("T")
 
@@ -355,6 +356,8 @@ class Patroni:
     def wait_for_healthy(self, *expected: str, timeout: float = 60, replicas: int | None = None) -> Cluster:
         """Wait until the cluster is healthy, according to both the DCS and the members.
 
+        In synchronous mode, this includes the synchronous standbys, as far as there are replicas that can be one.
+
         Args:
             *expected: The nodes that must lead or stream; by default all whose Patroni runs this cluster.
             timeout: Seconds to wait.
@@ -370,13 +373,21 @@ class Patroni:
         def healthy(cluster: Cluster) -> Cluster | None:
             nodes = expected if replicas is None else [member.node for member in cluster.members]
             enough = replicas is None or len(health(cluster, ()).streaming) >= replicas
-            return cluster if enough and self.is_healthy(cluster, nodes) else None
+            return cluster if enough and self.is_healthy(cluster, nodes) and self._has_standbys(cluster) else None
 
         if replicas is None:
             description = tr("the cluster {scope} to be healthy", scope=self.scope)
         else:
             description = tr("every listed member to lead or stream (replicas: at least {count})", count=replicas)
         return self._wait_for(healthy, description, timeout)
+
+    def _has_standbys(self, cluster: Cluster) -> bool:
+        """Return whether Patroni has chosen the synchronous standbys that it wants, which takes it up to two cycles."""
+        streaming = health(cluster, ()).streaming
+        candidates = sum(member.may_be_synchronous for member in streaming)
+        if not candidates or (settings := Settings.from_config(self.config())).synchronous == "off":
+            return True
+        return sum(member.is_synchronous for member in streaming) >= min(candidates, settings.synchronous_nodes)
 
     def wait_for_replicas(self, count: int, timeout: float = 60) -> Cluster:
         """Wait until a leader has enough streaming replicas, whatever state the other members are in.
@@ -409,10 +420,10 @@ class Patroni:
             nonlocal last_seen
             try:
                 last_seen = self.cluster()
+                return condition(last_seen)
             except PatroniUnreachableError as error:
                 last_seen = str(error)
                 return None
-            return condition(last_seen)
 
         def last_state() -> str:
             if isinstance(last_seen, Cluster) and (names := ", ".join(self._unconfirmed(last_seen))):

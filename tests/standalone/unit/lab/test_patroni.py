@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import replace
 from typing import Any
 
@@ -167,4 +168,34 @@ def test_timeout_names_the_member_that_contradicts_a_healthy_list(monkeypatch: p
     monkeypatch.setattr(patroni, "cluster", lambda: HEALTHY)
     monkeypatch.setattr(patroni, "node_status", statuses.get)
     with pytest.raises(WaitTimeoutError, match=r"streaming TL 3\. Patroni on pg-2 does not confirm"):
+        patroni.wait_for_healthy(timeout=0)
+
+
+@pytest.mark.parametrize(
+    ("config", "roles", "tags", "is_healthy"),
+    [
+        ({}, ("replica", "replica"), {}, True),
+        ({"synchronous_mode": True}, ("replica", "replica"), {}, False),
+        ({"synchronous_mode": True}, ("sync_standby", "replica"), {}, True),
+        ({"synchronous_mode": "quorum"}, ("replica", "replica"), {}, False),
+        ({"synchronous_mode": True, "synchronous_node_count": 2}, ("sync_standby", "replica"), {}, False),
+        ({"synchronous_mode": True, "synchronous_node_count": 5}, ("sync_standby", "sync_standby"), {}, True),
+        ({"synchronous_mode": True}, ("replica", "replica"), {"nosync": True}, True),
+        ({"synchronous_mode": True, "standby_cluster": {"host": "far"}}, ("replica", "replica"), {}, True),
+    ],
+)
+def test_healthy_cluster_has_the_synchronous_standbys_that_it_can_have(
+    config: dict[str, Any],
+    roles: tuple[str, str],
+    tags: dict[str, bool],
+    is_healthy: bool,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    leader, *replicas = HEALTHY.members
+    replicas = [replace(member, role=role, tags=tags) for member, role in zip(replicas, roles, strict=True)]
+    patroni = Patroni(load_topology("test-unit"))
+    monkeypatch.setattr(patroni, "cluster", lambda: replace(HEALTHY, members=(leader, *replicas)))
+    monkeypatch.setattr(patroni, "_confirms", lambda _: True)
+    monkeypatch.setattr(patroni, "config", lambda: config)
+    with nullcontext() if is_healthy else pytest.raises(WaitTimeoutError):
         patroni.wait_for_healthy(timeout=0)
