@@ -60,6 +60,11 @@ def bundle(figure: Figure, summary: str) -> dict[str, Any]:
     return {PLOTLY_MIME: document, "text/html": html, "text/plain": summary}
 
 
+def has_picture(forms: Mapping[str, Any]) -> bool:
+    """Return whether an output comes from ``bundle``. Other Plotly figures are beyond what ``svg.py`` can draw."""
+    return PLOTLY_MIME in forms and 'class="still"' in "".join(forms.get("text/html", ""))
+
+
 def _image(svg: str, summary: str) -> str:
     """Return a picture as an ``<img>``. In an untrusted notebook, JupyterLab removes an inline ``<svg>``."""
     data = b64encode(svg.replace("<svg", f"<svg{_OWN_COLOURS}", 1).encode()).decode()

@@ -9,7 +9,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from labhelpers.recording.charts.embedding import PLOTLY_MIME
+from labhelpers.recording.charts.embedding import PLOTLY_MIME, has_picture
 from labhelpers.recording.charts.svg import picture
 
 
@@ -19,7 +19,7 @@ class Chart:
 
     Attributes:
         data: Plotly's JSON, escaped for a script element.
-        still: The same figure as SVG, for printing and for browsers that run no script.
+        still: The same figure as SVG, for printing and for browsers that run no script; empty for a user's own figure.
         caption: The figure's plain-text form.
     """
 
@@ -47,7 +47,7 @@ def _read(notebook: Path, changed_ns: int, size: int) -> tuple[Chart, ...]:
     charts = []
     for position, output in enumerate(outputs, start=1):
         figure, caption = output["data"][PLOTLY_MIME], output["data"].get("text/plain", "")
-        still = picture(figure, f"{notebook.stem}-{position}")
+        still = picture(figure, f"{notebook.stem}-{position}") if has_picture(output["data"]) else ""
         charts.append(Chart(script_json(figure), still, caption if isinstance(caption, str) else "".join(caption)))
     return tuple(charts)
 

@@ -10,7 +10,7 @@ from itertools import accumulate, chain
 from typing import Any
 from zlib import crc32
 
-from labhelpers.recording.charts.embedding import PLOTLY_MIME
+from labhelpers.recording.charts.embedding import PLOTLY_MIME, has_picture
 from labhelpers.recording.charts.frame import HEADLINE_PIXELS, PADDING, TIME_AXIS_PIXELS
 from labhelpers.recording.charts.incident import MARKERS_PIXELS
 from labhelpers.recording.charts.svg import WIDTH, picture
@@ -46,7 +46,7 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
 
     outputs = [output for output in reversed(cell["outputs"]) if not is_status(output)]
     forms = [output.get("data") or {"text/plain": output.get("text", "")} for output in outputs]
-    charts = (_chart(form[PLOTLY_MIME], form.get("text/plain", ""), height) for form in forms if _is_chart(form))
+    charts = (_chart(form[PLOTLY_MIME], form.get("text/plain", ""), height) for form in forms if has_picture(form))
     tables = (BeautifulSoup(form.get("text/html", ""), "html.parser").select_one("table") for form in forms)
     pictures = (
         f'<img alt="" src="data:{mime};base64,{escape(form[mime])}">'
@@ -69,11 +69,6 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     make_inert(soup)
     # reveal.js opens frames for attributes such as data-background-iframe, and parses an <aside> again as notes.
     return re.sub(r"(?i)<(?=aside)|(?<=data)-", lambda match: f"&#{ord(match[0])};", without_navigation(str(soup)))
-
-
-def _is_chart(forms: Mapping[str, Any]) -> bool:
-    """Return whether an output is one of ``labhelpers.charts``, which have a picture beside Plotly's data."""
-    return PLOTLY_MIME in forms and 'class="still"' in forms.get("text/html", "")
 
 
 def _chart(figure: Mapping[str, Any], summary: str, height: int) -> str:
