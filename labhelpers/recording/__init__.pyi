@@ -1,5 +1,7 @@
 from .analysis.audit import Account
-from .analysis.outage import Outage, Phase, measure_outage
+from .analysis.outage import measure_outage
+from .analysis.times import Phase
+from .analysis.wording import Outage
 from .collectors.sampler import Sampler
 from .collectors.workload_launcher import Client, ClientSpec
 from .session import Session

@@ -7,13 +7,19 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from labhelpers.common import state_files
+from labhelpers.recording import tables
 from labhelpers.recording.analysis.audit import Account, lost_commits
-from labhelpers.recording.analysis.outage import Outage, measure_outage
+from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import Mark
-from labhelpers.recording.storage import Recording
+from labhelpers.recording.storage import Damage, Recording, report_damage
 from labhelpers.simulation.settings import Settings
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 SUFFIX = ".audit.json"
 
@@ -45,9 +51,17 @@ class PastSession:
         """Whether an acknowledged commit was missing on the leader."""
         return bool(lost_commits(self.accounts))
 
-    def outage(self, mark: Mark | None = None) -> Outage | None:
-        """Return the outage after an incident, by default the latest; None if there was no fault."""
-        return measure_outage(self.recording, mark)
+    def outage(self, mark: Mark | None = None, client: str | None = None) -> Outage | None:
+        """Return a client's outage after an incident, as ``Session.outage`` does, but without a prediction."""
+        return measure_outage(self.recording, mark, client=client)
+
+    def commits(self) -> pd.DataFrame:
+        """Return a table with a row for each attempt of each client, as ``Session.commits`` does."""
+        return tables.commits(self.recording, self.accounts)
+
+    def members(self) -> pd.DataFrame:
+        """Return a table with a row for each sample of each member, as ``Session.members`` does."""
+        return tables.members(self.recording)
 
 
 def save_audit(path: Path, settings: Settings, accounts: list[Account]) -> None:
@@ -58,4 +72,13 @@ def save_audit(path: Path, settings: Settings, accounts: list[Account]) -> None:
 def load_session(path: Path, name: str) -> PastSession | None:
     """Read the recording at ``path`` with its audits; None if its commits were never counted."""
     audit = state_files.try_read(path.with_suffix(SUFFIX), _AuditFile)
-    return PastSession(name, Recording.load(path), audit.settings, audit.accounts) if audit else None
+    if audit is None:
+        return None
+    recording = Recording.load(path)
+    is_cut_off = any(
+        len(recording.commits.get(account.client, ())) < account.acknowledged for account in audit.accounts
+    )
+    if is_cut_off and not recording.damage:
+        recording.add(Damage())
+        report_damage(path)
+    return PastSession(name, recording, audit.settings, audit.accounts)

@@ -8,32 +8,29 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
-from itertools import groupby
 from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import seconds, tr
 from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.recording.analysis.audit import lost_commits
 from labhelpers.recording.analysis.invariants import dual_acknowledgement
-from labhelpers.recording.analysis.outage import Outage
-from labhelpers.recording.analysis.summary import SWITCHOVER, title_of_fault
+from labhelpers.recording.analysis.results import IncidentResult, results_of, stages_of
+from labhelpers.recording.analysis.summary import title_of_fault
+from labhelpers.recording.analysis.wording import Outage, exit_words
 from labhelpers.recording.charts.palette import RED
-from labhelpers.recording.records import Mark
-from labhelpers.recording.storage import Recording
+from labhelpers.recording.records import PROGRAM, SWITCHOVER, Attempt, Mark, client_label
+from labhelpers.recording.storage import FINISHED, Recording, between
+from labhelpers.recording.tables import Recorded, check_sessions
 
 if TYPE_CHECKING:
-    from labhelpers.recording.archive import PastSession
     from labhelpers.recording.session import Session
 
 PACE_SECONDS = 0.5
 """Shorter pauses are normal at the client's rate; a column with only such pauses is left out."""
 RECENT_COMMIT_SECONDS = 2.0
 """A node that acknowledged a commit within this time counts as writable. The slowest client makes five a second."""
-NOTHING = "—"
+NOTHING, UNKNOWN = "—", "?"
 AND = " + "
 """The separator between the titles of simultaneous faults."""
 MAY_BREAK = "\u200b"
@@ -71,48 +68,40 @@ class Comparison(pd.DataFrame):
         return str(pd.DataFrame(self).to_string(index=False))
 
 
-@dataclass(frozen=True, slots=True)
-class Stage:
-    """A period of a recording with one set of simultaneous faults.
-
-    Attributes:
-        faults: The faults' marks, the latest one last.
-        end: The end of the period, in monotonic seconds.
-    """
-
-    faults: tuple[Mark, ...]
-    end: float
-
-
-def compare(*sessions: Session | PastSession) -> Comparison:
-    """Compare recordings in a table with one row for each set of simultaneous faults.
+def compare(*sessions: Recorded) -> Comparison:
+    """Compare recordings in a table to read, with one row for each set of simultaneous faults.
 
     The columns are the settings in which the recordings differ, the nodes that could write until the first repair, the
-    outage's duration and cause, the leader, the timeline and the lost commits. Empty columns are left out, and ``—``
-    means that something did not happen. The recordings' names appear only if faults and settings do not distinguish the
-    rows.
+    outage's duration and cause, the leader, the timeline and the lost commits. Empty columns are left out, ``—`` means
+    that something did not happen, and ``?`` that it is unknown. The recordings' names appear only if faults and
+    settings do not distinguish the rows. A user's program has rows of its own. ``results`` has the numbers.
 
     Args:
         *sessions: The recordings to compare, from ``start`` or ``recall``.
 
     Returns:
-        The table, as a pandas data frame.
+        The table, as a pandas data frame of translated texts.
 
     Raises:
-        UsageError: No recording was given.
+        UsageError: No recording was given, or something else.
     """
-    if not sessions:
-        raise nothing_to_compare("experiment.compare(frozen, crashed)")
-    table = pd.DataFrame([_row(session, stage) for session in sessions for stage in _stages(session.recording)])
-    settings = [name for name in sessions[0].settings.by_name if table[name].nunique() > 1]
-    left_out = [name for name in sessions[0].settings.by_name if name not in settings]
-    if not table.duplicated([tr("incident"), *settings]).any():
+    check_sessions(sessions, "experiment.compare(frozen, crashed)")
+    table = pd.DataFrame([row for session in sessions for row in _rows(session)])
+    settings = list(_settings(sessions[0]))
+    left_out = [name for name in settings if table[name].nunique() < 2]
+    table = table.fillna(UNKNOWN)
+    if not table.duplicated(["kinds", "program", *settings]).any():
         left_out.append(tr("recording"))
-    if (table[tr("who writes")] == table["leader"].str.split(" → ").str[-1]).all():
+    if (table["program"] == "").all():
+        left_out.append("client")
+    writer, leader = table[tr("who writes")], table["leader"].str.split(" → ").str[-1]
+    if ((writer == leader) | (writer == UNKNOWN)).all():
         left_out.append(tr("who writes"))
     if not table["timeline"].str.contains("→").any():  # nobody was promoted
         left_out.append("timeline")
-    table = table.drop(columns=left_out)
+    if not any(session.accounts for session in sessions):
+        left_out.append(tr("commits lost"))
+    table = table.drop(columns=["kinds", "program", *left_out])
     return Comparison(table[[column for column in table.columns if any(table[column] != NOTHING)]])
 
 
@@ -125,83 +114,127 @@ def writers(session: Session) -> tuple[str, ...]:
     Returns:
         The sorted names of the nodes.
     """
-    *_, last_stage = _stages(session.recording)
-    return _writers_at(session.recording, last_stage.end)
+    recording = session.recording
+    *_, faults = stages_of(recording)
+    return _writers_at(recording, _first_repair(recording, faults, recording.end))
 
 
-def _stages(recording: Recording) -> Iterator[Stage]:
-    """Yield a stage for each fault of a new kind; it ends with the next such fault or with the first repair.
+def _first_repair(recording: Recording, faults: Sequence[Mark], latest: float) -> float:
+    """Return when one of these faults was undone or its node ran again; at the latest when the clients stopped.
 
-    Faults older than the recording are preconditions, and their repair ends no stage. An unmarked fault has a stage
-    too, without a name.
+    Faults older than the recording are preconditions, and their repair does not count.
     """
-    faults = [mark for mark in recording.marks if mark.is_incident]
-    new_faults = [mark for mark in faults if mark.at >= recording.begin] or faults[-1:]
-    latest = [list(same_kind)[-1] for _, same_kind in groupby(new_faults, key=lambda mark: mark.what)]
-    stopped_at = min(recording.client_ends.values(), default=recording.end)
-    if not latest:
-        yield Stage((), stopped_at)
-    for fault, following in zip(latest, [*latest[1:], None], strict=True):
-        earlier_faults = [mark for mark in faults if mark.at <= fault.at]
-        lasting = tuple(mark for mark in earlier_faults if mark.until is None or mark.until > fault.at) or (fault,)
-        ends = _repair_times(recording, [mark for mark in lasting if mark in new_faults], fault.at)
-        if following:
-            ends.append(following.at)
-        yield Stage(lasting, min([*ends, stopped_at]))
+    ends = [latest, *recording.client_ends.values()]
+    if faults:
+        new_faults = [fault for fault in faults if fault.at >= recording.begin] or faults[-1:]
+        nodes = {node for fault in new_faults for node in fault.nodes}
+        changes = between(recording.node_changes, faults[-1].at, latest)
+        ends += [change.at for change in changes if change.node in nodes and change.state == "running"]
+        ends += [fault.until for fault in new_faults if fault.until is not None and not _ends_by_itself(fault)]
+    return min(ends)
 
 
-def _repair_times(recording: Recording, faults: Sequence[Mark], since: float) -> list[float]:
-    """Return when these faults were undone, and when one of their nodes ran again after ``since``."""
-    nodes = {node for fault in faults for node in fault.nodes}
-    thaws = [change for change in recording.node_changes if change.node in nodes and change.state == "running"]
-    self_ending = {spec.id for spec in CATALOGUE.values() if spec.can_end_by_itself}
-    undo_times = [fault.until for fault in faults if fault.until is not None and fault.what not in self_ending]
-    return undo_times + [change.at for change in thaws if change.at > since]
+def _ends_by_itself(fault: Mark) -> bool:
+    return fault.what in CATALOGUE and CATALOGUE[fault.what].can_end_by_itself
+
+
+def _recent_commits(recording: Recording, at: float) -> Iterator[Attempt]:
+    for commits in recording.commits.values():
+        yield from between(commits, at - RECENT_COMMIT_SECONDS, at, FINISHED)
 
 
 def _writers_at(recording: Recording, at: float) -> tuple[str, ...]:
     # A thawed node may still answer a commit that it had begun before the freeze.
     since = at - RECENT_COMMIT_SECONDS
-    attempts = [attempt for attempt in recording.attempts if since <= attempt.at and attempt.finished <= at]
-    commits = [attempt for attempt in attempts if attempt.outcome == "acknowledged" and attempt.node]
+    commits = [commit for commit in _recent_commits(recording, at) if commit.at >= since and commit.node]
     if commits and not dual_acknowledgement(commits) and len({commit.client for commit in commits}) == 1:
-        commits = [max(commits, key=lambda commit: commit.finished)]  # a client that has moved to the new leader
+        commits = commits[-1:]  # a client that has moved to the new leader
     return tuple(sorted({commit.node for commit in commits if commit.node}))
 
 
-def _row(session: Session | PastSession, stage: Stage) -> dict[str, Any]:
-    fault = stage.faults[-1] if stage.faults else None
-    outage = session.outage(fault)
-    writing_seconds = detection_seconds = promotion_seconds = None
-    wait_text = NOTHING
-    if outage is not None and not outage.interrupted:
-        wait_text = outage.waited_words or NOTHING
-    elif outage is not None and outage.last_commit_at is not None and _is_noticed(outage):
-        wait_text = outage.waited_words or f"> {seconds(stage.end - outage.last_commit_at)}"
-        # After the command to switch over, clients still write until the switchover begins.
-        begin = outage.last_commit_at if fault is not None and fault.what == SWITCHOVER else outage.fault_at
-        writing_seconds = outage.last_commit_at - begin
-        if writing_seconds < PACE_SECONDS and outage.key_taken_at is not None and outage.key_gone_at is not None:
-            detection_seconds = outage.key_gone_at - begin
-            promotion_seconds = (outage.promoted_at or outage.key_taken_at) - outage.key_gone_at
-        writing_seconds = writing_seconds if writing_seconds >= PACE_SECONDS else None
-    old_leader, new_leader = (outage.old_leader, outage.new_leader) if outage else (None, None)
-    lost = lost_commits(session.accounts)
-    split_brain_seconds = dual_acknowledgement(session.recording.attempts)
+def _settings(session: Recorded) -> dict[str, str | None]:
+    """Return the settings that may get a column; None if the recording does not have one."""
+    timing, header = session.settings.timing, session.recording.header
     return {
-        tr("incident"): _titles(stage.faults),
-        tr("recording"): session.name,
+        "ttl": f"{timing.ttl_seconds:g}",
+        "loop_wait": f"{timing.loop_wait_seconds:g}",
+        "retry_timeout": f"{timing.retry_timeout_seconds:g}",
         **session.settings.by_name,
-        tr("who writes"): ", ".join(_writers_at(session.recording, stage.end)) or tr("nobody"),
+        "max_slot_wal_keep_size": header.max_slot_wal_keep_size if header else None,
+    }
+
+
+def _rows(session: Recorded) -> Iterator[dict[str, Any]]:
+    """Yield each incident's row for the built-in clients, and one for each program."""
+    recording, settings = session.recording, _settings(session)
+    incidents = results_of(recording, session.accounts)
+    next_starts = [*(incident.faults[-1].at for incident in incidents[1:]), recording.end]
+    for incident, next_start in zip(incidents, next_starts, strict=True):
+        outage = incident.outage
+        row = {
+            "kinds": tuple(fault.what for fault in incident.faults),  # the nodes do not tell two experiments apart
+            "program": "",
+            tr("incident"): _titles(incident.faults),
+            tr("recording"): session.name,
+            **settings,
+            "client": client_label(main.client) if (main := recording.main_client) else NOTHING,
+            tr("who writes"): _writers(recording, _first_repair(recording, incident.faults, next_start)),
+            **_durations(outage),
+            "leader": _change(outage.old_leader, outage.new_leader) if outage else NOTHING,
+            "timeline": _timeline_change(recording, outage) if outage else NOTHING,
+            tr("two nodes wrote for"): _split_brain(incident),
+            tr("commits lost"): _count(incident.lost),
+        }
+        yield row
+        for program in incident.programs:
+            name = client_label(program.client.client)
+            client = {"program": name, "client": name, tr("commits lost"): _count(program.lost)}
+            yield row | client | _durations(program.outage)
+
+
+def _writers(recording: Recording, at: float) -> str:
+    if recording.is_damaged(at - RECENT_COMMIT_SECONDS, at):
+        return UNKNOWN
+    return ", ".join(_writers_at(recording, at)) or tr("nobody")
+
+
+def _split_brain(incident: IncidentResult) -> str:
+    return UNKNOWN if incident.split_brain_seconds is None else _seconds(incident.split_brain_seconds or None)
+
+
+def _count(lost: int | None) -> str:
+    return UNKNOWN if lost is None else str(lost)
+
+
+def _durations(outage: Outage | None) -> dict[str, str]:
+    """Return the columns of a client's wait and of its phases."""
+    writing_seconds = detection_seconds = promotion_seconds = None
+    if outage is not None and outage.last_commit_at is not None and _is_noticed(outage):
+        writing_seconds = outage.last_commit_at - outage.fault_at
+        # After the command to switch over, clients still write until the switchover begins.
+        if writing_seconds < PACE_SECONDS or (outage.fault is not None and outage.fault.what == SWITCHOVER):
+            writing_seconds = None
+        phases = {phase.name: phase.seconds for phase in outage.phases}
+        if "detect" in phases and "elect" in phases and (outage.failed_over or writing_seconds is None):
+            detection_seconds, promotion_seconds = phases["detect"], phases["elect"] + phases.get("promote", 0.0)
+    return {
         tr("writes stopped after"): _seconds(writing_seconds),
-        tr("no commit for"): wait_text,
+        tr("no commit for"): NOTHING if outage is None else _wait(outage),
         tr("waiting for the leader key"): _seconds(detection_seconds),
         tr("election and promotion"): _seconds(promotion_seconds),
-        "leader": _change(old_leader, new_leader),
-        "timeline": _timeline_change(session.recording, outage) if outage else NOTHING,
-        tr("two nodes wrote for"): _seconds(split_brain_seconds or None),
-        tr("commits lost"): NOTHING if lost is None else str(lost),
     }
+
+
+def _wait(outage: Outage) -> str:
+    if outage.is_damaged:
+        return tr("damaged recording")
+    if not outage.is_over:
+        return f"> {seconds(outage.bounds[0])}" if outage.exit_status is None else exit_words(outage.exit_status)
+    if not outage.wrote_before:
+        return UNKNOWN
+    waited = (outage.waited_words if _is_noticed(outage) else None) or NOTHING
+    is_program = (outage.client or "").startswith(PROGRAM)
+    return tr("{waited}, until undone", waited=waited) if is_program and outage.resumed_after_undo else waited
 
 
 def _is_noticed(outage: Outage) -> bool:
@@ -229,8 +262,8 @@ def _timeline_change(recording: Recording, outage: Outage) -> str:
     """Return the change of timeline, also if the client never waited and the outage has no old timeline."""
     before = outage.old_timeline
     if before is None and outage.new_timeline is not None:
-        earlier_attempts = (attempt for attempt in recording.attempts if attempt.finished <= outage.fault_at)
-        before = max((attempt.timeline for attempt in earlier_attempts if attempt.timeline), default=None)
+        recent = _recent_commits(recording, outage.fault_at)
+        before = max((commit.timeline for commit in recent if commit.timeline), default=None)
     return _change(before, outage.new_timeline)
 
 
@@ -239,15 +272,3 @@ def _change(before: object, after: object) -> str:
     if before is None and after is None:
         return NOTHING
     return str(before) if after in (None, before) else f"{before or '?'} → {after}"
-
-
-def nothing_to_compare(example: str) -> UsageError:
-    """Build the error for a comparison without recordings.
-
-    Args:
-        example: A correct call, which the message suggests.
-
-    Returns:
-        The error, for the caller to raise.
-    """
-    return UsageError(tr("There is nothing to compare: name recordings, such as {example}.", example=example))

@@ -4,13 +4,13 @@ rec = experiment.start(lab, "07-freeze", pinned_to="pg-1")  # returns once its c
 experiment.mark_by_hand(rec)         # after a plain lxc-freeze, and again after the thaw
 experiment.wait_for_writes(rec)
 experiment.explain(rec)              # Patroni's log in a simulated run
-experiment.compare(frozen, crashed)  # a table of several recordings
+experiment.compare(frozen, crashed)  # a table of several recordings, to read
+experiment.results(frozen, crashed)  # the same as numbers
 """
 
 from __future__ import annotations
 
 import textwrap
-from collections import Counter
 from collections.abc import Collection
 from html import escape
 from typing import TYPE_CHECKING
@@ -25,22 +25,25 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.prediction import predictor
 from labhelpers.incidents.prediction.query import parts_of
 from labhelpers.recording import charts
-from labhelpers.recording.analysis.outage import Outage, measure_outage
+from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
+from labhelpers.recording.analysis.wording import Outage, exit_sentence, stderr_sentence
 from labhelpers.recording.archive import PastSession, load_session
+from labhelpers.recording.collectors.program import Program
 from labhelpers.recording.collectors.workload_launcher import RATE, ClientSpec
 from labhelpers.recording.comparison import compare, writers
 from labhelpers.recording.impact import Cost, await_commit, cost_of
 from labhelpers.recording.parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
-from labhelpers.recording.records import Mark
+from labhelpers.recording.records import FIRST_COMMITS, Mark, client_label
 from labhelpers.recording.session import Session, latest_session
 from labhelpers.recording.storage import Recording, latest_file
+from labhelpers.recording.tables import results
 from labhelpers.simulation.model import Fault, FaultKind
 from labhelpers.simulation.patroni_versions import patroni_version
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-FIRST_COMMITS = 10
 LOG_LINE_CHARACTERS = 110
 FIRST_COMMITS_TIMEOUT_SECONDS = 60.0
 PINNED_CLIENT_RATE = 100.0
@@ -56,21 +59,26 @@ _ordinary = ordinary_client()
 
 
 @activity(LazyText("Setting the length of the leader's lease"))
-def adjust(lab: Lab, ttl: int = DEFAULT_TTL_SECONDS, pace: float = RATE) -> None:
-    """Apply the parameters of a batch run. Without them, restore the defaults.
+def adjust(lab: Lab, ttl: int | None = None, pace: float = RATE, *, reset: bool = False) -> None:
+    """Set the length of the leader's lease and the built-in client's rate. Without arguments, restore the defaults.
+
+    ``loop_wait`` and ``retry_timeout`` stay as they are if ``loop_wait + 2 × retry_timeout ≤ ttl``, as Patroni
+    requires. Otherwise each is limited to a third of ``ttl``. Every change is printed.
 
     Args:
         lab: The lab whose dynamic configuration is changed.
-        ttl: The length of the leader's lease, in seconds.
-        pace: The ordinary client's commits a second in later recordings.
+        ttl: The length of the leader's lease, in seconds. None restores Patroni's defaults of all three settings.
+        pace: The built-in client's commits a second in later recordings.
+        reset: Whether ``loop_wait`` and ``retry_timeout`` start from their defaults, whatever they are now.
 
     Raises:
         UsageError: ``ttl`` or ``pace`` is out of range.
     """
     global _ordinary
     _ordinary = ordinary_client(pace)
-    if set_lease(lab, ttl):
-        print(tr("The leader's lease now lasts {ttl} s.", ttl=ttl))
+    if changes := set_lease(lab, DEFAULT_TTL_SECONDS if ttl is None else ttl, reset=reset or ttl is None):
+        listed = ", ".join(f"{name} {old} → {new} s" for name, (old, new) in changes.items())
+        print(tr("Changed in the dynamic configuration: {listed}.", listed=listed))
 
 
 def start(
@@ -78,7 +86,7 @@ def start(
     name: str,
     pinned_to: str | None = None,
     waiting_at: Collection[str] = (),
-    others: Collection[ClientSpec] = (),
+    others: Collection[ClientSpec | Program] = (),
 ) -> Session:
     """Start a recording, show its chart, and wait until its clients commit.
 
@@ -90,7 +98,7 @@ def start(
         name: The name of the recording in tables and in its file name.
         pinned_to: A node for an additional client that keeps its connection to that node and has no timeout.
         waiting_at: Replicas at each of which an additional client retries until the replica is promoted.
-        others: Further clients.
+        others: Further clients: built-in ones, or programs of your own.
 
     Returns:
         The running recording. Call its ``stop`` method, or use it as a context manager.
@@ -98,38 +106,54 @@ def start(
     Raises:
         BusyError: Another process is recording this lab.
         UnknownNodeError: A client names a node that does not exist.
-        WaitTimeoutError: A client has not made its first commits after 60 seconds. The message quotes its last error.
+        WaitTimeoutError: A client has not made ten commits after 60 seconds. The message quotes its last error.
+        LabError: A program has exited before that, its query ``stored`` fails, or that lacks a key that it printed.
     """
     specs = [_ordinary] + ([ClientSpec(pinned_to=pinned_to, rate=PINNED_CLIENT_RATE)] if pinned_to else [])
     specs += [ClientSpec(pinned_to=node, rate=RATE) for node in waiting_at]
-    specs += others
     if earlier_session := latest_session(lab.name):  # of a cell that failed or was interrupted
         earlier_session.stop()
-    session = Session(lab, name, specs).start()
-    charts.show(session)
-
-    def clients_behind() -> list[str]:
-        session.check()
-        attempts = session.recording.attempts
-        commits = Counter(attempt.client for attempt in attempts if attempt.outcome == "acknowledged")
-        names = (client.name for client in session.clients if client.pinned_to not in waiting_at)
-        return [name for name in names if commits[name] < FIRST_COMMITS]
-
-    def last_errors() -> str:
-        errors = {attempt.client: attempt.error for attempt in session.recording.attempts if attempt.error}
-        return "; ".join(f"{name}: {errors[name]}" for name in clients_behind() if name in errors)
-
+    session = Session(lab, name, [*specs, *others]).start()
     try:
-        wait_until(
-            lambda: not clients_behind(),
-            goal=tr("a commit from every client"),
-            timeout=FIRST_COMMITS_TIMEOUT_SECONDS,
-            last_state=last_errors,
-        )
+        charts.show(session)
+        _wait_for_first_commits(session, waiting_at)
+        for program in session.programs:
+            program.check_keys(list(session.recording.commits[program.name]))
     except BaseException:
+        session.programs.clear()  # their audit would repeat the error
         session.stop()
         raise
     return session
+
+
+def _wait_for_first_commits(session: Session, waiting_at: Collection[str]) -> None:
+    names = [client.name for client in session.clients if client.pinned_to not in waiting_at]
+
+    def clients_behind() -> list[str]:
+        recording = session.recording
+        return [name for name in names if len(recording.commits.get(name, ())) < FIRST_COMMITS]
+
+    def have_all_committed() -> bool:
+        session.check()
+        for end in session.recording.program_ends.values():
+            if end.status is not None:
+                advice = tr("A program must keep committing until the recording ends: correct it, and start again.")
+                raise LabError(f"{exit_sentence(end)} {advice}")
+        return not clients_behind()
+
+    def last_errors() -> str:
+        behind = clients_behind()
+        for program in session.programs:  # its standard error is recorded when it ends
+            program.stop()
+        recording = session.recording
+        errors = {attempt.client: attempt.error for attempt in recording.attempts if attempt.error}
+        for name, end in recording.program_ends.items():
+            printed = tr("lines printed: {count}.", count=len(recording.commits.get(name, ())))
+            errors[name] = f"{printed} {stderr_sentence(end.stderr)}" if end.stderr.strip() else printed
+        return "; ".join(f"{client_label(name)}: {errors[name]}" for name in behind if name in errors)
+
+    goal = tr("{count} commits from every client", count=FIRST_COMMITS)
+    wait_until(have_all_committed, goal=goal, timeout=FIRST_COMMITS_TIMEOUT_SECONDS, last_state=last_errors)
 
 
 @activity(LazyText("Looking for the freeze in the recording"))
@@ -164,38 +188,70 @@ def _is_freeze(mark: Mark) -> bool:
     return mark.what in CATALOGUE and CATALOGUE[mark.what].freezes
 
 
-def wait_for_writes(session: Session, timeout: float = WRITES_TIMEOUT_SECONDS) -> Outage | None:
-    """Wait until the ordinary client commits again, or has kept committing for 20 seconds after the fault.
+def wait_for_writes(
+    session: Session, timeout: float = WRITES_TIMEOUT_SECONDS, *, client: str | None = None
+) -> Outage | None:
+    """Wait until a client commits again, or has kept committing for 20 seconds after the fault.
 
-    A client that is pinned to the new leader must have committed too.
+    If an outage is predicted, a client that keeps committing is watched for as long as the prediction reaches. A client
+    that is pinned to the new leader must have committed too.
+
+    A program that hangs or exits is a result, and no error: this function prints what happened, and returns. With a
+    program, it also waits for the built-in client, so that both have a result.
 
     Args:
-        session: The running recording.
+        session: The running recording. It goes on after a timeout.
         timeout: Seconds to wait.
+        client: The client's name, as in ``results``; by default the built-in client that can write to any node.
 
     Returns:
-        The outage after the latest fault.
+        The client's outage after the latest fault. Its ``is_over`` is false for a program that has not resumed.
 
     Raises:
-        WaitTimeoutError: There was no fault, or writes did not resume in time.
+        WaitTimeoutError: There was no fault, or a built-in client's writes did not resume in time.
+        UsageError: The recording has no such client.
     """
+    is_program = client is not None and session.recording.client_named(client).is_program
 
-    def finished_outage() -> Outage | None:
+    def have_resumed() -> bool:
         session.check()
-        outage = measure_outage(session.recording)
-        if outage is None or not outage.is_over or not _all_write_on(outage.new_leader, session.recording):
-            return None
-        has_begun = outage.interrupted or outage.key_taken_at is not None
-        return outage if has_begun or outage.observed_until - outage.fault_at > UNDISTURBED_SECONDS else None
+        recording = session.recording
+        return _is_settled(recording, client) and (not is_program or _is_settled(recording, None))
 
-    wait_until(finished_outage, goal=tr("a commit after the fault"), timeout=timeout, every=0.5)
-    return session.outage()
+    try:
+        wait_until(have_resumed, goal=tr("a commit after the fault"), timeout=timeout, every=0.5)
+    except WaitTimeoutError:
+        if not is_program or measure_outage(session.recording) is None:
+            raise
+    outage = session.outage(client=client)
+    if is_program and outage is not None and not outage.is_over:
+        print(outage.sentence())
+    return outage
+
+
+def _is_settled(recording: Recording, client: str | None) -> bool:
+    """Return whether the latest fault has had its effect on a client, and the client has resumed or exited."""
+    outage = measure_outage(recording, client=client)
+    if outage is None or outage.exit_status is not None:
+        return outage is not None
+    if not outage.is_over or not _all_write_on(outage.new_leader, recording):
+        return False
+    if outage.first_commit_at is not None and recording.end - outage.first_commit_at < MARK_DELAY_SECONDS:
+        return False  # an undo at once would look like the cause of that commit
+    if outage.key_taken_at is not None:
+        commits = recording.commits.get(outage.client or "")
+        return not commits or commits[-1].finished > outage.key_taken_at
+    # An isolated leader goes on for a while, and a slow disk may pause a client before the outage begins.
+    fault, earliest, latest = outage.fault, 0.0, 0.0
+    if fault is not None and fault.until is None and fault.measure == "first commit":
+        earliest, latest = fault.low_seconds or 0.0, fault.high_seconds or 0.0
+    watched_seconds = outage.observed_until - outage.fault_at
+    return watched_seconds > (earliest if outage.interrupted else max(UNDISTURBED_SECONDS, latest))
 
 
 def _all_write_on(node: str | None, recording: Recording) -> bool:
     """Return whether all clients pinned to the node have committed. A leader is listed before its promotion ends."""
-    committers = {attempt.client for attempt in recording.attempts if attempt.outcome == "acknowledged"}
-    return not node or all(client.client in committers for client in recording.clients if client.pinned_to == node)
+    return not node or all(info.client in recording.commits for info in recording.clients if info.pinned_to == node)
 
 
 def predict(lab: Lab, work: FaultKind, *nodes: str) -> None:
@@ -248,6 +304,9 @@ def recall(lab: Lab, *names: str) -> PastSession | None:
 
     Returns:
         The first of these recordings that lost commits, or else the first; None if none had its commits counted.
+
+    Raises:
+        LabError: A later release has written one of them.
     """
     paths = {name: latest_file(lab.paths.recordings, name) for name in names}
     sessions = [session for name, path in paths.items() if path and (session := load_session(path, name))]
@@ -309,6 +368,8 @@ def _show_folded(summary: str, text: str) -> None:
 __all__ = [
     "ClientSpec",
     "Outage",
+    "PastSession",
+    "Program",
     "Session",
     "adjust",
     "compare",
@@ -317,6 +378,7 @@ __all__ = [
     "mark_by_hand",
     "predict",
     "recall",
+    "results",
     "start",
     "wait_for_writes",
     "writers",

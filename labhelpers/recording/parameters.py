@@ -13,7 +13,8 @@ from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.collectors.workload_launcher import RATE, ClientSpec
-from labhelpers.simulation.settings import Settings, Timing
+from labhelpers.simulation.allowlist import section
+from labhelpers.simulation.settings import TIMES, Settings, Timing
 
 if TYPE_CHECKING:
     from labhelpers.lab.clients.patroni import Patroni
@@ -23,6 +24,8 @@ DEFAULT_TTL_SECONDS = 30
 LEAST_TTL_SECONDS = 20
 """Patroni's minimum: https://patroni.readthedocs.io/en/latest/dynamic_configuration.html"""
 DEFAULT_LOOP_SECONDS = 10
+ENDLESS_TTL_SECONDS = 10**9
+"""With this ``ttl``, Patroni shortens neither of the other two settings."""
 LEAST_RATE, MOST_RATE = 5.0, 1000.0
 """Commits a second. With a slower client, a switchover of one second would look like a normal pause."""
 
@@ -42,14 +45,8 @@ class Lease:
     retry_timeout: int
 
     @classmethod
-    def of(cls, ttl: int) -> Lease:
-        """Return the settings for a ``ttl``: Patroni's defaults, shortened if the rule requires it.
-
-        Args:
-            ttl: The length of the lease, in seconds.
-
-        Returns:
-            The settings, in which ``loop_wait`` equals ``retry_timeout``.
+    def of(cls, ttl: int, loop_wait: int = DEFAULT_LOOP_SECONDS, retry_timeout: int = DEFAULT_LOOP_SECONDS) -> Lease:
+        """Return these settings, in seconds. If they break the rule, neither wait exceeds a third of ``ttl``.
 
         Raises:
             UsageError: ``ttl`` is not an integer, or is below Patroni's minimum.
@@ -62,8 +59,9 @@ class Lease:
                     least=LEAST_TTL_SECONDS,
                 )
             )
-        third = min(DEFAULT_LOOP_SECONDS, ttl // 3)
-        return cls(ttl, third, third)
+        if loop_wait + 2 * retry_timeout <= ttl:
+            return cls(ttl, loop_wait, retry_timeout)
+        return cls(ttl, min(loop_wait, ttl // 3), min(retry_timeout, ttl // 3))
 
     def to_config(self) -> dict[str, int]:
         """Return the settings by their names in the dynamic configuration."""
@@ -103,31 +101,44 @@ def read_settings(patroni: Patroni) -> Settings | None:
         return None
 
 
-def set_lease(lab: Lab, ttl: int) -> bool:
+def slot_limit(settings: Settings) -> str:
+    """Return ``max_slot_wal_keep_size`` as the dynamic configuration has it, or else its default."""
+    return str(section(section(settings.written, "postgresql"), "parameters").get("max_slot_wal_keep_size", -1))
+
+
+def set_lease(lab: Lab, ttl: int, *, reset: bool = True) -> dict[str, tuple[object, int]]:
     """Set ``ttl`` in the dynamic configuration, and wait until the leader key has a lease of that length.
 
     Args:
-        ttl: The length of the lease, in seconds. ``loop_wait`` and ``retry_timeout`` are derived from it.
+        ttl: The length of the lease, in seconds. ``loop_wait`` and ``retry_timeout`` are shortened if it needs that.
+        reset: Whether these two start from Patroni's defaults instead of their present values.
 
     Returns:
-        Whether any setting changed.
+        The old and the new value of each setting that changed.
 
     Raises:
         UsageError: Patroni would not accept ``ttl``.
         PatroniUnreachableError: Patroni's REST API does not answer.
         WaitTimeoutError: The leader key did not get a new lease in time.
     """
-    settings = Lease.of(ttl).to_config()
+    lease = Lease.of(ttl)
     config = lab.patroni.config()
-    if all(config.get(name) == value for name, value in settings.items()):
-        return False
+    if not reset:
+        written = Timing.from_config({**config, "ttl": ENDLESS_TTL_SECONDS})
+        lease = Lease.of(ttl, int(written.loop_wait_seconds), int(written.retry_timeout_seconds))
+    values = {name: (config.get(name, TIMES[name]), value) for name, value in lease.to_config().items()}
+    changes = {name: (old, new) for name, (old, new) in values.items() if str(old) != str(new)}
+    if not changes:
+        return changes
     old_key = lab.etcd.leader_key()
 
     def has_new_lease() -> bool:
         key = lab.etcd.leader_key()
         return key is not None and (old_key is None or key.lease_id != old_key.lease_id)
 
-    lab.patroni.patch_config(settings)
-    if Timing.from_config(config).ttl_seconds != ttl:  # Patroni creates a new lease only when the length changes
-        wait_until(has_new_lease, goal=tr("the leader's lease to have the new ttl"), timeout=3 * DEFAULT_LOOP_SECONDS)
-    return True
+    lab.patroni.patch_config({name: new for name, (_, new) in changes.items()})
+    timing = Timing.from_config(config)
+    if timing.ttl_seconds != ttl:  # Patroni creates a new lease only when the length changes
+        timeout = 3 * max(timing.loop_wait_seconds, DEFAULT_LOOP_SECONDS)
+        wait_until(has_new_lease, goal=tr("the leader's lease to have the new ttl"), timeout=timeout)
+    return changes

@@ -20,13 +20,24 @@ from typing import Any, ClassVar, Literal, TypeAlias, get_args
 
 import msgspec
 
-from labhelpers.common.i18n import language, time_of_day, tr
+from labhelpers.common.i18n import Language, LazyText, language, time_of_day, tr
+
+FORMAT = 1
+"""The number of the file format. It grows when an earlier release would misread a recording."""
 
 TABLE = "commits"
 """The table into which clients commit rows of the client's name, a sequence number and the server's time."""
 
 ORDINARY_CLIENT = "app"
 """The default prefix of the name of a client that connects to whichever node accepts writes."""
+PROGRAM = "program:"
+"""The prefix of a user's program in the records, which keeps its name apart from those of the built-in clients."""
+
+FIRST_COMMITS = 10
+"""A client has started once it has made so many commits."""
+
+SWITCHOVER = "switchover"
+"""The name with which chapters mark a switchover, which is not an incident of the catalogue."""
 
 NodeState: TypeAlias = Literal["running", "frozen", "stopped", "absent"]
 Role: TypeAlias = Literal["leader", "replica", "standby_leader"]
@@ -53,6 +64,7 @@ class Header:
         loop_wait_seconds: Patroni's ``loop_wait`` when the recording began.
         retry_timeout_seconds: Patroni's ``retry_timeout`` when the recording began.
         version: The version of the file format.
+        max_slot_wal_keep_size: That parameter in the dynamic configuration; ``-1``, its default, if it is not set.
     """
 
     kind: ClassVar[str] = "header"
@@ -66,7 +78,8 @@ class Header:
     ttl_seconds: float | None = None
     loop_wait_seconds: float | None = None
     retry_timeout_seconds: float | None = None
-    version: int = 1
+    version: int = FORMAT
+    max_slot_wal_keep_size: str | None = None
 
     def wall_of(self, at: float) -> float:
         """Convert a time stamp of this recording to wall-clock time.
@@ -267,13 +280,13 @@ class NodeEvent:
 
 @dataclass(frozen=True, slots=True)
 class ClientInfo:
-    """A writing client and its settings.
+    """A writing client and its settings. A later record of the same client replaces it.
 
     Attributes:
         at: The time at which the client was started, in monotonic seconds.
         client: The client's name.
         pinned_to: The only node that it connects to; None for libpq with all hosts, read-write.
-        rate: The target commits a second; None for as many as possible.
+        rate: The target commits a second, or those of a program's first commits; None for as many as possible.
         namespace: The network namespace in which it runs, if any.
     """
 
@@ -283,6 +296,16 @@ class ClientInfo:
     pinned_to: str | None = None
     rate: float | None = None
     namespace: str | None = None
+
+    @property
+    def is_program(self) -> bool:
+        """Whether the client is a user's program, of which only the acknowledged commits are known."""
+        return self.client.startswith(PROGRAM)
+
+    @property
+    def precedence(self) -> tuple[bool, bool]:
+        """A key that sorts first the client whose outage stands for the recording's."""
+        return self.is_program, self.pinned_to is not None
 
 
 @dataclass(frozen=True, slots=True)
@@ -297,6 +320,24 @@ class ClientEnd:
     kind: ClassVar[str] = "client-end"
     at: float
     client: str
+
+
+@dataclass(frozen=True, slots=True)
+class ProgramEnd:
+    """The end of a user's program.
+
+    Attributes:
+        at: The time of its exit, in monotonic seconds.
+        client: The client's name.
+        status: Its exit status, negative for a signal; None if it ran until the recording ended.
+        stderr: The end of its standard error.
+    """
+
+    kind: ClassVar[str] = "program-end"
+    at: float
+    client: str
+    status: int | None = None
+    stderr: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -337,6 +378,7 @@ class Attempt:
         timeline: The timeline on which the commit was acknowledged.
         error: The error message, in one line.
         sqlstate: The error's SQLSTATE.
+        key: The line that a user's program printed. Its start is unknown, so ``at`` equals ``finished``.
     """
 
     kind: ClassVar[str] = "attempt"
@@ -350,6 +392,7 @@ class Attempt:
     timeline: int | None = None
     error: str | None = None
     sqlstate: str | None = None
+    key: str | None = None
 
     @property
     def seconds(self) -> float:
@@ -425,23 +468,26 @@ class Mark:
         return self.label_fr if language() == "fr" and self.label_fr else self.label_en
 
 
-def client_label(name: str) -> str:
-    """Return what charts and sentences call a client.
+def client_label(name: str, language: Language | None = None) -> str:
+    """Return what charts, sentences and tables call a client.
 
     Args:
-        name: The client's name: a prefix, a hyphen and six random hexadecimal digits.
+        name: The client's name: ``PROGRAM`` and the user's name, or a prefix, a hyphen and six hexadecimal digits.
+        language: The label's language; by default the reader's.
 
     Returns:
-        The translated ``multi-host`` or ``pinned to pg-1`` for a default prefix, else the prefix.
+        A program's own name; ``multi-host`` or ``pinned to pg-1`` for a default prefix; else the prefix.
     """
+    if name.startswith(PROGRAM):
+        return name.removeprefix(PROGRAM)
     prefix = re.sub("-[0-9a-f]{6}$", "", name)
     if prefix.startswith("at-"):
-        return tr("pinned to {node}", node=prefix.removeprefix("at-"))
-    return tr("multi-host") if prefix == ORDINARY_CLIENT else prefix
+        return LazyText("pinned to {node}").translate(language, node=prefix.removeprefix("at-"))
+    return LazyText("multi-host").translate(language) if prefix == ORDINARY_CLIENT else prefix
 
 
 _LabRecord: TypeAlias = MemberSample | NodeChange | EtcdSample | KeyEvent | LeaseSample | AddressSample | NodeEvent
-_ClientRecord: TypeAlias = ClientInfo | ClientEnd | Attempt | Reading
+_ClientRecord: TypeAlias = ClientInfo | ClientEnd | ProgramEnd | Attempt | Reading
 Record: TypeAlias = Header | _LabRecord | _ClientRecord | Awake | Mark
 
 _KINDS: dict[str, type[Any]] = {cls.kind: cls for cls in get_args(Record)}
@@ -472,7 +518,7 @@ def to_json(record: Record) -> str:
     return _encode(to_dict(record))
 
 
-def from_json(line: str) -> Record | None:
+def from_json(line: str | bytes) -> Record | None:
     """Parse a record, ignoring unknown fields.
 
     Returns:

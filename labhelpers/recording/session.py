@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
@@ -19,28 +20,33 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers import incidents
 from labhelpers.common.activity import activity
-from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import LazyText, seconds, tr
+from labhelpers.common.errors import LabError, UsageError
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.prediction import Prediction, Settings, SimQuery, predict
+from labhelpers.recording import tables
 from labhelpers.recording.analysis.audit import Account, account_on
 from labhelpers.recording.analysis.invariants import Report, report
-from labhelpers.recording.analysis.outage import Outage, find_fault, measure_outage
-from labhelpers.recording.analysis.summary import measured_client, note_outage, outage_finding, without_commit
+from labhelpers.recording.analysis.outage import find_fault, measure_outage
+from labhelpers.recording.analysis.summary import note_outage, outage_finding, summary_sentences
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.archive import save_audit
 from labhelpers.recording.collectors.journal import IncidentFollower
 from labhelpers.recording.collectors.leader_key import KeyLog
 from labhelpers.recording.collectors.node_logs import read_events
+from labhelpers.recording.collectors.program import Program, ProgramClient
 from labhelpers.recording.collectors.sampler import Sampler
 from labhelpers.recording.collectors.workload_launcher import Client, ClientSpec, leave_client_network, make_client
 from labhelpers.recording.lock import LabChange, LabChangeWatch, take_lock
 from labhelpers.recording.marks import Marks, question_by_hand
-from labhelpers.recording.parameters import read_settings
+from labhelpers.recording.parameters import read_settings, slot_limit
 from labhelpers.recording.records import ClientEnd, Header, KeyEvent, Mark, Record
 from labhelpers.recording.storage import Follower, Recording, RecordingWriter, safe_name
 
 if TYPE_CHECKING:
+    import pandas as pd
+
     from labhelpers.lab.lab import Lab
 
 WATCH_TIMEOUT_SECONDS = 3.0
@@ -64,23 +70,27 @@ class Session:
         header: The recording's first record.
         settings: Patroni's settings when the recording began.
         marks: The marks on the time axis.
-        accounts: The latest commit audit of each client; empty until the commits are counted.
+        accounts: The latest commit audit of each client whose commits could be counted; empty until then.
         stopped: Whether ``stop`` has been called.
 
     Raises:
         BusyError: Another recording of this lab is running.
+        UsageError: Two programs have the same name.
     """
 
     def __init__(
         self,
         lab: Lab,
         name: str = "recording",
-        clients: Sequence[ClientSpec | Client] = (ClientSpec(),),
+        clients: Sequence[ClientSpec | Client | Program] = (ClientSpec(),),
         *,
         directory: Path | None = None,
         cluster: str | None = None,
     ) -> None:
         self.lab = lab
+        programs = [spec for spec in clients if isinstance(spec, Program)]
+        if len({program.name for program in programs}) < len(programs):
+            raise UsageError(tr("Two programs have the same name. Give each its own, with name=."))
         recorded_cluster = lab.cluster(cluster)
         self.name = safe_name(name)
         settings = read_settings(recorded_cluster.patroni)
@@ -96,12 +106,15 @@ class Session:
             on_failure.callback(self._lock.close)
             self._lab_changes = LabChangeWatch(lab.paths.recordings)
             on_failure.callback(leave_client_network, lab)
-            self.clients = [make_client(lab, spec) for spec in clients]
+            self._built_in = [make_client(lab, spec) for spec in clients if not isinstance(spec, Program)]
+            self.programs = [ProgramClient(lab, program) for program in programs]
+            self.clients = [*self._built_in, *self.programs]
             self._writer = RecordingWriter(self.path)
             on_failure.callback(self._writer.close)
             timings = (timing.ttl_seconds, timing.loop_wait_seconds, timing.retry_timeout_seconds)
             nodes = (topology.postgres, topology.etcd)
-            self.header = Header(*_both_clocks(), self.name, lab.name, recorded_cluster.scope, *nodes, *timings)
+            header = Header(*_both_clocks(), self.name, lab.name, recorded_cluster.scope, *nodes, *timings)
+            self.header = replace(header, max_slot_wal_keep_size=slot_limit(settings) if settings else None)
             self._writer.write(self.header)
             on_failure.pop_all()
         self._key_log = KeyLog(lab.paths.log)
@@ -119,6 +132,7 @@ class Session:
         self._reading = threading.Lock()
         self._logs_read_at = float("-inf")
         self.accounts: list[Account] = []
+        self._uncounted: dict[str, str] = {}
         self.stopped = False
         self._ending = threading.RLock()
         self._ended_by: LabChange | None = None
@@ -247,7 +261,7 @@ class Session:
     def recording(self) -> Recording:
         """All records so far, read from the file."""
         with self._reading, contextlib.suppress(FileNotFoundError):  # removed with the lab
-            for record in self._follower.records():
+            for record in self._follower.lines():
                 self._recording.add(record)
         return self._recording
 
@@ -280,10 +294,13 @@ class Session:
 
         Args:
             mark: The incident's mark; by default the latest incident.
-            client: The name of the client to measure; by default the first one that is not pinned to a node.
+            client: The client's name, as in ``results``; by default the first built-in one that is not pinned.
 
         Returns:
             The outage with its phases; None if there was no fault.
+
+        Raises:
+            UsageError: The recording has no such client.
         """
         if not self.stopped and time.monotonic() - self._logs_read_at >= LOGS_EVERY_SECONDS:
             with suppress_and_log(LabError):
@@ -296,7 +313,8 @@ class Session:
         """Audit the commits of every client against the table on the leader.
 
         ``stop`` audits too. A later audit, for example once the old leader is back, updates the displayed figure. After
-        the lab was put into another state, the earlier audit is kept.
+        the lab was put into another state, the earlier audit is kept. A program whose keys cannot be audited gets no
+        audit, and the reason is printed on stderr.
 
         Args:
             nodes: Further nodes on which to look for lost commits; by default all running PostgreSQL nodes.
@@ -308,13 +326,14 @@ class Session:
         Raises:
             LabError: There is no leader, or it does not answer.
         """
-        names = [client.name for client in self.clients]
+        names = [client.name for client in self._built_in]
         if not names or self._lab_has_changed():
             return self.accounts
         if nodes is None:
             states = self.lab.containers.states()
             nodes = [name for name in self.lab.topology.postgres if states[name] == "running"]
         accounts = account_on(self.lab, self.recording, names, nodes, leader)
+        accounts += self._program_accounts(accounts[0].counted_on)
         if self._lab_has_changed():
             return self.accounts
         self.accounts = accounts
@@ -322,6 +341,18 @@ class Session:
         if self._viewers_notified:
             self._notify_viewers()
         return self.accounts
+
+    def _program_accounts(self, leader: str) -> list[Account]:
+        accounts, uncounted = [], {}
+        for client in self.programs:
+            try:
+                accounts.append(client.account(list(self.recording.commits.get(client.name, ())), leader))
+            except LabError as error:
+                uncounted[client.name] = str(error)
+                if self._uncounted.get(client.name) != str(error):
+                    print(error, file=sys.stderr)
+        self._uncounted = uncounted
+        return list(filter(None, accounts))
 
     def _notify_viewers(self) -> None:
         self._viewers_notified = True
@@ -332,6 +363,14 @@ class Session:
         change = self._lab_changes.change()
         return (change is not None and change.done) or not self.path.exists()  # another lab may have its name now
 
+    def commits(self) -> pd.DataFrame:
+        """Return a pandas table with a row for each attempt of each client. The reference lists its columns."""
+        return tables.commits(self.recording, self.accounts)
+
+    def members(self) -> pd.DataFrame:
+        """Return a pandas table with a row for each sample of each member. The reference lists its columns."""
+        return tables.members(self.recording)
+
     def finding(self) -> dict[str, Any] | None:
         """Return the outage's data for the report of a batch run; None if there was no fault."""
         return outage_finding(self, self._known_timing)
@@ -341,19 +380,8 @@ class Session:
         return report(self.recording.attempts, self.accounts, self.outage())
 
     def summary(self) -> str:
-        """Return a translated summary of the outage and of the commit audits."""
-        outage, recording = self.outage(), self.recording
-        sentences = [outage.sentence()] if outage else []
-        if outage and outage.wrote_before and (client := measured_client(recording)):
-            sentences.append(tr("Measured with the client {client}.", client=client))
-        sentences += [account.sentence() for account in self.accounts]
-        if no_commit_sentence := without_commit(recording):
-            sentences.append(no_commit_sentence)
-        elif not sentences:
-            sentences.append(tr("No incident was injected."))
-        if unwatched_seconds := sum(stall.seconds for stall in recording.stalls.unwatched(recording.end)):
-            duration = seconds(unwatched_seconds)
-            sentences.append(tr("The nodes were not sampled for {unseen}, so the chart has a gap.", unseen=duration))
+        """Return a translated summary of the latest incident's outage and of the commit audits."""
+        sentences = [*summary_sentences(self), *self._uncounted.values()]
         if self._ended_by is not None:
             sentences.append(str(self._ended_by))
         return " ".join([*sentences, self.header.sentence()])

@@ -12,9 +12,11 @@ measured.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator
+from bisect import bisect_left, bisect_right
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
+from operator import attrgetter
 
 from labhelpers.recording.records import Awake
 
@@ -170,6 +172,13 @@ def parts_outside(stalls: Iterable[Stall], begin: float, end: float) -> Iterator
         yield since, end
 
 
+def _stalls(records: Sequence[Awake], now: float) -> list[Stall]:
+    stalls = [Stall(earlier.at, later.since, later.slept_seconds or 0.0) for earlier, later in pairwise(records)]
+    if records and now - records[-1].at > SILENT_SECONDS:
+        stalls.append(Stall(records[-1].at, now))
+    return stalls
+
+
 class Stalls:
     """The stalls of every process of a recording, derived from its ``Awake`` records.
 
@@ -205,11 +214,19 @@ class Stalls:
         Returns:
             The stalls in time order.
         """
-        records = self._awake_records.get(process or "", [])
-        stalls = [Stall(earlier.at, later.since, later.slept_seconds or 0.0) for earlier, later in pairwise(records)]
-        if records and until - records[-1].at > SILENT_SECONDS:
-            stalls.append(Stall(records[-1].at, until))
-        return stalls
+        return _stalls(self._awake_records.get(process or "", []), until)
+
+    def between(self, process: str, begin: float, end: float, now: float) -> tuple[Stall, ...]:
+        """Return a process's stalls that touch an interval, unclipped, without looking at its other stalls.
+
+        Args:
+            now: The current time, in monotonic seconds. A stall that still lasts then is included.
+        """
+        records = self._awake_records.get(process, [])
+        first = max(bisect_left(records, begin, key=attrgetter("since")) - 1, 0)
+        last = bisect_right(records, end, key=attrgetter("at"))
+        stalls = _stalls(records[first : last + 1], now if last + 1 >= len(records) else float("-inf"))
+        return tuple(stall for stall in stalls if stall.end >= begin and stall.begin <= end)
 
     def unwatched(self, until: float) -> list[Stall]:
         """Return the periods in which the nodes were not observed.
@@ -231,7 +248,7 @@ class Stalls:
         Returns:
             The stall during which the observed change happened; None if the sampler saw the change at once.
         """
-        stalls = notable(self.of(SAMPLER, at))
+        stalls = notable(self.between(SAMPLER, at - CATCH_UP_SECONDS, at, at))
         return next((stall for stall in stalls if stall.begin < at < stall.end + CATCH_UP_SECONDS), None)
 
     def without_sleep(self, at: float) -> float:

@@ -12,13 +12,23 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Iterator
+import sys
+from bisect import bisect_left, bisect_right, insort
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
 from operator import attrgetter
 from pathlib import Path
+from typing import Any, TypeVar
 
-from labhelpers.common.errors import LabError
+import msgspec
+
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
+from labhelpers.common.state_files import StateFileTooNewError
 from labhelpers.recording.records import (
+    FORMAT,
     Attempt,
     Awake,
     ClientEnd,
@@ -29,14 +39,23 @@ from labhelpers.recording.records import (
     MemberSample,
     NodeChange,
     NodeEvent,
+    ProgramEnd,
     Reading,
     Record,
+    client_label,
     from_json,
     to_json,
 )
 from labhelpers.recording.stalls import Stalls
 
-LARGEST_READ_BYTES = 1 << 22
+AT, FINISHED = attrgetter("at"), attrgetter("finished")
+
+T = TypeVar("T")
+
+
+def between(records: Sequence[T], begin: float, end: float, key: Callable[[T], float] = AT) -> Sequence[T]:
+    """Return the records from ``begin`` to ``end``, both included, of a sequence that is sorted by ``key``."""
+    return records[bisect_left(records, begin, key=key) : bisect_right(records, end, key=key)]
 
 
 def safe_name(name: str) -> str:
@@ -80,6 +99,17 @@ class RecordingWriter:
             os.close(descriptor)
 
 
+@dataclass(frozen=True, slots=True)
+class Damage:
+    """A line that cannot be read. It may have held any records, and any number of them."""
+
+
+class _Format(msgspec.Struct):
+    """The part of the first line that every format has."""
+
+    version: int
+
+
 class Follower:
     """An incremental reader of a recording that is still being written."""
 
@@ -87,82 +117,120 @@ class Follower:
         self.path = path
         self._offset = 0
 
-    def records(self) -> Iterator[Record]:
-        """Read the records appended since the last call. An incomplete line is left for the next call.
+    def lines(self, *, is_whole: bool = False) -> Iterator[Record | Damage]:
+        """Read the lines appended since the last call, in file order.
 
-        Yields:
-            The records in file order, without damaged lines and unknown kinds.
+        Args:
+            is_whole: Whether nothing more is expected. Otherwise an incomplete line is left for the next call.
+
+        Raises:
+            StateFileTooNewError: The recording has a later format.
         """
-        while True:
-            with self.path.open("rb") as file:
-                file.seek(self._offset)
-                block = file.read(LARGEST_READ_BYTES)
-            end = block.rfind(b"\n") + 1
-            if not end:
-                return
-            self._offset += end
-            for line in block[:end].splitlines():
-                record = from_json(line.decode("utf-8", "replace"))
-                if record is not None:
-                    yield record
+        with self.path.open("rb") as file:
+            size = file.seek(0, os.SEEK_END)  # a fast writer must not keep the reader here
+            file.seek(self._offset)
+            for line in file:
+                if self._offset >= size or not (is_whole or line.endswith(b"\n")):
+                    return
+                if not self._offset:
+                    self._check_format(line)
+                self._offset += len(line)
+                if line.strip():
+                    yield from_json(line) or Damage()
+
+    def records(self) -> Iterator[Record]:
+        """Read the records appended since the last call, without the damaged lines."""
+        return (line for line in self.lines() if not isinstance(line, Damage))
+
+    def _check_format(self, first_line: bytes) -> None:
+        with suppress(msgspec.DecodeError, UnicodeDecodeError):  # not a header, which `Recording.load` reports
+            if (version := msgspec.json.decode(first_line, type=_Format).version) > FORMAT:
+                raise StateFileTooNewError(self.path, version, FORMAT)
 
 
 class Recording:
-    """The records of one recording, grouped by kind. Lists are in order of writing."""
+    """The records of one recording, grouped by kind.
 
-    def __init__(self, records: Iterable[Record] = ()) -> None:
+    What an outage is measured from is kept in time order, so that an incident costs only its own records.
+
+    Attributes:
+        records: All records, in order of writing; likewise ``samples``, ``attempts`` and ``readings``.
+        commits: Each client's acknowledged attempts, by the time at which they finished.
+        marks: The incidents and other marks, each in its latest state, in order of their beginning.
+        faults: Those marks that are incidents.
+        end: The last time stamp, in monotonic seconds.
+        damage: The start and the end of each period whose records may be missing, in monotonic seconds.
+    """
+
+    def __init__(self, records: Iterable[Record | Damage] = ()) -> None:
         self.header: Header | None = None
         self.samples: list[MemberSample] = []
         self.node_changes: list[NodeChange] = []
-
         self.keys: list[KeyEvent] = []
         self.events: list[NodeEvent] = []
-        self.clients: list[ClientInfo] = []
+        self._clients: dict[str, ClientInfo] = {}
         self.client_ends: dict[str, float] = {}
+        self.program_ends: dict[str, ProgramEnd] = {}
         self.stalls = Stalls()
         self.attempts: list[Attempt] = []
+        self.commits: dict[str, list[Attempt]] = {}
         self.readings: list[Reading] = []
         self._marks: dict[str, Mark] = {}
+        self.marks: list[Mark] = []
+        self.faults: list[Mark] = []
         self.records: list[Record] = []
+        self.end = 0.0
+        self.damage: list[tuple[float, float]] = []
         for record in records:
             self.add(record)
 
-    def add(self, record: Record) -> None:
+    def add(self, record: Record | Damage) -> None:
         """Add a record to ``records`` and to the collection for its kind.
 
         Args:
             record: The next record. A mark replaces an earlier mark with the same id.
         """
+        is_in_damage = bool(self.damage) and self.damage[-1][1] == float("inf")
+        if isinstance(record, Damage):
+            if not is_in_damage:
+                self.damage.append((self.end, float("inf")))
+            return
         self.records.append(record)
+        at = record.finished if isinstance(record, Attempt) else record.at
+        if is_in_damage and at >= self.end:  # marks and the nodes' events are written after their time
+            self.damage[-1] = self.damage[-1][0], at
+        self.end = max(self.end, at)
         match record:
-            case Header():
-                self.header = self.header or record
-            case MemberSample():
-                self.samples.append(record)
-            case NodeChange():
-                self.node_changes.append(record)
-
-            case KeyEvent():
-                self.keys.append(record)
-            case NodeEvent():
-                self.events.append(record)
-            case ClientInfo():
-                self.clients.append(record)
-            case ClientEnd():
-                self.client_ends[record.client] = record.at
-            case Awake():
-                self.stalls.add(record)
             case Attempt():
                 self.attempts.append(record)
+                if record.client not in self._clients:
+                    self._clients[record.client] = ClientInfo(record.at, record.client)
+                if record.outcome == "acknowledged":
+                    _insert(self.commits.setdefault(record.client, []), record, FINISHED)
+            case MemberSample():
+                self.samples.append(record)
+            case Header():
+                self.header = self.header or record
+            case NodeChange():
+                _insert(self.node_changes, record)
+            case KeyEvent():
+                _insert(self.keys, record)
+            case NodeEvent():
+                _insert(self.events, record)
+            case ClientInfo():
+                self._clients[record.client] = record
+            case ClientEnd():
+                self.client_ends[record.client] = record.at
+            case ProgramEnd():
+                self.program_ends[record.client] = record
+            case Awake():
+                self.stalls.add(record)
             case Reading():
                 self.readings.append(record)
             case Mark():
                 self._marks[record.id] = record
-
-    @property
-    def marks(self) -> list[Mark]:
-        """The incidents and other marks, each in its latest state, in order of their beginning."""
-        return sorted(self._marks.values(), key=lambda mark: mark.at)
+                self.marks = sorted(self._marks.values(), key=AT)
+                self.faults = [mark for mark in self.marks if mark.is_incident]
 
     @property
     def begin(self) -> float:
@@ -172,10 +240,37 @@ class Recording:
         return min((record.at for record in self.records), default=0.0)
 
     @property
-    def end(self) -> float:
-        """The last time stamp in the recording (monotonic seconds)."""
-        last = max((record.at for record in self.records), default=0.0)
-        return max([last, *(attempt.finished for attempt in self.attempts[-50:])])
+    def clients(self) -> list[ClientInfo]:
+        """The clients, in the order in which they started."""
+        return list(self._clients.values())
+
+    @property
+    def main_client(self) -> ClientInfo | None:
+        """The client whose outage is the recording's: the first built-in one that is not pinned, else the first."""
+        return min(self.clients, key=attrgetter("precedence"), default=None)
+
+    @property
+    def client_names(self) -> dict[str, str]:
+        """The name of each client in the tables, by its name in the records. Equal labels get a number."""
+        names, counts = {}, Counter[str]()
+        for info in sorted(self.clients, key=lambda info: not info.is_program):  # a program keeps its exact name
+            label = client_label(info.client, "en")
+            counts[label] += 1
+            names[info.client] = label if counts[label] == 1 else f"{label} ({counts[label]})"
+        return names
+
+    def client_named(self, name: str) -> ClientInfo:
+        """Find a client by its name in the tables or in the records.
+
+        Raises:
+            UsageError: The recording has no such client.
+        """
+        names = self.client_names
+        client = next((client for client, label in names.items() if label == name), name)
+        if client not in self._clients:
+            known = ", ".join(map(repr, names.values()))
+            raise UsageError(tr("The recording has no client {name!r}. Its clients: {known}.", name=name, known=known))
+        return self._clients[client]
 
     def attempts_of(self, client: str) -> list[Attempt]:
         """Return the attempts of one client.
@@ -183,26 +278,50 @@ class Recording:
         Returns:
             The attempts, sorted by the time at which they finished.
         """
-        return sorted((attempt for attempt in self.attempts if attempt.client == client), key=attrgetter("finished"))
+        return sorted((attempt for attempt in self.attempts if attempt.client == client), key=FINISHED)
+
+    def is_damaged(self, begin: float, end: float) -> bool:
+        """Return whether records between these two times, in monotonic seconds, may be missing."""
+        position = bisect_left(self.damage, begin, key=lambda period: period[1])
+        return position < len(self.damage) and self.damage[position][0] <= end
 
     @classmethod
     def load(cls, path: Path | str) -> Recording:
-        """Read a recording, which may still be running.
+        """Read a recording, which may still be running. Damage is reported on stderr.
 
         Args:
             path: The recording's ``.jsonl`` file.
 
         Raises:
+            StateFileTooNewError: A later release has written it.
             LabError: The file cannot be read, or has no header.
         """
         path = Path(path)
         try:
-            recording = cls(Follower(path).records())
+            recording = cls(Follower(path).lines(is_whole=True))
         except (OSError, ValueError) as error:  # no file can have such a name
             raise _not_a_recording(path) from error
         if recording.header is None:
             raise _not_a_recording(path)
+        if recording.damage:
+            report_damage(path)
         return recording
+
+
+def report_damage(path: Path) -> None:
+    """Say on stderr that a recording is damaged."""
+    message = tr(
+        "{path} is damaged. The figures that depend on the missing records are left out: record the incident again.",
+        path=path,
+    )
+    print(message, file=sys.stderr)
+
+
+def _insert(records: list[Any], record: Record, key: Callable[[Any], float] = AT) -> None:
+    if records and key(record) < key(records[-1]):
+        insort(records, record, key=key)
+    else:
+        records.append(record)
 
 
 def _not_a_recording(path: Path) -> LabError:

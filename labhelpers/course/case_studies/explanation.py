@@ -11,7 +11,7 @@ from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
 from labhelpers.course.case_studies.verdict import Verdict
 from labhelpers.recording.analysis.audit import Account
-from labhelpers.recording.analysis.outage import Outage
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.settings import Settings
 

@@ -35,7 +35,8 @@ from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.recording import experiment
 from labhelpers.recording.analysis.audit import lost_commits
-from labhelpers.recording.analysis.outage import Outage, measure_outage
+from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.comparison import Comparison
 from labhelpers.recording.storage import Recording
 

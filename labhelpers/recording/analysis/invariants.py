@@ -8,13 +8,12 @@
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import number, seconds, tr
 from labhelpers.recording.analysis.audit import Account, lost_commits
-from labhelpers.recording.analysis.outage import Outage
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import Attempt
 
 PAUSE_SECONDS = 1.0
@@ -27,11 +26,15 @@ def dual_acknowledgement(attempts: Iterable[Attempt]) -> float:
     Returns:
         The total overlap, in seconds.
     """
-    return sum(
-        max(0.0, min(end, other_end) - max(begin, other_begin))
-        for (node, begin, end), (other_node, other_begin, other_end) in itertools.combinations(_periods(attempts), 2)
-        if node != other_node
-    )
+    return sum(end - begin for begin, end in dual_periods(attempts))
+
+
+def dual_periods(attempts: Iterable[Attempt]) -> Iterator[tuple[float, float]]:
+    """Yield the start and the end of each period in which two nodes both acknowledged commits."""
+    ends: dict[str, float] = {}
+    for node, begin, end in sorted(_periods(attempts), key=lambda period: period[1]):
+        yield from ((begin, min(end, other_end)) for other_end in ends.values() if other_end > begin)
+        ends[node] = end
 
 
 def _periods(attempts: Iterable[Attempt]) -> Iterable[tuple[str, float, float]]:

@@ -10,7 +10,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from labhelpers.incidents.catalogue import freezing
-from labhelpers.recording.analysis.outage import MARK_DELAY_SECONDS, last_holder
+from labhelpers.recording.analysis.outage import last_holder
+from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
 from labhelpers.recording.records import Mark
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.incidents import TargetKind
@@ -54,7 +55,7 @@ def _manual_freezes(recording: Recording) -> list[ManualFreeze]:
     """Return the freezes that no incident in the journal explains, sorted by their start."""
     frozen_since: dict[str, float] = {}
     freezes: list[ManualFreeze] = []
-    for change in sorted(recording.node_changes, key=lambda c: c.at):
+    for change in recording.node_changes:
         if change.state == "frozen":
             frozen_since.setdefault(change.node, change.at)
         elif change.node in frozen_since:

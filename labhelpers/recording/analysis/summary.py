@@ -1,27 +1,23 @@
-"""Summarises a recording's outage for the report of a batch run and for the trainee's progress log."""
+"""Summarises a recording's latest incident: for its reader, for a batch's report, and for the progress log."""
 
 from __future__ import annotations
 
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any, Protocol
 
+from labhelpers.common.i18n import seconds as format_seconds
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE, title_of
 from labhelpers.lab import progress
-from labhelpers.recording.analysis.audit import lost_commits
-from labhelpers.recording.analysis.outage import find_fault
-from labhelpers.recording.records import Mark, client_label
+from labhelpers.recording.analysis.results import lost_elsewhere, result_of, results_of
+from labhelpers.recording.analysis.wording import Outage, exit_sentence, lost_elsewhere_sentences
+from labhelpers.recording.records import PROGRAM, SWITCHOVER, Mark, client_label
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
     from labhelpers.recording.analysis.audit import Account
-    from labhelpers.recording.analysis.outage import Outage
-    from labhelpers.recording.collectors.workload_launcher import Client
     from labhelpers.recording.storage import Recording
     from labhelpers.simulation.settings import Timing
-
-SWITCHOVER = "switchover"
-"""The name with which chapters mark a switchover, which is not an incident of the catalogue."""
 
 
 class EndedSession(Protocol):
@@ -30,13 +26,11 @@ class EndedSession(Protocol):
     Attributes:
         lab: The recorded lab.
         name: The recording's name.
-        clients: The recording's clients.
         accounts: The commit audit of each client; empty if the commits were not counted.
     """
 
     lab: Lab
     name: str
-    clients: list[Client]
     accounts: list[Account]
 
     @property
@@ -47,8 +41,33 @@ class EndedSession(Protocol):
         """Return the outage after the latest incident; None if there was no fault."""
 
 
+def summary_sentences(session: EndedSession) -> list[str]:
+    """Return the translated sentences on the latest incident's outages, on the audits, and on what was not recorded."""
+    outage, recording = session.outage(), session.recording
+    results = results_of(recording, session.accounts)
+    latest = result_of(results, outage)
+    sentences = [outage.sentence()] if outage else []
+    if outage and outage.was_observed and (client := measured_client(recording)):
+        sentences.append(tr("Measured with the client {client}.", client=client))
+    for program in latest.programs:
+        if program.outage is not None:
+            sentences.append(program.outage.sentence())
+        elif program.program_end is not None and program.program_end.status is not None:
+            sentences.append(exit_sentence(program.program_end))
+    sentences += [account.sentence() for account in session.accounts]
+    sentences += lost_elsewhere_sentences(lost_elsewhere(results, latest))
+    if no_commit_sentence := without_commit(recording):
+        sentences.append(no_commit_sentence)
+    elif not sentences:
+        sentences.append(tr("No incident was injected."))
+    if unwatched_seconds := sum(stall.seconds for stall in recording.stalls.unwatched(recording.end)):
+        duration = format_seconds(unwatched_seconds)
+        sentences.append(tr("The nodes were not sampled for {unseen}, so the chart has a gap.", unseen=duration))
+    return sentences
+
+
 def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[str, Any] | None:
-    """Describe the outage of a recording for the report of a batch run.
+    """Describe the latest incident of a recording for the report of a batch run.
 
     Args:
         session: A recording that has ended.
@@ -61,7 +80,10 @@ def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[
     outage = session.outage()
     if outage is None:
         return None
-    fault, prediction = find_fault(session.recording), outage.prediction
+    fault, prediction = outage.fault, outage.prediction
+    accounts = [account for account in session.accounts if not account.client.startswith(PROGRAM)]
+    results = results_of(session.recording, session.accounts)
+    latest = result_of(results, outage)
     interval = [prediction.low_seconds, prediction.high_seconds] if prediction and prediction.has_interval else None
     return {
         "kind": "outage",
@@ -77,18 +99,16 @@ def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[
         "as_predicted": outage.within_prediction,
         "outcome_predicted": outage.outcome_predicted,
         "leader": [outage.old_leader, outage.new_leader],
-        "acknowledged": sum(account.acknowledged for account in session.accounts) if session.accounts else None,
-        "lost": lost_commits(session.accounts),
-        "sentence": outage.sentence(),
+        "acknowledged": sum(account.acknowledged for account in accounts) if accounts else None,
+        "lost": latest.lost,
+        "sentence": " ".join([outage.sentence(), *lost_elsewhere_sentences(lost_elsewhere(results, latest))]),
         **_timing_fields(timing),
     }
 
 
 def measured_client(recording: Recording) -> str | None:
     """Return the label of the client whose outage a recording reports; None if there is no other client."""
-    if len(recording.clients) < 2:
-        return None
-    return client_label(min(recording.clients, key=lambda info: info.pinned_to is not None).client)
+    return client_label(recording.main_client.client) if recording.main_client and recording.clients[1:] else None
 
 
 def duration_finding(name: str, kind: str, seconds: float, timing: Timing | None) -> dict[str, Any]:
@@ -116,11 +136,10 @@ def note_outage(session: EndedSession) -> None:
     Args:
         session: A recording that has ended.
     """
-    if not progress.is_kept() or not session.clients:
-        return
-    outage, fault = session.outage(), find_fault(session.recording)
-    if outage is not None and outage.wrote_before and fault is not None:
-        entry = progress.OutageEntry(session.name, fault.what, outage.waited_seconds, lost_commits(session.accounts))
+    outage = session.outage() if progress.is_kept() else None
+    if outage is not None and outage.was_observed and outage.fault is not None:
+        lost = result_of(results_of(session.recording, session.accounts), outage).lost
+        entry = progress.OutageEntry(session.name, outage.fault.what, outage.waited_seconds, lost)
         progress.write(session.lab.paths, entry)
 
 
@@ -130,7 +149,7 @@ def without_commit(recording: Recording) -> str | None:
     Returns:
         A sentence with the last error; None if there was an acknowledged commit or no client.
     """
-    if not recording.clients or any(attempt.outcome == "acknowledged" for attempt in recording.attempts):
+    if not recording.clients or recording.commits:
         return None
     last_error = next((attempt.error for attempt in reversed(recording.attempts) if attempt.error), None)
     reason = tr(" The last error: {last}", last=last_error) if last_error else ""

@@ -13,8 +13,10 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from labhelpers.recording.analysis.outage import MAX_ACTION_SECONDS
-from labhelpers.recording.charts.data import ChartData
+from labhelpers.recording.charts.data import ChartData, chart_data_of
 from labhelpers.recording.charts.text_layout import text_width
+from labhelpers.recording.records import Awake, Header, KeyEvent, Mark, NodeChange
+from labhelpers.recording.storage import Recording
 
 FLAT_LAG_BYTES = 100_000.0
 """A lag up to this is noise."""
@@ -188,6 +190,13 @@ def final_axis(chart_data: ChartData, begin: float | None = None, end: float | N
     end = max(chart_data.end, begin + 1.0) if end is None else end
     zero = next((at for at in starts if begin <= at <= end), first)
     return _stretched(_compressed(TimeAxis(begin, end, zero), chart_data), chart_data)
+
+
+def zero_of(recording: Recording) -> float:
+    """Return the zero of the axis that shows a whole recording, in monotonic seconds."""
+    kinds = {Header, Mark, NodeChange, KeyEvent, Awake}  # the episodes depend on no others, which are many
+    starts = episode_starts(chart_data_of(record for record in recording.records if type(record) in kinds))
+    return starts[0] if starts else recording.begin
 
 
 def _stretched(axis: TimeAxis, chart_data: ChartData) -> TimeAxis:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from labhelpers.recording import stalls
@@ -27,6 +27,7 @@ from labhelpers.recording.records import (
     MemberSample,
     NodeChange,
     NodeState,
+    ProgramEnd,
     Record,
 )
 from labhelpers.recording.stalls import UNOBSERVED_AFTER_SECONDS, Stall, Stalls, notable
@@ -44,7 +45,7 @@ class ChartData:
         accounts: The commit audits of a finished recording, whose lost commits are highlighted.
     """
 
-    def __init__(self, accounts: Iterable[Account] = ()) -> None:
+    def __init__(self, accounts: Sequence[Account] = ()) -> None:
         self.header: Header | None = None
         self.begin: float | None = None
         self.end = 0.0
@@ -59,6 +60,7 @@ class ChartData:
         self.marks: dict[str, Mark] = {}
         self.lost: list[Attempt] = []
         self._lost = {(account.client, sequence) for account in accounts for sequence in account.lost}
+        self.audited = sum(account.acknowledged for account in accounts)
         self.writers = Writers()
         self._stalls = Stalls(KEPT_STALLS)
         self._frozen_marks: dict[str, Mark] = {}
@@ -106,7 +108,9 @@ class ChartData:
                 lane = self.addresses.setdefault(record.client, Stretches())
                 lane.note(record.at, state, note=" + ".join(record.holders))
             case ClientInfo():
-                self.clients[record.client] = ClientStrip(record)
+                self._strip(record.client).describe(record)
+            case ProgramEnd():
+                self._strip(record.client).exit = record
             case ClientEnd():
                 self._strip(record.client).ended_at = record.at
             case Awake():
@@ -189,8 +193,8 @@ class ChartData:
 
     @property
     def main_client(self) -> ClientStrip | None:
-        """The client whose outage is reported: the first one that is not pinned to a node, else the first one."""
-        return min(self.clients.values(), key=lambda client: client.info.pinned_to is not None, default=None)
+        """The client whose outage is reported: the first built-in one that is not pinned, else the first one."""
+        return min(self.clients.values(), key=lambda client: client.info.precedence, default=None)
 
     @property
     def unmeasured(self) -> list[Stall]:
@@ -277,7 +281,7 @@ def _is_caused_by(state_mark: Mark, incident_mark: Mark) -> bool:
     return set(state_mark.nodes) <= set(incident_mark.nodes) and incident_mark.begun_at - 1.0 <= state_mark.at <= latest
 
 
-def chart_data_of(records: Iterable[Record], accounts: Iterable[Account] = ()) -> ChartData:
+def chart_data_of(records: Iterable[Record], accounts: Sequence[Account] = ()) -> ChartData:
     """Reduce a whole recording to the data of its figure.
 
     Args:

@@ -6,8 +6,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import in_seconds, number, plural, seconds, tr
-from labhelpers.recording.analysis.audit import Account, lost_commits
-from labhelpers.recording.analysis.outage import AFTERMATH_SECONDS, LEAST_GAP_SECONDS, MARK_DELAY_SECONDS, Outage
+from labhelpers.recording.analysis.outage import AFTERMATH_SECONDS
+from labhelpers.recording.analysis.results import ClientResult, IncidentResult, lost_elsewhere, result_of
+from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, MARK_DELAY_SECONDS
+from labhelpers.recording.analysis.wording import Outage, lost_elsewhere_sentences
 from labhelpers.recording.charts.axes import episode_starts
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.markers import mark_words
@@ -71,44 +73,87 @@ def live_headline(chart_data: ChartData) -> Headline:
     return Headline((*filter(None, (leader, writes)), *_lease(chart_data)), details)
 
 
-def final_headline(chart_data: ChartData, outage: Outage | None = None, accounts: Sequence[Account] = ()) -> Headline:
-    """Summarise a finished recording: the effect of its latest incident, any split brain, and the lost commits.
+def final_headline(
+    chart_data: ChartData, outage: Outage | None = None, results: Sequence[IncidentResult] = ()
+) -> Headline:
+    """Summarise one incident of a finished recording: its effect, any split brain, and the commits that it lost.
 
     Args:
-        outage: The measured outage. Without it, the main client's strip provides the time.
-        accounts: The commit audits; empty if the commits were not counted.
+        outage: The incident's outage. Without one, as in a simulated run, the lanes provide the latest incident's.
+        results: The results of all incidents.
     """
-    since, fault = _latest_fault(chart_data)
-    leader, writes = _final_leader(chart_data, since), _final_writes(chart_data, outage, since, fault)
-    findings = list(filter(None, (leader, writes and _with_client(writes, chart_data, since))))
-    if findings and fault is not None and _has_earlier_effects(chart_data, since):
+    since, fault = _latest_fault(chart_data) if outage is None else _fault_of(outage)
+    result = result_of(results, outage) if results else None
+    is_last = result is None or result is results[-1]
+    until = outage.observed_until if outage and not is_last else float("inf")
+    if outage is not None and outage.is_damaged:
+        findings = [outage.sentence()]
+    else:
+        leader = _final_leader(chart_data, outage, since, until)
+        writes = _final_writes(chart_data, outage, since, until, fault)
+        client = outage.client if outage else None
+        findings = list(filter(None, (leader, writes and _with_client(writes, chart_data, since, until, client))))
+    if findings and fault is not None and (not is_last or _has_earlier_effects(chart_data, since)):
         findings.insert(0, mark_words(fault) + tr(":"))
-    details = [*_prediction(chart_data, fault), *_split_brain(chart_data, chart_data.begin or 0.0)]
-    if lost := lost_commits(accounts):
-        findings.append(
-            plural(
-                "{count} of {total} acknowledged commits was lost.",
-                "{count} of {total} acknowledged commits were lost.",
-                lost,
-                total=number(sum(account.acknowledged for account in accounts)),
-            )
-        )
-    elif accounts:  # after a split brain, that is what a reader asks first
-        (findings if chart_data.split_brains else details).append(tr("No acknowledged commit was lost."))
+    details = [*_prediction(chart_data, fault), *_split_brain(chart_data, since, until)]
+    if result is not None:
+        findings += _other_clients(result, outage)
+        findings += _losses(chart_data, result, results)
     return Headline(tuple(findings) or (tr("Nothing was recorded."),), tuple(details))
 
 
-def _final_leader(chart_data: ChartData, since: float) -> str | None:
+def _fault_of(outage: Outage) -> tuple[float, Mark | None]:
+    return min(outage.fault_at, outage.fault.begun_at) if outage.fault else outage.fault_at, outage.fault
+
+
+def _other_clients(result: IncidentResult, described: Outage | None) -> Iterator[str]:
+    """Describe each program, and each built-in client that still waits although the described one writes."""
+    for other in result.clients:
+        if other.outage is None or described is None or other.outage.client == described.client:
+            continue
+        if other.client.is_program or (described.is_over and not other.outage.is_over):
+            yield other.outage.client_sentence()
+
+
+def _losses(chart_data: ChartData, result: IncidentResult, results: Sequence[IncidentResult]) -> Iterator[str]:
+    """Give the commits that an incident lost, and say if the purple in the lanes also comes from others."""
+    audited = [client for client in result.clients if client.lost is not None]
+    lost = sum(client.lost or 0 for client in audited)
+    lost_by_others = lost_elsewhere(results, result)
+    if result.programs and (lost or len(audited) < len(result.clients)):
+        yield tr("Lost commits: {counts}.", counts=", ".join(map(_client_loss, result.clients)))
+    elif lost:
+        yield plural(
+            "{count} of {total} acknowledged commits was lost.",
+            "{count} of {total} acknowledged commits were lost.",
+            lost,
+            total=number(chart_data.audited),
+        )
+    elif audited and not lost_by_others:
+        yield tr("No acknowledged commit was lost.")
+    yield from lost_elsewhere_sentences(lost_by_others)
+
+
+def _client_loss(result: ClientResult) -> str:
+    return f"{client_label(result.client.client)} {'?' if result.lost is None else number(result.lost)}"
+
+
+def _final_leader(chart_data: ChartData, outage: Outage | None, since: float, until: float) -> str | None:
     """Say who led in the end. A member was "still the leader" only if neither its lane nor the key's says otherwise."""
-    key = chart_data.key.stretches.last
-    if (takeover := _takeover(chart_data, since)) or key is None:
+    if outage is not None and outage.failed_over:
+        return tr("{leader} took over.", leader=outage.new_leader)
+    if outage is not None and outage.new_leader is None:
+        return None
+    keys = list(chart_data.key.stretches.between(float("-inf"), until))
+    if (takeover := _takeover(chart_data, since, until)) or not keys:
         return takeover
+    key = keys[-1]
     if key.what != "held":
         return tr("Nobody held the leader key.") if key.what == "absent" else tr("etcd had no quorum.")
-    if any(stretch.what == "absent" and stretch.end > since for stretch in chart_data.key.stretches):
+    if any(stretch.what == "absent" and stretch.end > since for stretch in keys):
         return tr("{leader} lost the leader key and acquired it again.", leader=key.note)
     lane = chart_data.lanes[key.note].stretches if key.note in chart_data.lanes else ()
-    states = [stretch.what for stretch in lane if stretch.end > since]
+    states = [stretch.what for stretch in lane if stretch.end > since and stretch.begin < until]
     if states and states[-1] not in WRITABLE:
         return tr("{leader} still held the leader key.", leader=key.note)
     if any(state in NOT_PRIMARY for state in states):
@@ -123,16 +168,19 @@ def _has_earlier_effects(chart_data: ChartData, since: float) -> bool:
     return len(starts) > 1 or any(start < at < since - MARK_DELAY_SECONDS for start in starts for at in ends)
 
 
-def _with_client(sentence: str, chart_data: ChartData, since: float) -> str:
-    """Name the main client in a sentence about its writes, if another client's longest pause was different."""
+def _with_client(
+    sentence: str, chart_data: ChartData, since: float, until: float = float("inf"), client: str | None = None
+) -> str:
+    """Name the client, by default the main one, before a sentence about its writes, if another one's differed."""
     waits = []
-    for client in chart_data.clients.values():
-        pauses = [stretch for stretch in chart_data.strip_of(client) if stretch.what in ("interrupted", "waiting")]
-        waits.append(max((pause.seconds for pause in pauses if pause.end > since), default=0.0))
-    if chart_data.main_client is None or max(waits) - min(waits) < LEAST_GAP_SECONDS:
+    for strip in chart_data.clients.values():
+        pauses = [part for part in chart_data.strip_of(strip) if part.what in ("interrupted", "waiting", "exited")]
+        waits.append(max((pause.seconds for pause in pauses if pause.end > since and pause.begin < until), default=0.0))
+    has_program = any(strip.info.is_program for strip in chart_data.clients.values())
+    if chart_data.main_client is None or (max(waits) - min(waits) < LEAST_GAP_SECONDS and not has_program):
         return sentence
-    name = tr("client {client}", client=client_label(chart_data.main_client.info.client))
-    return f"{sentence.removesuffix('.')} ({name}).".replace(") (", ", ")  # the sentence may have a parenthesis too
+    label = client_label(client or chart_data.main_client.info.client)
+    return tr("Client {client}: {audit}.", client=label, audit=sentence[0].lower() + sentence[1:].removesuffix("."))
 
 
 def _latest_fault(chart_data: ChartData) -> tuple[float, Mark | None]:
@@ -142,13 +190,15 @@ def _latest_fault(chart_data: ChartData) -> tuple[float, Mark | None]:
     return (marks[-1].begun_at, marks[-1]) if marks else (start, None)
 
 
-def _takeover(chart_data: ChartData, since: float) -> str | None:
-    holders = [holder for at, holder in chart_data.key.changes if at >= since - MARK_DELAY_SECONDS]
+def _takeover(chart_data: ChartData, since: float, until: float = float("inf")) -> str | None:
+    holders = [holder for at, holder in chart_data.key.changes if since - MARK_DELAY_SECONDS <= at <= until]
     return tr("{leader} took over.", leader=holders[-1]) if holders else None
 
 
-def _pause_seconds(chart_data: ChartData, since: float, fault: Mark | None) -> list[float]:
-    latest_begin = fault.until + AFTERMATH_SECONDS if fault and fault.until is not None else float("inf")
+def _pause_seconds(chart_data: ChartData, since: float, fault: Mark | None, until: float = float("inf")) -> list[float]:
+    latest_begin = until - MARK_DELAY_SECONDS
+    if fault is not None and fault.until is not None:
+        latest_begin = min(latest_begin, fault.until + AFTERMATH_SECONDS)
     return [pause.seconds for pause in chart_data.pauses if pause.end > since and pause.begin <= latest_begin]
 
 
@@ -164,7 +214,9 @@ def _longest_pause(chart_data: ChartData, since: float, fault: Mark | None) -> s
     return _writes_stopped(seconds(max(durations)), len(durations)) if durations else None
 
 
-def _final_writes(chart_data: ChartData, outage: Outage | None, since: float, fault: Mark | None) -> str | None:
+def _final_writes(
+    chart_data: ChartData, outage: Outage | None, since: float, until: float, fault: Mark | None
+) -> str | None:
     if chart_data.main_client is None:
         return None
     if outage is not None and not outage.wrote_before:
@@ -175,7 +227,7 @@ def _final_writes(chart_data: ChartData, outage: Outage | None, since: float, fa
         return _longest_pause(chart_data, since, fault) or tr("Writes did not stop.")
     if outage.undisturbed:
         return tr("Writes did not stop.")
-    return _writes_stopped(outage.waited_words or "", len(_pause_seconds(chart_data, since, fault)))
+    return _writes_stopped(outage.waited_words or "", len(_pause_seconds(chart_data, since, fault, until)))
 
 
 def _is_measured(chart_data: ChartData, fault: Mark) -> bool:
@@ -217,6 +269,6 @@ def _lease(chart_data: ChartData) -> Iterator[str]:
         yield tr("The lease has {time} left.", time=in_seconds(remaining, 0))
 
 
-def _split_brain(chart_data: ChartData, since: float) -> Iterator[str]:
-    if total := sum(split.seconds for split in chart_data.split_brains if split.end > since):
+def _split_brain(chart_data: ChartData, since: float, until: float = float("inf")) -> Iterator[str]:
+    if total := sum(split.seconds for split in chart_data.split_brains if split.end > since and split.begin < until):
         yield tr("Two nodes accepted writes for {duration}.", duration=seconds(total))

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import number, plural, tr
 from labhelpers.recording.analysis.audit import Account
-from labhelpers.recording.analysis.outage import Outage
+from labhelpers.recording.analysis.results import results_of
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.charts.axes import ARROWS, ELLIPSIS, TimeAxis, final_axis
 from labhelpers.recording.charts.bands import CLIENTS, HEADING, ROLES, Band, bands_of, vertical_axes
 from labhelpers.recording.charts.data import ChartData, chart_data_of
@@ -64,7 +65,7 @@ def incident_figure(
 
     Args:
         recording: The recording to draw.
-        outage: The measured outage, for the headline.
+        outage: The outage that the headline describes; by default that of the last incident in the period shown.
         accounts: The commit audits, whose lost commits are highlighted.
         title: The headline; by default a summary of what happened.
         begin: The start of the period shown, in seconds since the recording began; by default just before the first
@@ -78,7 +79,12 @@ def incident_figure(
 
     chart_data = chart_data_of(recording.records, accounts)
     axis = final_axis(chart_data, *(None if at is None else recording.begin + at for at in (begin, end)))
-    headline = final_headline(chart_data, outage, accounts) if title is None else Headline((title,) if title else ())
+    if title is None:
+        results = results_of(recording, accounts)
+        shown = [result.outage for result in results if result.outage and result.outage.fault_at <= axis.end]
+        headline = final_headline(chart_data, outage or (shown[-1] if shown else None), results)
+    else:
+        headline = Headline((title,) if title else ())
     figure = figure_of(chart_data, axis, headline, STATIC_SIZE)
     return Chart(data=figure["data"], layout={"template": "none", **figure["layout"]})
 
@@ -163,6 +169,11 @@ def _legend(chart_data: ChartData, axis: TimeAxis, most: int) -> tuple[list[Mark
         entries.append(plural("{count} event has no marker", "{count} events have no marker", omitted))
     if any(split.end > axis.begin and split.begin < axis.end for split in chart_data.split_brains):
         entries.append(tr("red frame: split brain"))
+    stretches = (
+        stretch for lane in chart_data.lanes.values() for stretch in lane.stretches.between(axis.begin, axis.end)
+    )
+    if any(stretch.what == "unreachable" for stretch in stretches):
+        entries.append(f"<b>?</b>\u00a0{tr('unreachable')}")
     losses = Counter(commit.node or "" for commit in chart_data.lost if axis.begin <= commit.finished <= axis.end)
     for node, count in sorted(losses.items()):
         entries.append(tr("purple: {loss}", loss=escape(loss_words(node), quote=False)) + f" ({number(count)})")

@@ -56,7 +56,8 @@ class Stretches:
     """The stretches of one lane, in time order.
 
     Args:
-        limit: The maximum number of stretches. Beyond it, the shortest is merged into its predecessor.
+        limit: The maximum number of stretches. Beyond it, the shortest becomes a gap: to extend a neighbour would show
+            a state that did not hold, such as a second leader.
     """
 
     def __init__(self, limit: int = LIMIT) -> None:
@@ -81,8 +82,7 @@ class Stretches:
         self._all.append(Stretch(at, at, state, timeline, note))
         if len(self._all) > self._limit:
             shortest = min(range(1, len(self._all) - 1), key=lambda i: self._all[i].seconds)
-            removed = self._all.pop(shortest)
-            self._all[shortest - 1].end = removed.end
+            del self._all[shortest]
 
     def until(self, at: float) -> None:
         """Extend the last stretch, if there is one.

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import seconds, tr
-from labhelpers.recording.analysis.outage import LEAST_GAP_SECONDS, Outage, Phase
+from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, Phase
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.charts import palette
 from labhelpers.recording.charts.axes import TimeAxis
 from labhelpers.recording.charts.frame import NARROWEST_PIXELS, PADDING, RIGHT_MARGIN, Frame, horizontal_axis, row_axis
@@ -63,7 +64,7 @@ def phases_figure(outage: Outage) -> Figure:
 
 
 def _title(outage: Outage, total: float) -> str:
-    if not outage.wrote_before or not outage.is_measured:
+    if not outage.was_observed or not outage.is_measured:
         return tr("The outage was not measured")
     if not outage.interrupted:
         return tr("Nobody had to wait")

@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from labhelpers.recording.analysis.outage import least_gap_seconds
+from labhelpers.recording.analysis.wording import exit_words
 from labhelpers.recording.charts.lanes import LIMIT, Stretch
-from labhelpers.recording.records import Attempt, ClientInfo
+from labhelpers.recording.records import Attempt, ClientInfo, ProgramEnd
 from labhelpers.recording.stalls import Stall, notable, parts_outside, running_seconds
 
 WAITING_SECONDS = 1.0
@@ -19,14 +20,20 @@ class ClientStrip:
 
     Attributes:
         ended_at: The time at which the client was asked to stop, in monotonic seconds; None while it runs.
+        exit: The end of a user's program that exited by itself.
     """
 
     def __init__(self, info: ClientInfo) -> None:
-        self.info = info
+        self.describe(info)
         self.ended_at: float | None = None
-        self._least_gap_seconds = least_gap_seconds(info.rate)
+        self.exit: ProgramEnd | None = None
         self._began_at: float | None = None
         self._commits: list[Stretch] = []
+
+    def describe(self, info: ClientInfo) -> None:
+        """Record the client's settings. A program's rate is known only after its first commits."""
+        self.info = info
+        self._least_gap_seconds = least_gap_seconds(info.rate)
 
     def attempted(self, attempt: Attempt, *, is_lost: bool = False) -> None:
         """Record the client's next attempt.
@@ -56,7 +63,7 @@ class ClientStrip:
 
         Returns:
             In time order: ``writing`` and ``lost``, with the acknowledging node as their note; ``interrupted``, for a
-            pause that has ended; and ``waiting``, for one that has not.
+            pause that has ended; ``waiting``, for one that has not; and ``exited``, with the words for it as its note.
         """
         if self._began_at is None:
             return []
@@ -65,6 +72,9 @@ class ClientStrip:
         for commits in self._commits:
             stretches += [*_pauses(stalls, since, commits.begin, self._least_gap_seconds), commits]
             since = commits.end
+        if self.exit is not None and self.exit.status is not None:
+            exited = Stretch(self.exit.at, max(end, self.exit.at), "exited", note=exit_words(self.exit.status))
+            return [*stretches, *_pauses(stalls, since, self.exit.at, self._least_gap_seconds), exited]
         for pause in _pauses(stalls, since, end, max(self._least_gap_seconds, WAITING_SECONDS)):
             stretches.append(replace(pause, what="waiting") if pause.end == end else pause)
         return stretches

@@ -7,9 +7,10 @@ import os
 import secrets
 import subprocess
 import time
+from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from psycopg.conninfo import make_conninfo
 
@@ -65,90 +66,41 @@ class ClientSpec:
     proxy: tuple[str, int] | None = None
 
 
-class Client:
-    """The handle of one client process.
+class ClientProcess(ABC):
+    """The handle of a process that appends a client's records to a recording, until its standard input is closed.
 
-        client = Client(lab)  # libpq with all hosts, read-write, 20 commits a second
-        client.start(path)  # appends its attempts to that file
-        client.stop()
-
-    Args:
-        pinned_to: The only node to connect to; None to connect to whichever node accepts writes.
-        name: The prefix of the client's name, to which a random suffix is added.
-        rate: Commits a second; by default ``RATE``, or ``PINNED_RATE`` for a pinned client.
-        namespace: The network namespace to run in, if any.
-        statement_timeout_seconds: The time to wait for the response to a commit. A pinned client has no timeout.
-        proxy: The node or virtual IP address, and the port, to connect to instead of the PostgreSQL nodes.
-
-    Raises:
-        UnknownNodeError: The lab has no node named ``pinned_to``.
+    Attributes:
+        name: The client's name in the records.
+        pinned_to: The only node that it connects to, if any.
+        namespace: The network namespace in which it runs, if any.
+        virtual_ip: The virtual IP address that it connects to, if any.
     """
 
-    def __init__(
-        self,
-        lab: Lab,
-        pinned_to: str | None = None,
-        *,
-        name: str | None = None,
-        rate: float | None = None,
-        namespace: str | None = None,
-        statement_timeout_seconds: float = STATEMENT_TIMEOUT_SECONDS,
-        proxy: tuple[str, int] | None = None,
-    ) -> None:
-        topology = lab.topology
-        if pinned_to is not None:
-            topology.node(pinned_to)
-        self.pinned_to = pinned_to
-        self.namespace = namespace
-        self.virtual_ip = proxy[0] if proxy and proxy[0].startswith(f"{topology.network}.") else None
-        self.rate = rate if rate is not None else (PINNED_RATE if pinned_to else RATE)
-        self.name = f"{name or (f'at-{pinned_to}' if pinned_to else ORDINARY_CLIENT)}-{secrets.token_hex(3)}"
-        if pinned_to is None:
-            if proxy is None:
-                base = lab.postgres.conninfo(list(topology.postgres), attributes="read-write")
-            else:
-                host, port = proxy
-                address = self.virtual_ip or topology.node(host).address
-                base = make_conninfo(lab.postgres.conninfo(), host=host, hostaddr=address, port=port)
-            conninfo = make_conninfo(base, **TIME_LIMITS)
-        else:
-            base = lab.postgres.conninfo([pinned_to])
-            conninfo = make_conninfo(base, connect_timeout=CONNECT_TIMEOUT_SECONDS, keepalives=0)
-        self.settings = ClientSettings(
-            client=self.name,
-            conninfo=make_conninfo(conninfo, application_name=self.name),
-            nodes={topology.node(member).address: member for member in topology.postgres},
-            pinned_to=pinned_to,
-            rate=self.rate,
-            statement_timeout_seconds=None if pinned_to else statement_timeout_seconds,
-        )
+    pinned_to: str | None = None
+    namespace: str | None = None
+    virtual_ip: str | None = None
+
+    def __init__(self, name: str) -> None:
+        self.name = name
         self._process: subprocess.Popen[bytes] | None = None
         self._stopped = False
 
+    @abstractmethod
     def info(self) -> ClientInfo:
         """Return the record that describes this client, stamped with the current time."""
-        return ClientInfo(time.monotonic(), self.name, self.pinned_to, self.rate, self.namespace)
 
+    @abstractmethod
     def start(self, log: Path) -> None:
-        """Start the client's process.
+        """Start the process, which appends its records to the file ``log``."""
 
-        Args:
-            log: The recording's file, to which the process appends each attempt.
-
-        Raises:
-            HostError: Entering the network namespace requires root, which is not available.
-        """
-        argv = python_argv("labhelpers.recording.collectors.workload")
-        if self.namespace:
-            env_argv = ["env", *(f"{name}={value}" for name, value in PYTHON.items())]  # sudo drops them
-            argv = root_argv(["ip", "netns", "exec", self.namespace, *_as_this_user([*env_argv, *argv])])
+    def _spawn(self, argv: list[str], settings: str, log: Path, **options: Any) -> None:
         with contextlib.closing(RecordingWriter(log)) as file:
             self._process = subprocess.Popen(
-                argv, stdin=subprocess.PIPE, stdout=file.descriptor, stderr=subprocess.PIPE, **as_child(for_python())
+                argv, stdin=subprocess.PIPE, stdout=file.descriptor, stderr=subprocess.PIPE, **options
             )
         assert self._process.stdin is not None
         with contextlib.suppress(BrokenPipeError):  # `check` reports why it died
-            self._process.stdin.write(self.settings.to_line().encode())
+            self._process.stdin.write(settings.encode())
             self._process.stdin.flush()
 
     @property
@@ -197,6 +149,84 @@ class Client:
                 process.wait(5)
         if process.stderr is not None:
             process.stderr.close()
+
+
+class Client(ClientProcess):
+    """The handle of one built-in client.
+
+        client = Client(lab)  # libpq with all hosts, read-write, 20 commits a second
+        client.start(path)  # appends its attempts to that file
+        client.stop()
+
+    Args:
+        pinned_to: The only node to connect to; None to connect to whichever node accepts writes.
+        name: The prefix of the client's name, to which a random suffix is added.
+        rate: Commits a second; by default ``RATE``, or ``PINNED_RATE`` for a pinned client.
+        namespace: The network namespace to run in, if any.
+        statement_timeout_seconds: The time to wait for the response to a commit. A pinned client has no timeout.
+        proxy: The node or virtual IP address, and the port, to connect to instead of the PostgreSQL nodes.
+
+    Raises:
+        UnknownNodeError: The lab has no node named ``pinned_to``.
+    """
+
+    def __init__(
+        self,
+        lab: Lab,
+        pinned_to: str | None = None,
+        *,
+        name: str | None = None,
+        rate: float | None = None,
+        namespace: str | None = None,
+        statement_timeout_seconds: float = STATEMENT_TIMEOUT_SECONDS,
+        proxy: tuple[str, int] | None = None,
+    ) -> None:
+        topology = lab.topology
+        if pinned_to is not None:
+            topology.node(pinned_to)
+        self.pinned_to = pinned_to
+        self.namespace = namespace
+        self.virtual_ip = proxy[0] if proxy and proxy[0].startswith(f"{topology.network}.") else None
+        self.rate = rate if rate is not None else (PINNED_RATE if pinned_to else RATE)
+        super().__init__(f"{name or (f'at-{pinned_to}' if pinned_to else ORDINARY_CLIENT)}-{secrets.token_hex(3)}")
+        if pinned_to is None:
+            if proxy is None:
+                base = lab.postgres.conninfo(list(topology.postgres), attributes="read-write")
+            else:
+                host, port = proxy
+                address = self.virtual_ip or topology.node(host).address
+                base = make_conninfo(lab.postgres.conninfo(), host=host, hostaddr=address, port=port)
+            conninfo = make_conninfo(base, **TIME_LIMITS)
+        else:
+            base = lab.postgres.conninfo([pinned_to])
+            conninfo = make_conninfo(base, connect_timeout=CONNECT_TIMEOUT_SECONDS, keepalives=0)
+        self.settings = ClientSettings(
+            client=self.name,
+            conninfo=make_conninfo(conninfo, application_name=self.name),
+            nodes={topology.node(member).address: member for member in topology.postgres},
+            pinned_to=pinned_to,
+            rate=self.rate,
+            statement_timeout_seconds=None if pinned_to else statement_timeout_seconds,
+        )
+
+    def info(self) -> ClientInfo:
+        """Return the record that describes this client, stamped with the current time."""
+        return ClientInfo(time.monotonic(), self.name, self.pinned_to, self.rate, self.namespace)
+
+    def start(self, log: Path) -> None:
+        """Start the client's process.
+
+        Args:
+            log: The recording's file, to which the process appends each attempt.
+
+        Raises:
+            HostError: Entering the network namespace requires root, which is not available.
+        """
+        argv = python_argv("labhelpers.recording.collectors.workload")
+        if self.namespace:
+            env_argv = ["env", *(f"{name}={value}" for name, value in PYTHON.items())]  # sudo drops them
+            argv = root_argv(["ip", "netns", "exec", self.namespace, *_as_this_user([*env_argv, *argv])])
+        self._spawn(argv, self.settings.to_line(), log, **as_child(for_python()))
 
 
 def _as_this_user(argv: list[str]) -> list[str]:

@@ -183,7 +183,7 @@ def test_plain_papermill_takes_the_parameters_of_a_notebook(lab: Lab, tmp_path: 
         if cell.cell_type == "code"
         for output in cell.outputs
     )
-    assert "lease now lasts 20 s" in output_text
+    assert "ttl 30 → 20 s" in output_text
     first, *_ = eventlog.tail(lab.paths.log, 1000)[earlier_events:]
     assert first.endswith(f"{CATALOGUE['etcd-node-lost'].title.english}: e2")
     assert lab.patroni.config()["ttl"] == 30

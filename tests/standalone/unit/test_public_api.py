@@ -26,8 +26,8 @@ PUBLIC_NAMES = {
     """,
     "labhelpers:charts": "LiveFigure incident_figure phases_figure show show_frozen",
     "labhelpers:experiment": """
-        ClientSpec Outage Session adjust compare explain finish mark_by_hand predict recall start wait_for_writes
-        writers
+        ClientSpec Outage PastSession Program Session adjust compare explain finish mark_by_hand predict recall results
+        start wait_for_writes writers
     """,
     "labhelpers:incidents": """
         CATALOGUE DEFAULT_MINUTES HealReport Incident IncidentSpec Leftover active heal incident inject kind_of

@@ -27,12 +27,13 @@ from labhelpers.course.chapters.ch17_client_routing import haproxy
 from labhelpers.lab.lab import Lab
 from labhelpers.recording import experiment
 from labhelpers.recording.analysis.outage import find_fault
-from labhelpers.recording.analysis.summary import SWITCHOVER, title_of_fault
+from labhelpers.recording.analysis.summary import title_of_fault
 from labhelpers.recording.collectors.workload import Writer
 from labhelpers.recording.collectors.workload_launcher import Client, ClientSpec
-from labhelpers.recording.comparison import NOTHING, Comparison, nothing_to_compare
-from labhelpers.recording.records import Attempt
+from labhelpers.recording.comparison import NOTHING, Comparison
+from labhelpers.recording.records import SWITCHOVER, Attempt
 from labhelpers.recording.session import Session
+from labhelpers.recording.tables import nothing_to_compare
 
 RATE = 10.0
 """Commits per second of each client behind a proxy."""

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.i18n import tr
 from labhelpers.lifecycle.snapshots.records import is_in_transition
 from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.results import results_of
 from labhelpers.recording.charts.axes import TimeAxis, final_axis, live_axis
 from labhelpers.recording.charts.data import ChartData, chart_data_of
 from labhelpers.recording.charts.headline import Headline, final_headline
@@ -109,7 +110,7 @@ class PanelChart(LiveFigure):
         version = (session.path, len(recording.records), accounts)
         if self._final is None or self._final[0] != version:
             self.chart_data = chart_data_of(recording.records, accounts)
-            headline = final_headline(self.chart_data, measure_outage(recording), accounts)
+            headline = final_headline(self.chart_data, measure_outage(recording), results_of(recording, accounts))
             ending = tr("This recording ended at {time}.", time=session.header.time_of_day(self.chart_data.end))
             self._final = version, final_axis(self.chart_data), replace(headline, details=(ending, *headline.details))
         return self._final[1:]

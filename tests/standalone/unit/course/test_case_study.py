@@ -17,7 +17,7 @@ from labhelpers.course.case_studies.reset import Baseline, config_changes, read_
 from labhelpers.course.case_studies.verdict import Verdict
 from labhelpers.course.toolkit.case_study import AcceptanceTest
 from labhelpers.lab import progress
-from labhelpers.recording.analysis.outage import Outage
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import Attempt
 from labhelpers.simulation.settings import Settings
 

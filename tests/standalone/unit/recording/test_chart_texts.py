@@ -9,6 +9,7 @@ import pytest
 
 from labhelpers.recording.analysis.audit import account_for
 from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.results import results_of
 from labhelpers.recording.charts.axes import final_axis
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.headline import final_headline, live_headline
@@ -95,8 +96,8 @@ def test_headline_names_its_incident_if_the_lanes_show_an_earlier_takeover() -> 
     assert findings == ("pg-3: Patroni frozen:", "pg-2 was still the leader.", "Writes did not stop.")
 
 
-@pytest.mark.parametrize(("resumes_at", "name"), [(52.1, ""), (58, " (client multi-host)")])
-def test_headline_names_its_client_where_clients_differ(resumes_at: float, name: str) -> None:
+@pytest.mark.parametrize(("resumes_at", "start"), [(52.1, "Writes"), (58, "Client multi-host: writes")])
+def test_headline_names_its_client_where_clients_differ(resumes_at: float, start: str) -> None:
     records = scenes.frozen_primary()
     records = [
         replace(record, client="app") if isinstance(record, Attempt | ClientInfo) else record for record in records
@@ -105,7 +106,7 @@ def test_headline_names_its_client_where_clients_differ(resumes_at: float, name:
     recording = Recording([*records, *(replace(attempt, client="HAProxy") for attempt in others)])
     chart_data = chart_data_of(recording.records)
     for headline in (live_headline(chart_data), final_headline(chart_data, measure_outage(recording))):
-        assert f"Writes stopped for 32.2 s{name}." in headline.findings
+        assert f"{start} stopped for 32.2 s." in headline.findings
 
 
 def test_legend_counts_lost_commits_even_without_a_headline() -> None:
@@ -117,8 +118,9 @@ def test_legend_counts_lost_commits_even_without_a_headline() -> None:
 
 
 def test_headline_of_a_split_brain_says_in_large_type_that_nothing_was_lost() -> None:
-    account = account_for("at-pg-1", [], {"pg-2": {}}, "pg-2")
-    headline = final_headline(chart_data_of(scenes.two_leaders()), None, [account])
+    recording = Recording(scenes.two_leaders())
+    account = account_for("at-pg-1", recording.attempts, {"pg-2": {"at-pg-1": range(999)}}, "pg-2")
+    headline = final_headline(chart_data_of(recording.records), None, results_of(recording, [account]))
     assert headline.findings[-1] == "No acknowledged commit was lost."
 
 

@@ -10,7 +10,8 @@ import pytest
 
 from labhelpers.incidents.prediction import Settings
 from labhelpers.recording.analysis.audit import Account
-from labhelpers.recording.analysis.outage import Outage, measure_outage
+from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.archive import load_session, save_audit
 from labhelpers.recording.comparison import Comparison, compare, writers
 from labhelpers.recording.records import Attempt, KeyEvent, Mark, NodeChange, NodeEvent, Record, to_json

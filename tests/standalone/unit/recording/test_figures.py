@@ -21,7 +21,8 @@ import pytest
 
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.analysis.audit import account_for
-from labhelpers.recording.analysis.outage import Outage, measure_outage
+from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.charts.axes import episode_starts, final_axis, live_axis
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.embedding import LARGEST_BYTES, PLOTLY_MIME, bundle
@@ -68,8 +69,10 @@ def test_headline_summarizes_the_outage(recording: Recording, outage: Outage) ->
     rows = {"pg-2": {"app-1": {a.sequence for a in recording.attempts if a.outcome == "acknowledged"}}}
     account = account_for("app-1", recording.attempts, rows, "pg-2")
     figure = incident_figure(recording, outage, [account])
-    assert figure.layout.annotations[0].text == "pg-2 took over. Writes stopped for 32.2 s."
-    assert figure.layout.meta.endswith("writes resume after 20–43\u00a0s. No acknowledged commit was lost.")
+    assert figure.layout.annotations[0].text == (  # the large type, which a slide keeps
+        "pg-2 took over. Writes stopped for 32.2 s.<br>No acknowledged commit was lost."
+    )
+    assert figure.layout.meta.endswith("writes resume after 20–43\u00a0s.")
 
 
 def test_headline_names_the_longest_of_several_pauses_as_such() -> None:

@@ -9,7 +9,8 @@ import pytest
 
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.recording import experiment
-from labhelpers.recording.analysis.outage import Outage, measure_outage
+from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.marks import Marks
 from labhelpers.recording.records import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, Record
 from labhelpers.recording.session import Session
@@ -36,8 +37,8 @@ class Scripted:
     def recording(self) -> Recording:
         return Recording(self.records)
 
-    def outage(self) -> Outage | None:
-        return measure_outage(self.recording)
+    def outage(self, client: str | None = None) -> Outage | None:
+        return measure_outage(self.recording, client=client)
 
     def prediction(self) -> None: ...
 

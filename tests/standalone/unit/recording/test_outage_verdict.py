@@ -7,15 +7,11 @@ from typing import Any
 
 import pytest
 
+from labhelpers.common.errors import UsageError
 from labhelpers.incidents.prediction import Prediction
-from labhelpers.recording.analysis.outage import (
-    Outage,
-    Phase,
-    last_holder,
-    least_gap_seconds,
-    longest_gap,
-    measure_outage,
-)
+from labhelpers.recording.analysis.outage import last_holder, least_gap_seconds, longest_gap, measure_outage
+from labhelpers.recording.analysis.times import Phase
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import (
     Attempt,
     Awake,
@@ -264,7 +260,7 @@ def test_failover_is_assembled_from_the_client_the_watch_and_the_history_file() 
         NodeEvent(37.5, "pg-2", "leads", 4, "patroni api"),
         NodeEvent(38, "pg-2", "promoted", 4, "history file"),
     )
-    assert outage == replace(FAILOVER, fault_until=45)
+    assert outage == replace(FAILOVER, fault_until=45, fault=replace(FAULT, until=45))
 
 
 def test_promotion_is_the_new_leaders_first_after_the_key_expired() -> None:
@@ -336,13 +332,18 @@ def test_fault_time_is_the_last_commit_if_writes_stop_during_the_injection(
     assert (outage.fault_at, outage.fault_source) == (fault_at, source)
 
 
-@pytest.mark.parametrize(("client", "last_commit_at"), [(None, 9), ("app", 9), ("reports", 10), ("absent", None)])
+@pytest.mark.parametrize(("client", "last_commit_at"), [(None, 9), ("app", 9), ("reports", 10)])
 @pytest.mark.parametrize("clients", [[], [CLIENT, ClientInfo(0, "reports")]], ids=["undeclared", "declared"])
 def test_chosen_client_is_measured_or_else_the_first(
     clients: list[ClientInfo], client: str | None, last_commit_at: float | None
 ) -> None:
     outage = outage_of(*clients, FAULT, *commits(9), *commits(10, client="reports"), client=client)
     assert (outage.client, outage.last_commit_at) == (client or "app", last_commit_at)
+
+
+def test_unknown_client_is_refused_with_the_known_names() -> None:
+    with pytest.raises(UsageError, match=r"no client 'absent'.*'multi-host'"):
+        outage_of(CLIENT, FAULT, *commits(9), client="absent")
 
 
 def test_stall_after_the_outage_does_not_affect_its_duration() -> None:

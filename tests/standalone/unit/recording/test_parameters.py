@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from labhelpers.common.errors import UsageError
+from labhelpers.course.authoring.catalogue import chapter_files
 from labhelpers.incidents.prediction import Timing
+from labhelpers.recording import experiment
 from labhelpers.recording.analysis.outage import MIN_MISSED_COMMITS
 from labhelpers.recording.parameters import LEAST_RATE, Lease, ordinary_client, set_lease
 
@@ -72,11 +75,37 @@ class ScriptedLab:
 
 def test_set_lease_does_nothing_if_the_ttl_is_unchanged() -> None:
     lab: Any = ScriptedLab(Lease.of(30).to_config())
-    assert set_lease(lab, 30) is False and lab.patched == []
+    assert set_lease(lab, 30) == {} and lab.patched == []
 
 
 def test_set_lease_waits_for_the_new_lease() -> None:
     lab: Any = ScriptedLab(Lease.of(30).to_config())
-    assert set_lease(lab, 60) is True
-    assert lab.patched == [{"ttl": 60, "loop_wait": 10, "retry_timeout": 10}]
+    assert set_lease(lab, 60) == {"ttl": (30, 60)}
+    assert lab.patched == [{"ttl": 60}]
     assert lab.lease_id == "b"
+
+
+@pytest.mark.parametrize(
+    ("before", "arguments", "changes"),
+    [
+        ((40, 10, 15), {"ttl": 40}, ""),
+        ((30, 5, 12), {"ttl": 40}, "ttl 30 → 40 s"),
+        ((40, 10, 15), {"ttl": 30}, "ttl 40 → 30 s, retry_timeout 15 → 10 s"),
+        ((30, 10, 10), {"ttl": 20}, "ttl 30 → 20 s, loop_wait 10 → 6 s, retry_timeout 10 → 6 s"),
+        ((30, 5, 12), {}, "loop_wait 5 → 10 s, retry_timeout 12 → 10 s"),
+        ((20, 6, 6), {"ttl": 40, "reset": True}, "ttl 20 → 40 s, loop_wait 6 → 10 s, retry_timeout 6 → 10 s"),
+    ],
+)
+def test_adjust_changes_only_what_it_must_and_names_it(
+    before: Any, arguments: Any, changes: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    lab: Any = ScriptedLab(Lease(*before).to_config(), looks=1)
+    experiment.adjust(lab, **arguments)
+    assert capsys.readouterr().out == (changes and f"Changed in the dynamic configuration: {changes}.\n")
+    assert [name for patch in lab.patched for name in patch] == re.findall(r"[a-z_]{3,}", changes)
+
+
+def test_chapters_do_not_depend_on_the_timings_that_an_earlier_one_left() -> None:
+    sources = "".join(file.source.read_text(encoding="utf-8") for file in chapter_files())
+    calls = re.findall(r"experiment\.adjust\(lab, .*", sources)
+    assert calls and all(call.endswith("reset=True)") for call in calls)

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 
 import pytest
 
-from labhelpers.recording.analysis.outage import Outage, measure_outage
+from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.charts.axes import TimeAxis
 from labhelpers.recording.charts.data import ChartData, chart_data_of
 from labhelpers.recording.charts.headline import final_headline, live_headline

@@ -13,6 +13,7 @@ import pytest
 from labhelpers.common.paths import LabPaths
 from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab import progress
+from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.outage import find_fault, measure_outage
 from labhelpers.recording.analysis.summary import note_outage, outage_finding, title_of_fault
 from labhelpers.recording.records import ClientInfo, Mark, Record
@@ -52,7 +53,7 @@ def test_outage_has_the_timings_only_if_they_were_read() -> None:
 def test_losses_are_unknown_until_commits_were_counted() -> None:
     uncounted_finding = outage_finding(session(scenes.frozen_primary()))
     assert uncounted_finding is not None and uncounted_finding["lost"] is None
-    accounts = [SimpleNamespace(lost=(3, 4), acknowledged=100), SimpleNamespace(lost=(), acknowledged=50)]
+    accounts = [Account("app-1", "pg-2", 150, (3, 4), 0, 0, 0)]
     finding = outage_finding(session(scenes.frozen_primary(), accounts=accounts))
     assert finding is not None and (finding["lost"], finding["acknowledged"]) == (2, 150)
 
@@ -62,13 +63,14 @@ def test_the_outage_of_a_recording_goes_into_the_progress_log(state: Path) -> No
     paths.root.mkdir(parents=True)
     paths.description.touch()
     ended_session = session(scenes.frozen_primary())
-    ended_session.clients, ended_session.lab = ["any"], SimpleNamespace(paths=paths)
+    ended_session.lab = SimpleNamespace(paths=paths)
     note_outage(ended_session)  # in a batch
     progress.begin("07")
     try:
         note_outage(ended_session)
-        ended_session.clients = []
-        note_outage(ended_session)  # nobody measured one
+        unmeasured = session([record for record in scenes.frozen_primary() if not hasattr(record, "client")])
+        unmeasured.lab = ended_session.lab
+        note_outage(unmeasured)
     finally:
         progress.end()
     [line] = progress.read(paths)
@@ -84,7 +86,7 @@ def test_unmeasured_outage_is_not_logged(state: Path) -> None:
     paths.description.touch()
     late = [record for record in scenes.frozen_primary() if record.at > scenes.ZERO + 60 or isinstance(record, Mark)]
     ended_session = session(late)
-    ended_session.clients, ended_session.lab = ["any"], SimpleNamespace(paths=paths)
+    ended_session.lab = SimpleNamespace(paths=paths)
     finding = outage_finding(ended_session)
     assert finding is not None and finding["seconds"] is None
     progress.begin("07")

@@ -160,6 +160,14 @@ def test_later_format_is_refused_and_left_alone(stored, name, use):
     assert (stored / name).read_bytes() == content
 
 
+def test_later_recording_is_refused_and_left_alone(stored: Path) -> None:
+    path = stored / f"{RECORDING}.jsonl"
+    path.write_bytes(content := path.read_bytes().replace(b'"version":1', b'"version":2', 1))
+    with pytest.raises(StateFileTooNewError, match=rf"{path.name} was written by a later version.*format 2"):
+        experiment.recall(open_lab(LAB), "frozen")
+    assert path.read_bytes() == content
+
+
 def test_later_snapshot_is_named_and_skipped(stored, capsys):
     content = make_later(record := stored / "lab/snapshots/5935807c.json")
     assert read_snapshots(LabPaths(LAB)) == []

@@ -1,0 +1,216 @@
+"""Computes the results of a recording, for each incident and client. Tables, headlines and reports only format them.
+
+Each lost commit counts for exactly one incident, and so does each second of a split brain. An unknown figure is None.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from operator import itemgetter
+from statistics import median
+
+from labhelpers.recording.analysis.audit import Account
+from labhelpers.recording.analysis.invariants import dual_periods
+from labhelpers.recording.analysis.outage import last_holder, measure_outage
+from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
+from labhelpers.recording.analysis.wording import Outage
+from labhelpers.recording.records import SWITCHOVER, Attempt, ClientInfo, Mark, ProgramEnd
+from labhelpers.recording.storage import AT, FINISHED, Recording, between
+
+
+@dataclass(frozen=True, slots=True)
+class ClientResult:
+    """What one incident did to one client.
+
+    Attributes:
+        client: The client.
+        outage: Its outage; None if there was no fault.
+        lost: The number of its acknowledged commits that this incident lost.
+        latency_seconds: The median duration of its commits since the incident before; None for a program.
+        program_end: The end of a program, if it came before the next incident.
+    """
+
+    client: ClientInfo
+    outage: Outage | None
+    lost: int | None
+    latency_seconds: float | None
+    program_end: ProgramEnd | None
+
+
+@dataclass(frozen=True, slots=True)
+class IncidentResult:
+    """The result of one set of simultaneous faults.
+
+    Attributes:
+        faults: Their marks, the latest one last. Empty for an unmarked fault, and for a recording without any.
+        outage: The outage of the recording's main client after the latest of them; None if there was no fault.
+        clients: The result of each client.
+        split_brain_seconds: The time in which two nodes both acknowledged commits.
+    """
+
+    faults: tuple[Mark, ...]
+    outage: Outage | None
+    clients: tuple[ClientResult, ...]
+    split_brain_seconds: float | None
+
+    @property
+    def lost(self) -> int | None:
+        """The lost commits of the built-in clients that were audited."""
+        counts = [result.lost for result in self.clients if not result.client.is_program and result.lost is not None]
+        return sum(counts) if counts else None
+
+    @property
+    def programs(self) -> list[ClientResult]:
+        """The results of the user's programs."""
+        return [result for result in self.clients if result.client.is_program]
+
+
+def results_of(recording: Recording, accounts: Sequence[Account] = ()) -> list[IncidentResult]:
+    """Measure every incident of a recording, in time linear in its size.
+
+    Args:
+        accounts: The commit audits. The losses of a client without one are unknown.
+
+    Returns:
+        The incidents in time order. A recording without a marked incident has one result too.
+    """
+    stages = list(stages_of(recording))
+    starts = [faults[-1].begun_at - MARK_DELAY_SECONDS if faults else recording.begin for faults in stages]
+    blame = _Blame(recording, accounts, starts)
+    losses = {account.client: blame.losses(account) for account in accounts}
+    split_brains = [0.0] * len(stages)
+    for begin, end in dual_periods(recording.attempts):
+        split_brains[blame.incident_of_last_takeover(begin)] += end - begin
+
+    results, calm_since = [], float("-inf")
+    for number, faults in enumerate(stages):
+        fault = faults[-1] if faults else None
+        main_outage = measure_outage(recording, fault)
+        calm = calm_since, main_outage.fault_at if main_outage else recording.end
+        clients = []
+        for client in recording.clients:
+            is_main = client is recording.main_client
+            outage = main_outage if is_main else measure_outage(recording, fault, client=client.client)
+            lost = losses[client.client][number] if client.client in losses else None
+            program_end = outage.program_end if outage else recording.program_ends.get(client.client)
+            clients.append(ClientResult(client, outage, lost, _latency(recording, client, *calm), program_end))
+        is_damaged = recording.is_damaged(starts[number], main_outage.observed_until if main_outage else recording.end)
+        results.append(
+            IncidentResult(faults, main_outage, tuple(clients), None if is_damaged else split_brains[number])
+        )
+        calm_since = calm[1]
+    return results
+
+
+def result_of(results: Sequence[IncidentResult], outage: Outage | None) -> IncidentResult:
+    """Return the incident to which an outage belongs; the last one if the outage has no mark."""
+    at = outage.fault.at if outage and outage.fault else float("inf")
+    return next((result for result in results if result.faults and result.faults[-1].at >= at), results[-1])
+
+
+def lost_elsewhere(results: Sequence[IncidentResult], result: IncidentResult) -> int:
+    """Return the number of commits, of any client, that are known to be lost by the incidents other than this one."""
+    return sum(client.lost or 0 for other in results if other is not result for client in other.clients)
+
+
+def stages_of(recording: Recording) -> Iterator[tuple[Mark, ...]]:
+    """Yield, for each new fault, the faults that are then in force; one empty tuple if none is marked.
+
+    Faults older than the recording are preconditions. The same fault on several nodes is one stage.
+    """
+    if not recording.faults:
+        yield ()
+    lasting: list[Mark] = []
+    for fault, following in pairwise([*recording.faults, None]):
+        assert fault is not None
+        lasting = [*(mark for mark in lasting if _lasts(mark, fault.at)), fault]
+        if following is None or (fault.at >= recording.begin and not _is_continued(recording, fault, following)):
+            yield tuple(lasting)
+
+
+def _lasts(fault: Mark, at: float) -> bool:
+    """Return whether a fault is still in force. Nobody undoes a switchover."""
+    return fault.what != SWITCHOVER and (fault.until is None or fault.until > at)
+
+
+def _is_continued(recording: Recording, fault: Mark, following: Mark) -> bool:
+    """Return whether the same fault reached further nodes, before it was undone or had caused a failover."""
+    keys = (last_holder(recording.keys, mark.begun_at) for mark in (fault, following))
+    holders = {key.holder if key else None for key in keys}
+    return fault.what == following.what and _lasts(fault, following.at) and len(holders) == 1
+
+
+def _latency(recording: Recording, client: ClientInfo, begin: float, end: float) -> float | None:
+    if client.is_program:  # the time between its lines includes its own pauses
+        return None
+    commits = between(recording.commits.get(client.client, []), begin, end, FINISHED)
+    return median([commit.finished - commit.at for commit in commits]) if commits else None
+
+
+class _Blame:
+    """Decides which incident lost a commit.
+
+    A failover keeps a prefix of the WAL. So it has lost an earlier commit only if no commit in between has survived.
+    Any other lost commit was acknowledged by a former leader, and belongs to the failover that had replaced it.
+
+    Args:
+        starts: The start of each incident, in monotonic seconds.
+    """
+
+    def __init__(self, recording: Recording, accounts: Sequence[Account], starts: Sequence[float]) -> None:
+        self._recording = recording
+        self._starts = starts
+        holders = [event for event in recording.keys if event.state == "held"]
+        self._takeovers = [(new.at, old.holder) for old, new in pairwise(holders) if new.holder != old.holder]
+        self._lost = {account.client: set(account.lost) for account in accounts}
+        self._survivors = self._surviving(self._lost) if any(self._lost.values()) and len(starts) > 1 else []
+
+    def _surviving(self, lost: Mapping[str, set[int]]) -> list[Attempt]:
+        """Return the surviving commits by their start. A program's lines need not be in the WAL's order."""
+        clients = [info.client for info in self._recording.clients if info.client in lost and not info.is_program]
+        commits = (commit for client in clients for commit in self._recording.commits.get(client, ()))
+        return sorted((commit for commit in commits if commit.sequence not in lost[commit.client]), key=AT)
+
+    def losses(self, account: Account) -> list[int | None]:
+        """Return the number of a client's lost commits for each incident."""
+        recording, lost = self._recording, self._lost[account.client]
+        commits = recording.commits.get(account.client, [])
+        lost_commits = [commit for commit in commits if commit.sequence in lost] if lost else []
+        if len(lost_commits) < len(lost) or (lost and recording.damage and len(self._starts) > 1):
+            return [None] * len(self._starts)
+        counts = Counter(map(self._incident_of_loss, lost_commits))
+        # An audit of a running recording says nothing about later incidents.
+        audited_until = commits[account.acknowledged].finished if account.acknowledged < len(commits) else float("inf")
+        return [
+            None
+            if recording.is_damaged(start, end) or (start > audited_until and not counts[number])
+            else counts[number]
+            for number, (start, end) in enumerate(pairwise([*self._starts, recording.end]))
+        ]
+
+    def _incident_of_loss(self, commit: Attempt) -> int:
+        at = commit.finished
+        key = last_holder(self._recording.keys, at)
+        if commit.node and key and commit.node != key.holder:
+            return self.incident_of_last_takeover(at, commit.node)
+        position = bisect_right(self._survivors, at, key=AT)
+        survivor_at = self._survivors[position].finished if position < len(self._survivors) else float("inf")
+        position = bisect_right(self._takeovers, at, key=itemgetter(0))
+        if position < len(self._takeovers) and self._takeovers[position][0] < survivor_at:
+            return self._incident_at(self._takeovers[position][0])
+        if self._incident_at(survivor_at) != self._incident_at(at):  # without a failover, as with an unflushed WAL
+            return self._incident_at(at) + 1
+        return self._incident_at(at) if commit.node else self.incident_of_last_takeover(at)
+
+    def incident_of_last_takeover(self, at: float, old_leader: str | None = None) -> int:
+        """Return the number of the incident in which a leader was last replaced, or else of that at this time."""
+        earlier = reversed(range(bisect_right(self._takeovers, at, key=itemgetter(0))))
+        takeovers = (self._takeovers[position] for position in earlier)
+        return self._incident_at(next((time for time, holder in takeovers if old_leader in (None, holder)), at))
+
+    def _incident_at(self, at: float) -> int:
+        return max(bisect_right(self._starts, at) - 1, 0)

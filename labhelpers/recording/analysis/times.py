@@ -1,0 +1,257 @@
+"""Defines the times of one outage, and the figures that follow from them. ``wording.py`` puts them into sentences.
+
+Time in which the client itself did not run (``stalls.py``) never counts as an outage. For a wait that contains
+such a stall, only a lower and an upper bound are known.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal, TypeAlias
+
+from labhelpers.common.i18n import tr
+from labhelpers.recording.records import Mark, ProgramEnd
+from labhelpers.recording.stalls import Stall
+from labhelpers.simulation.prediction import Prediction
+
+LEAST_GAP_SECONDS = 0.3
+"""A shorter pause between a client's commits is normal, not an outage."""
+TOLERATED_SHARE = 0.1
+"""A wait is reported as one duration, not as two bounds, if at most this share of it was not measured."""
+MARK_DELAY_SECONDS = 0.3
+"""A mark is written just after its action, so the action's effects may precede the mark by this much."""
+
+PhaseName: TypeAlias = Literal["writes go on", "detect", "elect", "promote", "reconnect", "wait"]
+
+
+@dataclass(frozen=True, slots=True)
+class Phase:
+    """One phase of an outage.
+
+    Attributes:
+        name: The phase's identifier.
+        begin_seconds: The start, in seconds after the fault.
+        seconds: The duration.
+        source: The origin of the time stamp that ends the phase, such as ``etcd watch``.
+    """
+
+    name: PhaseName
+    begin_seconds: float
+    seconds: float
+    source: str
+
+    @property
+    def title(self) -> str:
+        """The translated name of the phase."""
+        return {
+            "writes go on": tr("writes go on"),
+            "detect": tr("detect"),
+            "elect": tr("elect"),
+            "promote": tr("promote"),
+            "reconnect": tr("reconnect"),
+            "wait": tr("wait"),
+        }[self.name]
+
+
+@dataclass(frozen=True, slots=True)
+class OutageTimes:
+    """The events after one fault. Times are monotonic seconds; None means not observed, or not yet.
+
+    Attributes:
+        fault_at: The time of the fault.
+        fault_source: The origin of ``fault_at``: ``mark``, ``lxc``, ``etcd watch`` or ``client``.
+        client: The name of the client whose wait was measured.
+        last_commit_at: The time of the client's last acknowledged commit before its wait.
+        key_gone_at: The time when the old leader lost the leader key.
+        key_taken_at: The time when the leader key was acquired again.
+        promoted_at: The time of the new leader's promotion.
+        first_commit_at: The time of the client's first acknowledged commit after its wait.
+        old_leader: The holder of the leader key before the fault.
+        new_leader: The member that then acquired the leader key, or else the old leader.
+        old_timeline: The timeline of the last commit before the wait.
+        new_timeline: The timeline of the first commit after the wait, or else of the promotion.
+        promoted_source: The origin of ``promoted_at``, such as ``history file``.
+        prediction: The prediction with which the outage is compared.
+        observed_until: The start of the next incident, or the end of the client or of the recording.
+        fault_until: The time when the fault was undone.
+        wrote_before: Whether the client committed before the fault. Otherwise the start of its outage is unknown.
+        stalls: The client's own stalls during its wait or, if it did not wait, after the fault.
+        fault: The fault's mark; None if it has none.
+        program_end: The end of a user's program, if the client is one and it ended before the next incident.
+        is_damaged: Whether records are missing, without which the client's times are unknown.
+    """
+
+    fault_at: float
+    fault_source: str
+    client: str | None
+    last_commit_at: float | None
+    key_gone_at: float | None
+    key_taken_at: float | None
+    promoted_at: float | None
+    first_commit_at: float | None
+    old_leader: str | None
+    new_leader: str | None
+    old_timeline: int | None
+    new_timeline: int | None
+    promoted_source: str | None
+    prediction: Prediction | None
+    observed_until: float
+    fault_until: float | None = None
+    wrote_before: bool = True
+    stalls: tuple[Stall, ...] = ()
+    fault: Mark | None = None
+    program_end: ProgramEnd | None = None
+    is_damaged: bool = False
+
+    @property
+    def was_observed(self) -> bool:
+        """True if the records show what the fault did to the client."""
+        return self.wrote_before and not self.is_damaged
+
+    @property
+    def interrupted(self) -> bool:
+        """True if the client had to wait, as far as it was measured."""
+        return self.last_commit_at is not None
+
+    @property
+    def undisturbed(self) -> bool:
+        """True if the client committed before the fault, and neither waited nor stalled after it."""
+        return self.was_observed and not self.interrupted and not self.stalls
+
+    @property
+    def is_over(self) -> bool:
+        """True if the client commits again, or never had to wait."""
+        return not self.interrupted or self.first_commit_at is not None
+
+    @property
+    def resumed_after_undo(self) -> bool:
+        """True if the client's wait lasted until the fault was undone."""
+        if self.first_commit_at is None or self.fault_until is None:
+            return False
+        return self.first_commit_at > self.fault_until - MARK_DELAY_SECONDS
+
+    @property
+    def exit_status(self) -> int | None:
+        """The exit status of a user's program that exited by itself; negative for a signal."""
+        return self.program_end.status if self.program_end else None
+
+    @property
+    def client_seconds(self) -> float | None:
+        """The time from the client's last acknowledged commit to the first one after the outage.
+
+        None if the client is still waiting, never waited, or was stalled for too much of that time.
+        """
+        if self.last_commit_at is None or self.first_commit_at is None or not self.is_measured:
+            return None
+        return self.first_commit_at - self.last_commit_at
+
+    @property
+    def bounds(self) -> tuple[float, float]:
+        """The lower and the upper bound of the client's wait so far, in seconds."""
+        if self.last_commit_at is None:
+            return 0.0, max((stall.seconds for stall in self.stalls), default=0.0)
+        until = self.observed_until if self.first_commit_at is None else self.first_commit_at
+        most = until - self.last_commit_at + sum(stall.slept_seconds for stall in self.stalls)
+        return most - sum(stall.seconds for stall in self.stalls), most
+
+    @property
+    def is_measured(self) -> bool:
+        """True if the client ran nearly all the time, so that its wait can be given as one duration."""
+        least, most = self.bounds
+        return most - least <= max(LEAST_GAP_SECONDS, TOLERATED_SHARE * most)
+
+    @property
+    def waited_seconds(self) -> float | None:
+        """The client's wait: 0 if it noticed nothing; None if it is still waiting or was not measured."""
+        return 0.0 if self.undisturbed else self.client_seconds
+
+    @property
+    def seconds(self) -> float | None:
+        """The time from the fault to the client's next acknowledged commit; None if ``client_seconds`` is None.
+
+        This is the time that predictions usually refer to.
+        """
+        if self.client_seconds is None or self.first_commit_at is None:
+            return None
+        return self.first_commit_at - self.fault_at
+
+    @property
+    def failed_over(self) -> bool:
+        """True if another member has become the leader."""
+        return self.new_leader is not None and self.new_leader != self.old_leader
+
+    @property
+    def undone_early(self) -> bool:
+        """True if the fault was undone before its prediction, which assumes that it lasts, could be judged."""
+        prediction = self.prediction
+        if prediction is None or not prediction.has_interval or self.fault_until is None:
+            return False
+        if self.first_commit_at is not None and not self.resumed_after_undo:
+            return False
+        awaits_failover = prediction.another_leader and not self.failed_over
+        due_seconds = prediction.high_seconds if awaits_failover else prediction.low_seconds
+        return self.fault_until - self.fault_at < due_seconds
+
+    @property
+    def within_prediction(self) -> bool | None:
+        """True if ``measured_seconds`` lies in the predicted interval; None if there is nothing to compare."""
+        measured = self.measured_seconds
+        return None if self.prediction is None or measured is None else self.prediction.contains(measured)
+
+    @property
+    def outcome_predicted(self) -> bool | None:
+        """True if the new leader is a predicted one; None without a prediction, or while the outcome is open."""
+        prediction = self.prediction
+        if prediction is None or prediction.measure is None or self.old_leader is None or self.undone_early:
+            return None
+        if not prediction.another_leader:  # as long as nobody repairs it
+            return not self.failed_over or self._repaired_before_failover
+        if not self.failed_over:
+            return None if self.interrupted and not self.is_over else False
+        return not prediction.leaders or self.new_leader in prediction.leaders
+
+    @property
+    def _repaired_before_failover(self) -> bool:
+        return self.fault_until is not None and self.key_taken_at is not None and self.fault_until < self.key_taken_at
+
+    @property
+    def measured_seconds(self) -> float | None:
+        """The measured counterpart of the predicted time; None if there is none.
+
+        Depending on the prediction, this is the client's pause, or the time from the fault until writes stop, until
+        they resume, or until a second leader is promoted.
+        """
+        measure = self.prediction.measure if self.prediction is not None else "first commit"
+        if measure is None or self.undone_early or not self.was_observed:
+            return None
+        if not self.is_measured and measure != "promotion":
+            return None
+        leads_at = self.promoted_at or self.key_taken_at
+        return {
+            "promotion": None if leads_at is None else leads_at - self.fault_at,
+            "last commit": None if self.last_commit_at is None else max(self.last_commit_at - self.fault_at, 0.0),
+            "pause": self.client_seconds if self.interrupted else 0.0,
+            "first commit": self.seconds,
+        }[measure]
+
+    @property
+    def phases(self) -> tuple[Phase, ...]:
+        """The consecutive phases of the outage; empty if the client did not wait or was not measured."""
+        if self.last_commit_at is None or not self.is_measured:
+            return ()
+        stamps: list[tuple[PhaseName, float | None, str]] = [
+            ("detect", self.key_gone_at, "etcd watch"),
+            ("elect", self.key_taken_at, "etcd watch"),
+            ("promote", self.promoted_at, self.promoted_source or ""),
+            ("reconnect" if self.key_taken_at or self.promoted_at else "wait", self.first_commit_at, "client"),
+        ]
+        ends = [(name, at, source) for name, at, source in stamps if at is not None]
+        if ends and self.last_commit_at - self.fault_at > LEAST_GAP_SECONDS and ends[0][1] > self.last_commit_at:
+            ends.insert(0, ("writes go on", self.last_commit_at, "client"))
+        phases: list[Phase] = []
+        begin = self.fault_at
+        for name, at, source in ends:
+            end = max(at, begin)
+            phases.append(Phase(name, begin - self.fault_at, end - begin, source))
+            begin = end
+        return tuple(phases)

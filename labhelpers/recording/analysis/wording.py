@@ -1,0 +1,177 @@
+"""Puts the figures of an outage (``times.py``) into sentences. It computes none of them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from labhelpers.common.i18n import LazyText, plural, tr
+from labhelpers.common.i18n import seconds as format_seconds
+from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, OutageTimes
+from labhelpers.recording.records import PROGRAM, ProgramEnd, client_label
+from labhelpers.simulation.prediction import Prediction
+
+_MEASURED_EVENTS = {
+    "first commit": LazyText("Writes resumed {seconds} after the fault."),
+    "last commit": LazyText("Writes stopped {seconds} after the fault."),
+    "promotion": LazyText("The promotion came {seconds} after the fault."),
+}
+SUM_TOLERANCE_SECONDS = 0.2
+"""Phases that exceed the client's wait by less than this look like a difference of rounding."""
+QUOTED_LINES, QUOTED_CHARACTERS = 4, 400
+
+
+@dataclass(frozen=True, slots=True)
+class Outage(OutageTimes):
+    """The events after one fault. Times are monotonic seconds; None means not observed, or not yet."""
+
+    def sentence(self) -> str:
+        """Return a translated summary of the outage and, once it is over, of how it compares with the prediction."""
+        if self.is_damaged:
+            return tr("The recording is damaged here, so the outage is unknown.")
+        if self.client is not None and self.client.startswith(PROGRAM):
+            return " ".join([self.client_sentence(), *self._stderr()])
+        if not self.wrote_before:
+            return tr("No client had written before the fault, so the outage was not measured.")
+        if self.undisturbed:
+            return tr("Clients noticed nothing: writes continued.")
+        waited = self._bounds_text()
+        new = self.new_leader
+        old = self.old_leader
+        if not self.is_over and self.is_measured:
+            return " ".join([tr("Writes had not resumed after {since}.", since=waited), *self._caveats()])
+        if not self.is_over:
+            sentences = [tr("The client was still waiting after {waited}.", waited=waited), self._stall_sentence()]
+            if self.failed_over:
+                sentences.insert(
+                    0, tr("{new_leader} took over from {old_leader}", new_leader=new, old_leader=old) + "."
+                )
+            return " ".join(sentences)
+        if self.failed_over:
+            timeline = f" (timeline {self.new_timeline})" if self.new_timeline else ""
+            text = tr(
+                "{new_leader}{timeline} took over from {old_leader}; clients waited {waited}",
+                new_leader=new,
+                timeline=timeline,
+                old_leader=old,
+                waited=waited,
+            )
+        elif self.key_gone_at is not None and self.key_taken_at is not None:
+            text = tr(
+                "{leader} lost the leader key and acquired it again; clients waited {waited}", leader=new, waited=waited
+            )
+        else:
+            leader = self.old_leader or tr("the leader")
+            text = tr("{leader} remained the leader; clients waited {waited}", leader=leader, waited=waited)
+        waiting = [phase for phase in self.phases if phase.name != "writes go on"]
+        parts = ", ".join(f"{phase.title} {format_seconds(phase.seconds)}" for phase in self.phases)
+        if sum(phase.seconds for phase in self.phases) > self.bounds[1] + SUM_TOLERANCE_SECONDS:
+            parts = tr("counted from the incident: {phases}", phases=parts)
+        if len(waiting) > 1:
+            text += f" ({parts})"
+        stall_sentences = [] if self.is_measured else [self._stall_sentence()]
+        return " ".join([f"{text}.", *stall_sentences, *self._verdicts()])
+
+    def client_sentence(self) -> str:
+        """Return a translated sentence that names the client, and says only what happened to it."""
+        waited = self._bounds_text()
+        if not self.was_observed:
+            text = tr("its outage was not measured")
+        elif self.undisturbed:
+            text = tr("writes did not stop")
+        elif not self.is_over and self.exit_status is not None:
+            text = tr("writes did not resume")
+        elif not self.is_over:
+            text = tr("writes had not resumed after {waited}", waited=waited)
+        elif self.resumed_after_undo:
+            text = tr("writes stopped for {waited}, and resumed only when the incident was undone", waited=waited)
+        else:
+            text = tr("writes stopped for {waited}", waited=waited)
+        if self.exit_status is not None:
+            text += tr("; ") + exit_words(self.exit_status)
+        return tr("Client {client}: {audit}.", client=client_label(self.client or ""), audit=text)
+
+    def _stderr(self) -> list[str]:
+        """Quote the standard error of a program that hung or exited."""
+        end = self.program_end
+        if end is None or not end.stderr.strip() or (self.is_over and not self.resumed_after_undo and not end.status):
+            return []
+        return [stderr_sentence(end.stderr)]
+
+    @property
+    def waited_words(self) -> str | None:
+        """The client's wait as text: ``32.1 s``, or ``at least 3.5 s, at most 93.5 s`` if the client stalled.
+
+        None if the client noticed nothing, is still waiting, or was not measured at all.
+        """
+        return None if self.is_measured and self.client_seconds is None else self._bounds_text()
+
+    def _bounds_text(self) -> str:
+        least, most = self.bounds
+        if self.is_measured:
+            return format_seconds(most)
+        if not self.interrupted:
+            return tr("at most {most}, if at all", most=format_seconds(most))
+        return tr("at least {least}, at most {most}", least=format_seconds(least), most=format_seconds(most))
+
+    def _stall_sentence(self) -> str:
+        duration = format_seconds(sum(stall.seconds for stall in self.stalls))
+        return tr("The test client itself was stalled for {stood}, and measured nothing in that time.", stood=duration)
+
+    def _caveats(self) -> list[str]:
+        return [self.prediction.caveat()] if self.prediction is not None and self.prediction.caveat() else []
+
+    def _verdicts(self) -> list[str]:
+        """Return the sentence that compares the outage with the prediction, and the prediction's caveat."""
+        prediction, measured = self.prediction, self.measured_seconds
+        if prediction is None:
+            return []
+        if prediction.refusal:
+            return [prediction.short()]
+        if self.undone_early:
+            return [tr("The incident was undone too early to be compared with the prediction.")]
+        if self.outcome_predicted is False:  # the predicted time is that of an event that did not happen
+            return [tr("The outcome was not as predicted. The prediction: {prediction}", prediction=prediction.short())]
+        if measured is None:
+            verdicts = [tr("The outcome was as predicted.")] if self.outcome_predicted else []
+        else:
+            verdicts = [*self._measurement(prediction, measured), _time_verdict(prediction, measured)]
+        return [*verdicts, *self._caveats()]
+
+    def _measurement(self, prediction: Prediction, measured: float) -> list[str]:
+        """Name the predicted event with its time, unless that is the client's wait, which was already given."""
+        is_wait = prediction.measure == "first commit" and abs(measured - self.bounds[1]) < LEAST_GAP_SECONDS
+        event = _MEASURED_EVENTS.get(prediction.measure or "")
+        return [] if is_wait or event is None else [event.translate(seconds=format_seconds(measured))]
+
+
+def exit_words(status: int) -> str:
+    """Say how a program ended, from its exit status, which is negative for a signal."""
+    if status < 0:
+        return tr("killed by signal {number}", number=-status)
+    return tr("exited with status {status}", status=status)
+
+
+def exit_sentence(end: ProgramEnd) -> str:
+    """Say that a program has exited by itself, with the end of its standard error."""
+    sentence = tr("Client {client}: {audit}.", client=client_label(end.client), audit=exit_words(end.status or 0))
+    return f"{sentence} {stderr_sentence(end.stderr)}" if end.stderr.strip() else sentence
+
+
+def lost_elsewhere_sentences(count: int) -> list[str]:
+    """Give the commits that were lost by other incidents than the one described, if there are any."""
+    sentence = plural("Other incidents lost {count} commit.", "Other incidents lost {count} commits.", count)
+    return [sentence] if count else []
+
+
+def stderr_sentence(stderr: str) -> str:
+    """Quote the last lines of a program's standard error, in one line."""
+    lines = [line.strip() for line in stderr.splitlines() if line.strip()]
+    return tr("Its standard error ends with “{lines}”.", lines=" ⏎ ".join(lines[-QUOTED_LINES:])[-QUOTED_CHARACTERS:])
+
+
+def _time_verdict(prediction: Prediction, measured: float) -> str:
+    if prediction.contains(measured):
+        return tr("That is within the simulated range of {interval}.", interval=prediction.interval)
+    if measured < prediction.low_seconds:
+        return tr("That is below the simulated range of {interval}.", interval=prediction.interval)
+    return tr("That is above the simulated range of {interval}.", interval=prediction.interval)

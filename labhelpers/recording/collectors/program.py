@@ -1,0 +1,184 @@
+"""Makes a user's program a client of a recording: starts it through ``relay.py``, and audits its keys."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from labhelpers.common.environment import for_python, python_argv
+from labhelpers.common.errors import LabError, UsageError
+from labhelpers.common.i18n import tr
+from labhelpers.lab.clients.postgres import CLIENT_DATABASE, CLIENT_ROLE, SqlError
+from labhelpers.recording.analysis.audit import Account, account_for
+from labhelpers.recording.collectors.relay import RelaySettings
+from labhelpers.recording.collectors.workload import UNDEFINED_TABLE
+from labhelpers.recording.collectors.workload_launcher import ClientProcess
+from labhelpers.recording.records import PROGRAM, Attempt, ClientInfo
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+LONGEST_NAME = 30
+"""Characters. A chart has the name in its margin."""
+PLAIN_OUTPUT = {"TERM": "dumb", "NO_COLOR": "1"}
+"""On a terminal, some programs would colour their keys."""
+
+
+@dataclass(frozen=True, slots=True)
+class Program:
+    """A program of your own, as a client of a recording. It prints one line for each confirmed commit: its key.
+
+    It runs on the host, in the current directory, as you and without a shell. libpq's variables (``PGHOST``,
+    ``PGPORT``, ``PGUSER``, ``PGPASSWORD``, ``PGDATABASE``, ``PGTARGETSESSIONATTRS``) lead it to whichever member
+    accepts writes, and set no timeout. It ends with the recording, and so do its children.
+
+    Attributes:
+        argv: The command and its arguments.
+        name: Its name in the chart and in the tables, of at most 30 characters.
+        stored: A query with one column, which lists the keys that the database has. It runs on the leader as the role
+            ``app``, in the program's ``PGDATABASE``. Without it, the lost commits are unknown.
+        env: Variables to add to its environment, or to override.
+
+    Raises:
+        UsageError: ``argv`` is not a list of words, or ``name`` is empty or too long.
+    """
+
+    argv: Sequence[str | os.PathLike[str]]
+    _: KW_ONLY
+    name: str = "program"
+    stored: str | None = None
+    env: Mapping[str, object] = field(default_factory=dict, repr=False)
+
+    def __post_init__(self) -> None:
+        if isinstance(self.argv, str | bytes) or not isinstance(self.argv, Sequence) or not self.argv:
+            message = tr(
+                "A program runs without a shell, so its command must be a list such as {example}, not {argv!r}.",
+                example='["python3", "shop.py"]',
+                argv=self.argv,
+            )
+            raise UsageError(message)
+        name = self.name
+        if not (isinstance(name, str) and name.strip() and name.isprintable() and len(name) <= LONGEST_NAME):
+            message = tr(
+                "A program's name must have 1 to {most} printable characters, unlike {name!r}.",
+                most=LONGEST_NAME,
+                name=name,
+            )
+            raise UsageError(message)
+
+
+class UnknownLossError(LabError):
+    """A program's keys cannot show which of its commits were lost."""
+
+    def __init__(self, name: str, reason: str) -> None:
+        super().__init__(tr("The lost commits of {name} cannot be counted: {reason}", name=name, reason=reason))
+
+
+class ProgramClient(ClientProcess):
+    """The handle of a running ``Program``."""
+
+    def __init__(self, lab: Lab, program: Program) -> None:
+        super().__init__(PROGRAM + program.name)
+        self.program = program
+        self._lab = lab
+        self._stored_before: Collection[str] = ()
+        topology = lab.topology
+        libpq = {
+            "PGHOST": ",".join(topology.node(member).address for member in topology.postgres),
+            "PGPORT": topology.port,
+            "PGUSER": CLIENT_ROLE,
+            "PGPASSWORD": lab.secret(CLIENT_ROLE),
+            "PGDATABASE": CLIENT_DATABASE,
+            "PGTARGETSESSIONATTRS": "read-write",
+        }
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
+        variables = {**inherited, **PLAIN_OUTPUT, **libpq, **program.env}
+        environment = {name: str(value) for name, value in variables.items()}
+        self._settings = RelaySettings(self.name, [str(word) for word in program.argv], environment)
+
+    def info(self) -> ClientInfo:
+        """Return the record that describes this client, stamped with the current time."""
+        return ClientInfo(time.monotonic(), self.name)
+
+    def start(self, log: Path) -> None:
+        """Note the keys that are stored already, and start the program.
+
+        Args:
+            log: The recording's file, to which each commit is appended.
+
+        Raises:
+            LabError: The query ``stored`` fails, or there is no leader to run it on.
+        """
+        if self.program.stored is not None:
+            self._stored_before = self._stored_keys(self._lab.patroni.wait_for_leader(), may_lack_table=True)
+        # In its own session, because Jupyter kills the kernel's whole process group, and the relay must clean up.
+        argv = python_argv("labhelpers.recording.collectors.relay")
+        self._spawn(argv, self._settings.to_line(), log, env=for_python(), start_new_session=True)
+
+    def check_keys(self, commits: Sequence[Attempt]) -> None:
+        """Verify, before any incident, that ``stored`` returns everything that the program has printed.
+
+        Raises:
+            LabError: The query fails, or lacks one of the keys.
+        """
+        if self.program.stored is not None:
+            stored = self._stored_keys(self._lab.patroni.wait_for_leader())
+            if missing := next((commit for commit in commits if commit.key not in stored), None):
+                raise self._mismatch(missing, stored)
+
+    def account(self, commits: Sequence[Attempt], leader: str) -> Account | None:
+        """Audit the program's commits against the keys on a node; None if it has no query for them.
+
+        Raises:
+            LabError: The query fails, or the keys do not identify the commits.
+        """
+        if self.program.stored is None or not commits:
+            return None
+        self._check_unique(commits)
+        stored = self._stored_keys(leader)
+        present = {commit.sequence for commit in commits if commit.key in stored}
+        if not present:
+            raise self._mismatch(commits[0], stored)
+        return account_for(self.name, commits, {leader: {self.name: present}}, leader)
+
+    def _check_unique(self, commits: Sequence[Attempt]) -> None:
+        """Refuse a key whose row may be that of another commit: after a failover, a sequence gives lost keys again."""
+        printed: set[str | None] = set()
+        for commit in commits:
+            if commit.key in printed:
+                reason = tr("it printed {key!r} twice. Use keys that never repeat, such as UUIDs.", key=commit.key)
+                raise UnknownLossError(self.program.name, reason)
+            if commit.key in self._stored_before:
+                reason = tr(
+                    "{key!r} was stored before it started. Use keys that never repeat, such as UUIDs.", key=commit.key
+                )
+                raise UnknownLossError(self.program.name, reason)
+            printed.add(commit.key)
+
+    def _stored_keys(self, node: str, *, may_lack_table: bool = False) -> set[str]:
+        query, database = self.program.stored or "", self._settings.environment["PGDATABASE"]
+        try:
+            columns, rows = self._lab.postgres.query(node, query, dbname=database)
+        except SqlError as error:
+            if may_lack_table and error.sqlstate == UNDEFINED_TABLE:  # the program may create it
+                return set()
+            reason = tr("its query failed. Correct the argument stored. {error}", error=error)
+            raise UnknownLossError(self.program.name, reason) from error
+        if len(columns) != 1:
+            reason = tr("its query returns {count} columns. Select only the key.", count=len(columns))
+            raise UnknownLossError(self.program.name, reason)
+        return {str(key).strip() for (key,) in rows}
+
+    def _mismatch(self, commit: Attempt, stored: Collection[str]) -> UnknownLossError:
+        example = next((key for key in stored if key not in self._stored_before), None)
+        reason = tr(
+            "it printed {key!r}, which its query does not return (a new key there: {example}). Print each key after "
+            "its commit, as the query spells it, and everything else to standard error.",
+            key=commit.key,
+            example=tr("none") if example is None else repr(example),
+        )
+        return UnknownLossError(self.program.name, reason)

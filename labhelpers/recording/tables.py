@@ -1,0 +1,258 @@
+"""Formats results and records as pandas tables to compute with: the same names in every language, and NA if unknown."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Protocol
+
+from labhelpers.common.errors import UsageError
+from labhelpers.common.i18n import tr
+from labhelpers.recording.analysis.audit import Account
+from labhelpers.recording.analysis.results import ClientResult, IncidentResult, results_of
+from labhelpers.recording.analysis.wording import Outage
+from labhelpers.recording.charts.axes import zero_of
+from labhelpers.recording.records import PROGRAM
+from labhelpers.recording.storage import Recording
+from labhelpers.simulation.settings import Settings
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+UNMARKED = "unmarked"
+
+Columns = Mapping[str, tuple[str, str]]
+"""The pandas type and the meaning of each column. The reference in ``docs/`` is generated from them."""
+
+SECONDS = "on the chart's axis, whose zero is the first incident"
+RESULTS: Columns = {
+    "recording": ("string", "The recording's name."),
+    "incident": (
+        "string",
+        f"The incident's id, such as `primary-power-cut`; simultaneous faults are joined by ` + `. `{UNMARKED}` for "
+        "a fault that only the nodes or the leader key show; NA if there was none.",
+    ),
+    "client": ("string", "A program's `name`; `multi-host` for the built-in client, or `pinned to pg-1`."),
+    "seconds": ("Float64", f"The time of the incident's latest fault, {SECONDS}."),
+    "resumed": ("boolean", "Whether the client committed again, or never had to wait."),
+    "resumed_after_undo": ("boolean", "Whether it committed again only when the incident was undone."),
+    "outage_seconds": (
+        "Float64",
+        "The client's longest time between two commits; 0 if that was below 0.3 s, or below three commits at its "
+        "rate. NA if it did not resume, or if the recording itself was stalled for over a tenth of that time.",
+    ),
+    "waited_seconds": ("Float64", "The least that the client waited: also if it hangs, but not if it exited."),
+    "lost_commits": (
+        "Int64",
+        "Its acknowledged commits that the leader lacks because of this incident. NA if they were not counted.",
+    ),
+    "latency_ms": (
+        "Float64",
+        "The median duration of its commits before the incident, since the previous one. NA for a program.",
+    ),
+    "old_leader": ("string", "The holder of the leader key before the incident."),
+    "new_leader": ("string", "The member that acquired the key next, or else the old leader."),
+    "exit_status": ("Int64", "That of a program that exited by itself; negative for a signal."),
+    "stderr": ("string", "The last 2,000 bytes of a program's standard error, once it has ended."),
+    "damaged": ("bool", "Whether the recording's file is damaged. Figures that depend on the damage are NA."),
+    "ttl": ("Float64", "Patroni's setting when the recording began, as are the following columns."),
+    "loop_wait": ("Float64", ""),
+    "retry_timeout": ("Float64", ""),
+    "synchronous_mode": ("string", "`off`, `on` or `quorum`."),
+    "synchronous_mode_strict": ("boolean", ""),
+    "synchronous_node_count": ("Int64", ""),
+    "failsafe_mode": ("boolean", ""),
+    "maximum_lag_on_failover": ("Int64", "In bytes."),
+    "primary_start_timeout": ("Int64", ""),
+}
+COMMITS: Columns = {
+    "seconds": ("float64", f"The end of the attempt, {SECONDS}."),
+    "client": ("string", "As in `results`."),
+    "sequence": ("int64", "The commit's number, from 1. A refused commit is tried again under the same number."),
+    "key": ("string", "The line that a program printed."),
+    "outcome": (
+        "string",
+        "`acknowledged`; `refused`: certainly not committed; `unknown`: sent and not answered; `cancelled`: the wait "
+        "for the synchronous standby was cancelled. A program has only acknowledged commits.",
+    ),
+    "lost": ("boolean", "Whether an acknowledged commit is missing on the leader; NA for any other attempt."),
+    "latency_ms": ("Float64", "The duration of the attempt. NA for a program."),
+    "member": ("string", "The member that acknowledged the commit, or to which the client is pinned."),
+    "timeline": ("Int64", "The timeline of the commit."),
+    "error": ("string", "The error message."),
+}
+MEMBERS: Columns = {
+    "seconds": ("float64", f"The time of the sample, {SECONDS}."),
+    "member": ("string", "The member's name."),
+    "role": ("string", "`leader`, `replica` or `standby_leader`; NA if the member did not answer."),
+    "state": ("string", "Patroni's word for its state, such as `running` or `streaming`."),
+    "node_state": ("string", "The container's state: `running`, `frozen`, `stopped` or `absent`."),
+    "timeline": ("Int64", "Its timeline."),
+    "lag_bytes": ("Int64", "A replica's lag behind the leader's last sampled position."),
+    "sync_standby": ("boolean", "Whether it is a synchronous or quorum standby."),
+}
+
+
+class Recorded(Protocol):
+    """A recording from ``start`` or ``recall``."""
+
+    @property
+    def name(self) -> str:
+        """The recording's name."""
+
+    @property
+    def recording(self) -> Recording:
+        """Its records."""
+
+    @property
+    def settings(self) -> Settings:
+        """Patroni's settings when it began."""
+
+    @property
+    def accounts(self) -> Sequence[Account]:
+        """The commit audit of each client whose commits were counted."""
+
+
+def results(*sessions: Recorded) -> pd.DataFrame:
+    """Return the outage and the lost commits, with a row for each recording, incident and client.
+
+    A fault that begins while others last has a row of its own, which names them all; an outage that spans both rows is
+    in both. Each lost commit counts for exactly one row. A recording without an incident has a row for each client.
+
+    Args:
+        *sessions: The recordings, from ``start`` or ``recall``.
+
+    Returns:
+        A pandas data frame, whose columns the reference lists. Durations are numbers, and unknown values are NA.
+
+    Raises:
+        UsageError: No recording was given, or something else.
+    """
+    check_sessions(sessions, "experiment.results(frozen, crashed)")
+    return _table((row for session in sessions for row in _result_rows(session)), RESULTS)
+
+
+def check_sessions(sessions: Sequence[object], example: str) -> None:
+    """Raise ``UsageError`` unless these are one or more recordings; its message suggests the call ``example``."""
+    if not sessions:
+        raise nothing_to_compare(example)
+    for session in sessions:
+        if not hasattr(session, "recording"):  # such as a list, or the None of a `recall` that found nothing
+            kind = "None" if session is None else type(session).__name__
+            raise UsageError(
+                tr("Expected recordings from start or recall, as in {example}, not {kind}.", example=example, kind=kind)
+            )
+
+
+def nothing_to_compare(example: str) -> UsageError:
+    """Build the error for a table without recordings, which suggests the call ``example``."""
+    return UsageError(tr("There is nothing to compare: name recordings, such as {example}.", example=example))
+
+
+def _result_rows(session: Recorded) -> Iterator[dict[str, Any]]:
+    recording = session.recording
+    zero, names = zero_of(recording), recording.client_names
+    common = {"recording": session.name, "damaged": bool(recording.damage), **_settings_fields(session.settings)}
+    for incident in results_of(recording, session.accounts):
+        fields = common | _incident_fields(incident, zero)
+        for result in incident.clients:
+            yield fields | {"client": names[result.client.client]} | _client_fields(result)
+        if not incident.clients:
+            yield fields
+
+
+def _settings_fields(settings: Settings) -> dict[str, Any]:
+    return {
+        "ttl": settings.timing.ttl_seconds,
+        "loop_wait": settings.timing.loop_wait_seconds,
+        "retry_timeout": settings.timing.retry_timeout_seconds,
+        "synchronous_mode": settings.synchronous,
+        "synchronous_mode_strict": settings.strict,
+        "synchronous_node_count": settings.synchronous_nodes,
+        "failsafe_mode": settings.failsafe,
+        "maximum_lag_on_failover": settings.maximum_lag_bytes,
+        "primary_start_timeout": settings.primary_start_timeout_seconds,
+    }
+
+
+def _incident_fields(incident: IncidentResult, zero: float) -> dict[str, Any]:
+    if incident.outage is None:
+        return {}
+    return {
+        "incident": " + ".join(dict.fromkeys(fault.what for fault in incident.faults)) or UNMARKED,
+        "seconds": _rounded(incident.outage.fault_at - zero),
+        "old_leader": incident.outage.old_leader,
+        "new_leader": incident.outage.new_leader,
+    }
+
+
+def _client_fields(result: ClientResult) -> dict[str, Any]:
+    latency, end = result.latency_seconds, result.program_end
+    return {
+        "lost_commits": result.lost,
+        "latency_ms": None if latency is None else _rounded(1000 * latency),
+        "exit_status": end.status if end else None,
+        "stderr": end.stderr if end else None,
+        **(_outage_fields(result.outage) if result.outage and result.outage.was_observed else {}),
+    }
+
+
+def _outage_fields(outage: Outage) -> dict[str, Any]:
+    has_given_up = not outage.is_over and outage.exit_status is not None
+    return {
+        "resumed": outage.is_over,
+        "resumed_after_undo": outage.resumed_after_undo,
+        "outage_seconds": _rounded(outage.waited_seconds),
+        "waited_seconds": None if has_given_up else _rounded(outage.bounds[0]),
+    }
+
+
+def commits(recording: Recording, accounts: Sequence[Account]) -> pd.DataFrame:
+    """Return a row for each attempt of each client, in time order, with the columns ``COMMITS``."""
+    zero, names = zero_of(recording), recording.client_names
+    lost = {account.client: set(account.lost) for account in accounts}
+    audited = {account.client: _last_audited(recording, account) for account in accounts}
+    rows = (
+        {
+            "seconds": _rounded(attempt.finished - zero),
+            "client": names[attempt.client],
+            "sequence": attempt.sequence,
+            "key": attempt.key,
+            "outcome": attempt.outcome,
+            "lost": attempt.sequence in lost[attempt.client]
+            if attempt.outcome == "acknowledged" and attempt.sequence <= audited.get(attempt.client, -1)
+            else None,
+            "latency_ms": None if attempt.client.startswith(PROGRAM) else _rounded(1000 * attempt.seconds),
+            "member": attempt.node,
+            "timeline": attempt.timeline,
+            "error": attempt.error,
+        }
+        for attempt in recording.attempts
+    )
+    return _table(rows, COMMITS).sort_values("seconds", kind="stable", ignore_index=True)
+
+
+def _last_audited(recording: Recording, account: Account) -> int:
+    """Return the number of the last commit that an audit has seen. That of a running recording lacks the later ones."""
+    audited = recording.commits.get(account.client, [])[: account.acknowledged]
+    return audited[-1].sequence if audited else -1
+
+
+def members(recording: Recording) -> pd.DataFrame:
+    """Return a row for each sample of each member, in time order, with the columns ``MEMBERS``."""
+    zero, fields = zero_of(recording), [name for name in MEMBERS if name != "seconds"]
+    rows = (
+        {"seconds": _rounded(sample.at - zero), **{name: getattr(sample, name) for name in fields}}
+        for sample in recording.samples
+    )
+    return _table(rows, MEMBERS).sort_values("seconds", kind="stable", ignore_index=True)
+
+
+def _table(rows: Iterable[Mapping[str, Any]], columns: Columns) -> pd.DataFrame:
+    import pandas as pd  # it loads slowly, and a challenge or a shift records without it
+
+    table = pd.DataFrame(list(rows), columns=list(columns), dtype=object)
+    return table.astype({name: kind for name, (kind, _) in columns.items()})
+
+
+def _rounded(value: float | None) -> float | None:
+    return None if value is None else round(value, 3)
