@@ -1,4 +1,4 @@
-"""Generates the committed pages of the Python API: a table of each module's names, with their summaries.
+"""Generates the committed pages of the Python API: a table of each module's signatures, with their summaries.
 
 A comment ``<!-- docstrings: … -->`` marks where the documentation site adds the whole docstrings (``docs/hooks.py``).
 """
@@ -8,10 +8,12 @@ from __future__ import annotations
 import inspect
 import re
 from collections.abc import Iterable
+from dataclasses import fields
 from pkgutil import resolve_name
-from typing import Any
+from typing import Any, get_args
 
 from labhelpers.incidents import CATALOGUE
+from labhelpers.recording import records, tables
 
 SPHINX_ROLE = re.compile(r":\w+:(?=`)")
 HELP = "In a notebook, a name with a question mark, such as `{name}?`, shows its parameters, result and errors."
@@ -24,6 +26,8 @@ CLIENTS = {
 }
 WIDGETS = ("panel.open", "panel.inject", "panel.undo", "panel.heal", "nodemap.show", "partition.Explorer",
            "quorum.explorer", "simulator.show")  # fmt: skip
+CONSTRUCTED = ("experiment.ClientSpec", "experiment.Program")
+"""The classes that users instantiate, and whose signatures they therefore need."""
 CONSTANTS = {
     "incidents.CATALOGUE": "The `IncidentSpec` of each incident, by its name.",
     "incidents.DEFAULT_MINUTES": "The minutes after which an incident is undone, unless another time is given.",
@@ -49,6 +53,22 @@ ERRORS = """\
 
 Every error that a user can cause is a `LabError`. Its message says what failed and what to do next.
 [`incidents`](incidents.md) and [`simulation`](simulation.md) define further subclasses."""
+TABLES = {
+    "experiment.results(*sessions)": tables.RESULTS,
+    "session.commits()": tables.COMMITS,
+    "session.members()": tables.MEMBERS,
+}
+FILE_FORMAT = f"""\
+## File format
+
+A recording is the file `session.path`, named `NAME-YYYYMMDD-HHMMSS.jsonl`, with one JSON object on each line. `record`
+names the object's kind, and a field whose value is unknown is left out. `at` is in seconds of the host's monotonic
+clock; the header's `wall` is the Unix time of its `at`. A program's `client` is `{records.PROGRAM}` and its name.
+`pandas.read_json(session.path, lines=True)` reads the file. Beside it, `….audit.json` has Patroni's settings, and the
+`sequence` numbers of each client's lost commits.
+
+The header's `version` is {records.FORMAT}. A recording with a later version is refused. A line that cannot be read
+counts as damage: it is reported, and the figures that depend on its period are unknown."""
 INTRODUCTIONS = {
     "charts": """\
 These functions draw recordings with Plotly. In a notebook, `experiment.start` shows the live chart by itself.""",
@@ -77,20 +97,42 @@ def api_pages() -> dict[str, str]:
         pages[module] = [f"# {module}", f"`from labhelpers import {module}`", introduction]
         if module == "incidents":
             pages[module] += ["## Catalogue", _catalogue(), "## Names"]
-        pages[module] += [HELP.format(name=next(iter(members))), *_section(members)]
+        details = _recording_sections() if module == "experiment" else []
+        pages[module] += [HELP.format(name=next(iter(members))), _table(members), *details, *_markers(members)]
     return {name: "\n\n".join(paragraphs) + "\n" for name, paragraphs in pages.items()}
 
 
 def _lab_page() -> list[str]:
     members = _members(["open_lab", "current_lab", "Lab"])
     classes = {name: resolve_name(location) for name, location in CLIENTS.items()}
-    methods = {
+    methods = _methods({"lab": members["Lab"]} | classes)
+    return [LAB, HELP.format(name="lab.nodes.run"), _table(members | methods), *_markers(members | classes)]
+
+
+def _methods(classes: dict[str, type]) -> dict[str, Any]:
+    return {
         f"{name}.{method}": function
-        for name, client in ({"lab": members["Lab"]} | classes).items()
+        for name, client in classes.items()
         for method, function in vars(client).items()
         if inspect.isfunction(function) and not method.startswith("_")
     }
-    return [LAB, HELP.format(name="lab.nodes.run"), _table(members | methods), *_markers(members | classes)]
+
+
+def _recording_sections() -> list[str]:
+    paragraphs = [
+        "## Sessions",
+        "`start` returns a session. One from `recall` has only `outage`, `commits` and `members`.",
+        _table(_methods({"session": resolve_name("labhelpers:experiment.Session")})),
+        "## Tables",
+    ]
+    for call, columns in TABLES.items():
+        rows = (f"| `{name}` | {kind} | {meaning} |" for name, (kind, meaning) in columns.items())
+        paragraphs += [f"### `{call}`", "\n".join(["| column | type | meaning |", "|---|---|---|", *rows])]
+    kinds = (
+        f"| `{kind.kind}` | {_summary('', kind)} | {', '.join(f'`{field.name}`' for field in fields(kind))} |"
+        for kind in get_args(records.Record)
+    )
+    return [*paragraphs, FILE_FORMAT, "\n".join(["| `record` | meaning | fields |", "|---|---|---|", *kinds])]
 
 
 def _order(name: str) -> tuple[bool, bool, str]:
@@ -114,24 +156,25 @@ def _markers(members: dict[str, Any]) -> list[str]:
 
 
 def _table(members: dict[str, Any]) -> str:
-    rows = (f"| `{name}{_parameters(member)}` | {_summary(name, member)} |" for name, member in members.items())
+    rows = (f"| `{name}{_parameters(name, member)}` | {_summary(name, member)} |" for name, member in members.items())
     return "\n".join(["| name | purpose |", "|---|---|", *rows])
 
 
-def _parameters(member: Any) -> str:
-    """Return a function's required parameters in parentheses, with an ellipsis for the optional ones."""
-    if not inspect.isfunction(member):
+def _parameters(name: str, member: Any) -> str:
+    """Return a signature without its annotations. A default that is not a literal becomes an ellipsis."""
+    if not inspect.isfunction(member) and name not in CONSTRUCTED:
         return ""
-    parameters = [parameter for parameter in inspect.signature(member).parameters.values() if parameter.name != "self"]
-    required = [
-        parameter.name
-        for parameter in parameters
-        if parameter.default is parameter.empty
-        and parameter.kind not in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
-    ]
-    if len(required) < len(parameters):
-        required.append("…")
-    return f"({', '.join(required)})"
+    parameters = (
+        parameter.replace(annotation=parameter.empty, default=_shown_default(parameter.default))
+        for parameter in inspect.signature(member).parameters.values()
+        if parameter.name != "self"
+    )
+    return str(inspect.Signature(list(parameters))).replace("=Ellipsis", "=…")
+
+
+def _shown_default(value: object) -> object:
+    is_literal = value in (None, ()) or isinstance(value, str | int | float)
+    return value if is_literal or value is inspect.Parameter.empty else ...
 
 
 def _summary(name: str, member: Any) -> str:

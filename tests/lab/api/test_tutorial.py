@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -11,33 +13,42 @@ import pytest
 
 from labhelpers import Lab, incidents
 from labhelpers.incidents import auto_undo
-from tests.support.cluster_lab import cluster_lab, ensure_app
+from tests.support.cluster_lab import trial_lab
 
 TUTORIAL = Path(__file__).parents[3] / "docs" / "experiment.md"
 PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
+FILE_NAME = re.compile(r"# (\w+\.py)\n")
 
 
 @pytest.fixture
 def lab() -> Iterator[Lab]:
-    lab = cluster_lab()
-    ensure_app(lab)
-    incidents.heal(lab)
+    lab = trial_lab()
     yield lab
     incidents.heal(lab)
+    lab.patroni.patch_config({"synchronous_mode": None})
     auto_undo.stop(lab)
     lab.close()
 
 
-def test_tutorial_measures_two_failovers(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_tutorial_gives_the_results_it_describes(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LAB", lab.name)
     monkeypatch.chdir(tmp_path)
     namespace: dict[str, Any] = {}
     for number, code in enumerate(PYTHON_BLOCK.findall(TUTORIAL.read_text(encoding="utf-8")), start=1):
-        exec(compile(code, f"{TUTORIAL.name}, block {number}", "exec"), namespace)
+        if file_name := FILE_NAME.match(code):
+            (tmp_path / file_name[1]).write_text(code, encoding="utf-8")
+        else:
+            exec(compile(code, f"{TUTORIAL.name}, block {number}", "exec"), namespace)
 
     frozen, shutdown = namespace["frozen"].outage(), namespace["shutdown"].outage()
     assert frozen.failed_over and shutdown.failed_over
     assert frozen.phases[0].name == "detect"
     assert namespace["frozen"].accounts[0].acknowledged > 0
-    assert (tmp_path / "frozen.html").is_file()
+    assert (tmp_path / "frozen.html").is_file() and (tmp_path / "results.html").is_file()
+    shop = namespace["results"].query("client == 'shop'").set_index("recording")
+    assert shop.waited_seconds["no-timeouts"] > shop.outage_seconds["timeouts"]
+    assert not shop.resumed["no-timeouts"] or shop.resumed_after_undo["no-timeouts"]
+    assert shop.resumed["timeouts"] and not shop.resumed_after_undo["timeouts"]
+    assert shop.lost_commits["asynchronous"] > 0 and shop.lost_commits["synchronous"] == 0
+    subprocess.run([sys.executable, "-m", "pytest", "-q", "test_shop.py"], check=True)
     assert incidents.active(lab) == []
