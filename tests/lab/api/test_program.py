@@ -89,15 +89,17 @@ def test_power_cut_hangs_one_program_and_ends_another_while_a_third_resumes(
     ]
     run = experiment.start(lab, "programs", others=programs)
     with incidents.incident(lab, "primary-power-cut"), run:
-        assert experiment.wait_for_writes(run, client="timeouts").failed_over
-        assert not experiment.wait_for_writes(run, timeout=1, client="defaults").is_over
+        cured = experiment.wait_for_writes(run, client="timeouts")
+        hanging = experiment.wait_for_writes(run, timeout=1, client="defaults")
+        assert cured and cured.failed_over and hanging and not hanging.is_over
         assert "Client defaults: writes had not resumed" in capsys.readouterr().out
     results = checked_results(lab, run, tmp_path)
     assert results.resumed.to_dict() == {"multi-host": True, "defaults": False, "timeouts": True, "perl": False}
     assert results.outage_seconds["defaults"] is pd.NA
     assert results.waited_seconds["defaults"] > results.outage_seconds["timeouts"]
     assert results.exit_status["perl"] > 0 and results.stderr["perl"].endswith("the basket was not stored\n")
-    assert experiment.results(experiment.recall(lab, "programs")).set_index("client").equals(results)
+    recalled = experiment.recall(lab, "programs")
+    assert recalled and experiment.results(recalled).set_index("client").equals(results)
 
 
 def test_commits_that_an_isolated_leader_confirmed_to_a_program_are_lost(lab: Lab, tmp_path: Path) -> None:

@@ -242,7 +242,7 @@ def test_work_grows_linearly_with_the_incidents(table: Callable[..., object]) ->
         series = Series(calm_seconds=3)
         for _ in range(count):
             series.failover("primary-power-cut", dict.fromkeys(CLIENTS, 2), lost=1)
-        session, events, before = series.session(), [], sys.getprofile()
+        session, events, before = series.session(), list[None](), sys.getprofile()
         sys.setprofile(lambda *_: events.append(None))
         try:
             table(session)
