@@ -9,23 +9,22 @@ from __future__ import annotations
 
 import threading
 import time
+from collections.abc import Callable
 from html import escape
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from labhelpers.common.batch import in_batch
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.recording import panel_chart
+from labhelpers.recording.analysis.summary import EndedSession
 from labhelpers.recording.charts.axes import LIVE_SECONDS, TimeAxis, live_axis
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.embedding import show_frozen
 from labhelpers.recording.charts.headline import Headline, live_headline
 from labhelpers.recording.charts.incident import STATIC_SIZE, Size, figure_of, incident_figure
 from labhelpers.recording.storage import Follower
-
-if TYPE_CHECKING:
-    from labhelpers.recording.session import Session
 
 UPDATE_SECONDS = 0.5
 DRAW_TIMEOUT_SECONDS = 2.0
@@ -173,6 +172,20 @@ def _empty_figure(headline: Headline, size: Size) -> dict[str, Any]:
     return figure_of(ChartData(), TimeAxis(0, LIVE_SECONDS, 0), headline, size)
 
 
+class ShownSession(EndedSession, Protocol):
+    """The part of a ``Session`` that its chart needs."""
+
+    path: Path
+    stopped: bool
+    viewers: list[Callable[[Any], None]]
+
+    def summary(self) -> str:
+        """Return the sentences below the chart."""
+
+    def finding(self) -> dict[str, Any] | None:
+        """Return the outage's data for the report of a batch run."""
+
+
 class LiveDisplay:
     """A recording's live figure in a notebook, replaced by a static one in the cell that ends the recording.
 
@@ -184,7 +197,7 @@ class LiveDisplay:
         session: The running recording.
     """
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: ShownSession) -> None:
         self._is_in_panel = not in_batch() and panel_chart.has_panel(session.lab.name)
         self.figure = None if in_batch() or self._is_in_panel else LiveFigure(session.path)
         self._display_id: str | None = None
@@ -209,7 +222,7 @@ class LiveDisplay:
             self.figure.start()
         self._display_id = handle.display_id if handle is not None else None
 
-    def freeze(self, session: Session) -> None:
+    def freeze(self, session: ShownSession) -> None:
         """Stop the live figure and show the static one. A later call updates the static figure.
 
         Args:
@@ -235,7 +248,7 @@ class LiveDisplay:
         return str(display({"text/plain": ""}, raw=True, display_id=True).display_id)
 
 
-def show(session: Session) -> None:
+def show(session: ShownSession) -> None:
     """Show a recording's figure.
 
     While the recording runs, the figure is live, in the panel, which opens, or else in the current cell. After its
@@ -253,7 +266,7 @@ def show(session: Session) -> None:
         session.viewers.append(display.freeze)
 
 
-def _freeze(session: Session, display_id: str | None = None) -> None:
+def _freeze(session: ShownSession, display_id: str | None = None) -> None:
     figure = incident_figure(session.recording, session.outage(), session.accounts)
     show_frozen(figure, session.summary(), display_id, report=session.finding())
 
