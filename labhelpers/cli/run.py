@@ -164,6 +164,7 @@ def _run_request(request: RunRequest, directory: Path) -> list[RunRecord]:
     from labhelpers.trainer.batch.progress import watcher
     from labhelpers.trainer.batch.report import write_report, write_summary
     from labhelpers.trainer.batch.resume import SUMMARY_PAGE, is_interrupted, read_record
+    from labhelpers.trainer.book.report_pages import ensure_chapter_pages
 
     edition = find_edition(request.edition)
     course, _ = read_valid_chapters(edition=edition)
@@ -184,6 +185,7 @@ def _run_request(request: RunRequest, directory: Path) -> list[RunRecord]:
         records[output] = record
         if has_summary:  # first, because after the last report there is nothing to resume
             write_summary(records, request, directory)
+        ensure_chapter_pages(record, output)
         write_report(record, output)
 
     with suppress(KeyboardInterrupt):  # between two runs; the reports say what remains

@@ -24,7 +24,6 @@ from labhelpers.trainer.batch.parameters import parameters_text, sweep_text, val
 from labhelpers.trainer.batch.resume import REPORT, SUMMARY_CSV, SUMMARY_JSON, SUMMARY_PAGE, RunRequest
 from labhelpers.trainer.batch.statistics import MachineOutages, Summary, summarise
 from labhelpers.trainer.batch.sweep_chart import sweep_figure
-from labhelpers.trainer.book.pages import standalone_page
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -68,26 +67,15 @@ class ReportItem(msgspec.Struct, frozen=True):
 
 
 def write_report(record: RunRecord, directory: Path) -> None:
-    """Write ``report.json``, ``report.html`` and a page for each executed notebook, replacing each atomically."""
-    for chapter in record.chapters:
-        if chapter.notebook:
-            _ensure_page(directory / chapter.notebook, chapter.title)
+    """Write ``report.json`` and ``report.html``, replacing each atomically."""
     write_text(directory / "report.html", report_html(record, directory))
     # Written last, because chapters recorded here are not run again.
     write(directory / REPORT, record.to_json(), otherwise=str)
 
 
-def _page_name(notebook: str) -> str:
+def chapter_page(notebook: str) -> str:
+    """Return the name of the page beside the report that shows an executed notebook."""
     return f"report-{Path(notebook).stem}.html"
-
-
-def _ensure_page(notebook: Path, title: str) -> None:
-    """Write a notebook as a page, unless that is up to date: the report is written again after each chapter."""
-    import nbformat
-
-    page = notebook.with_name(_page_name(notebook.name))
-    if notebook.exists() and not (page.exists() and page.stat().st_mtime_ns > notebook.stat().st_mtime_ns):
-        write_text(page, standalone_page(nbformat.read(notebook, as_version=4), title))
 
 
 def write_summary(records: Mapping[Path, RunRecord], request: RunRequest, directory: Path) -> None:
@@ -180,7 +168,7 @@ def _environment(language: Language) -> Environment:
         language,
         "labhelpers.trainer.batch",
         outcomes=_outcomes(language),
-        page_name=_page_name,
+        page_name=chapter_page,
         parameters_text=parameters_text,
         sweep_text=sweep_text,
         value_text=value_text,
