@@ -31,7 +31,7 @@ from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.prediction import Timing
-from labhelpers.jupyter.widgets.partitions import sides_of
+from labhelpers.jupyter.widgets.partition_runs import sides_of
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.down import destroy
 from tests.lab.random_incidents.outcomes import Writers, seen

@@ -29,7 +29,7 @@ from labhelpers import incidents, recording
 from labhelpers.common.errors import LabError
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.prediction import Prediction, Timing
-from labhelpers.jupyter.widgets.partitions import sides_of
+from labhelpers.jupyter.widgets.partition_runs import sides_of
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.snapshots import operations

@@ -12,18 +12,16 @@ from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing
-from labhelpers.jupyter.widgets.partitions import (
-    Explorer,
+from labhelpers.jupyter.widgets.partition_runs import (
     PartitionOutcome,
     PartitionRun,
-    _incident,
-    _Map,
-    _picture,
     in_roles,
+    incident_for,
     is_certain,
     sides_of,
     watch_seconds,
 )
+from labhelpers.jupyter.widgets.partitions import Explorer, _Map, _picture
 from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.records import Attempt, ClientInfo, KeyEvent, Mark, MemberSample, Record
@@ -69,12 +67,12 @@ def test_wrong_sides_are_refused_with_their_reason() -> None:
     with pytest.raises(LabError, match="needs a leader"):
         sides_of(TOPOLOGY, Cluster("17-main", (FIRST, LAST)), "leader", "etcd")
     with pytest.raises(UsageError, match="only be cut off from the leader"):
-        _incident(LAB_STATE, ("clients", "etcd"), one_way=False)
+        incident_for(LAB_STATE, ("clients", "etcd"), one_way=False)
 
 
 def test_each_partition_is_an_incident_of_the_catalogue() -> None:
-    assert _incident(LAB_STATE, ("leader", "clients"), one_way=False) == ("primary-cut-from-client", ())
-    assert _incident(LAB_STATE, ("leader", "etcd"), one_way=True)[0] == "one-way-partition"
+    assert incident_for(LAB_STATE, ("leader", "clients"), one_way=False) == ("primary-cut-from-client", ())
+    assert incident_for(LAB_STATE, ("leader", "etcd"), one_way=True)[0] == "one-way-partition"
 
 
 def test_a_partition_is_described_by_roles() -> None:
