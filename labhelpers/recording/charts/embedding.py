@@ -47,9 +47,8 @@ def bundle(figure: Figure, summary: str) -> dict[str, Any]:
     """
     document = {**json.loads(figure.to_json()), "config": CONFIG}
     document["layout"].pop("template", None)
-    serialized = json.dumps(document, separators=(",", ":"), ensure_ascii=False)
-    identity = "workshop-" + hashlib.sha256(serialized.encode()).hexdigest()[:12]
-    embedded = serialized.replace("<", "\\u003c")  # so that the data can't close the script element or open another
+    embedded = script_json(document)
+    identity = "workshop-" + hashlib.sha256(embedded.encode()).hexdigest()[:12]
     html = (
         f'<figure id="{identity}" style="margin:0">'
         f'<div class="drawn"></div><div class="still">{_image(picture(document, identity), summary)}</div>'
@@ -58,6 +57,13 @@ def bundle(figure: Figure, summary: str) -> dict[str, Any]:
         f"<script>{_DRAW.replace('FIGURE_ID', identity)}</script></figure>"
     )
     return {PLOTLY_MIME: document, "text/html": html, "text/plain": summary}
+
+
+def script_json(figure: Mapping[str, Any]) -> str:
+    """Return a figure as JSON that cannot close its script element."""
+    from jinja2.utils import htmlsafe_json_dumps
+
+    return str(htmlsafe_json_dumps(figure, separators=(",", ":"), ensure_ascii=False))
 
 
 def has_picture(forms: Mapping[str, Any]) -> bool:

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
-from typing import Any
 
-from labhelpers.recording.charts.embedding import PLOTLY_MIME, has_picture
+from labhelpers.recording.charts.embedding import PLOTLY_MIME, has_picture, script_json
 from labhelpers.recording.charts.svg import picture
 
 
@@ -50,11 +48,6 @@ def _read(notebook: Path, changed_ns: int, size: int) -> tuple[Chart, ...]:
         still = picture(figure, f"{notebook.stem}-{position}") if has_picture(output["data"]) else ""
         charts.append(Chart(script_json(figure), still, caption if isinstance(caption, str) else "".join(caption)))
     return tuple(charts)
-
-
-def script_json(figure: Mapping[str, Any]) -> str:
-    """Return a figure as JSON that cannot close its script element."""
-    return json.dumps(figure, separators=(",", ":"), ensure_ascii=False).replace("<", "\\u003c")
 
 
 def plotly_js() -> str:

@@ -18,7 +18,8 @@ from labhelpers.common import html_templates
 from labhelpers.common.i18n import Language, speaking
 from labhelpers.common.state_files import write, write_text
 from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
-from labhelpers.trainer.batch.charts import charts_of, plotly_js, script_json
+from labhelpers.recording.charts.embedding import script_json
+from labhelpers.trainer.batch.charts import charts_of, plotly_js
 from labhelpers.trainer.batch.measurements import measurements_of, to_csv
 from labhelpers.trainer.batch.parameters import parameters_text, sweep_text, value_text
 from labhelpers.trainer.batch.resume import REPORT, SUMMARY_CSV, SUMMARY_JSON, SUMMARY_PAGE, RunRequest

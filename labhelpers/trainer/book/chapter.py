@@ -17,7 +17,7 @@ from labhelpers.common.i18n import Language, LazyText, speaking, translator
 from labhelpers.course.authoring.generator import other
 from labhelpers.course.authoring.tasks import TASK_GOAL
 from labhelpers.course.authoring.terminal import IN_THE_CELL
-from labhelpers.recording.charts.embedding import PLOTLY_MIME, with_inline_picture
+from labhelpers.recording.charts.embedding import PLOTLY_MIME, script_json, with_inline_picture
 from labhelpers.trainer.book.cells import is_own, select_cells
 from labhelpers.trainer.book.code_listing import listings
 from labhelpers.trainer.predictions import Predictions
@@ -366,16 +366,14 @@ def error_text(output: Mapping[str, Any]) -> str:
 def _chart(figure: Mapping[str, Any], html: str, summary: str) -> str:
     """Render a figure that charts.js draws when it comes into view; a static picture shows before, and on paper."""
     from bs4 import BeautifulSoup
-    from jinja2.utils import htmlsafe_json_dumps
 
     still = BeautifulSoup(with_inline_picture(html), "html.parser").select_one(".still")
     if still:
         still["aria-hidden"] = "true"  # the caption has the same text
-    figure_json = htmlsafe_json_dumps(figure, separators=(",", ":"), ensure_ascii=False)
     return (
         f'<figure class="chart"><div class="canvas"><div class="drawn"></div>{still or ""}</div>'
         f"<figcaption>{escape(summary)}</figcaption>"
-        f'<script type="application/json">{figure_json}</script></figure>'
+        f'<script type="application/json">{script_json(figure)}</script></figure>'
     )
 
 
