@@ -447,7 +447,7 @@ class QuorumJudge:
 
 
 _ROLES: dict[str, Role] = {
-    **dict.fromkeys(("master", "primary", "leader"), "leader"),
+    **dict.fromkeys(("primary", "leader"), "leader"),
     **dict.fromkeys(("replica", "sync_standby", "quorum_standby"), "replica"),
     "standby_leader": "standby_leader",
 }

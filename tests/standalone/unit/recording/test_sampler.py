@@ -64,10 +64,6 @@ def test_stopped_postgresql_has_no_role_although_patroni_reports_one() -> None:
     assert (member.role, member.timeline, member.in_recovery) == (None, None, None)
 
 
-def test_legacy_role_name_master_is_understood() -> None:
-    assert sample({**LEADER, "role": "master"}).role == "leader"
-
-
 def test_streaming_replica_reports_its_lag() -> None:
     assert lag_behind((1.0, 3, 5000), sample(REPLICA)) == 1000
 
