@@ -9,8 +9,9 @@ import stat
 from collections.abc import Iterable
 from pathlib import Path
 
+from labhelpers.common.errors import HostError
+from labhelpers.common.git import git
 from labhelpers.common.state_files import ensure_text, write_text
-from labhelpers.course.authoring import git
 from labhelpers.course.authoring.provenance import has_work
 
 DELIVERED = ".delivered"
@@ -72,9 +73,17 @@ def is_users(path: Path, own: Path) -> bool:
     content = path.read_bytes()
     if hashlib.sha256(content).hexdigest() in _generated_hashes(own):
         return False
-    return has_work(path) or content != git.committed_content(path)
+    return has_work(path) or content != _committed_content(path)
 
 
 def _generated_hashes(own: Path) -> set[str]:
     path = own / GENERATED
     return set(path.read_text(encoding="utf-8").split()) if path.exists() else set()
+
+
+def _committed_content(path: Path) -> bytes | None:
+    """Return a file as the current commit has it; None without git or a repository."""
+    try:
+        return git(path.parent, "cat-file", "blob", f"HEAD:./{path.name}")
+    except HostError:
+        return None

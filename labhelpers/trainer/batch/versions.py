@@ -8,7 +8,10 @@ import subprocess
 from collections.abc import Sequence
 
 from labhelpers.common.environment import for_child
+from labhelpers.common.errors import HostError
+from labhelpers.common.git import git
 from labhelpers.common.installation import CLONE
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots.compatibility import present_image
 
@@ -64,9 +67,9 @@ def _course() -> str:
     version = _version("patroni-workshop")
     if not CLONE or not (CLONE / ".git").exists():
         return version
-    # The batch may run as root, while the clone belongs to another user.
-    commit = _output_of(["git", "-c", f"safe.directory={CLONE}", "-C", str(CLONE), "describe", "--always", "--dirty"])
-    return f"{version} {commit}".strip()
+    with suppress_and_log(HostError):  # the version alone will do
+        version += " " + git(CLONE, "describe", "--always", "--dirty").decode().strip()
+    return version
 
 
 def _output_of(argv: Sequence[str]) -> str:

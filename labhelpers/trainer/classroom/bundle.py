@@ -6,13 +6,12 @@ same one.
 
 from __future__ import annotations
 
-import subprocess
 import tarfile
 from collections.abc import Iterable
 from pathlib import Path
 
-from labhelpers.common.environment import as_child
 from labhelpers.common.errors import HostError
+from labhelpers.common.git import git
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.catalogue import clone_root
 from labhelpers.course.authoring.figures import figure_files
@@ -88,18 +87,7 @@ def course_commit() -> str:
 
 
 def _git(*arguments: str) -> str:
-    clone = clone_root()
-    argv = ["git", "-c", f"safe.directory={clone}", "-C", str(clone), *arguments]
-    try:
-        return subprocess.run(argv, capture_output=True, text=True, check=True, **as_child()).stdout.strip()
-    except FileNotFoundError:
-        raise HostError(tr("There is no git on this machine: sudo apt install git")) from None
-    except subprocess.CalledProcessError as error:
-        reason = (error.stderr.strip().splitlines() or [str(error.returncode)])[-1]
-        message = tr(
-            "{clone} can't be copied to the machines ({why}). The course must be a git clone.", clone=clone, why=reason
-        )
-        raise HostError(message) from None
+    return git(clone_root(), *arguments).decode().strip()
 
 
 def _pack(image: Path, archive: Path) -> None:
