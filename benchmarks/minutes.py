@@ -24,9 +24,9 @@ from pathlib import Path
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.common.state_files import read
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.source import Cell, Chapter
 from labhelpers.course.execution.results import RunRecord
+from tests.support.course_files import read_course
 
 WORDS_A_MINUTE = 250
 LOOK_SECONDS = 20.0

@@ -28,9 +28,10 @@ from labhelpers.cli.lab import ensure_packages
 from labhelpers.common.environment import for_kernel
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LANGUAGES
-from labhelpers.course.authoring.installer import generated_folder, install
+from labhelpers.course.authoring.installer import install
 from labhelpers.lab.edition import DEFAULT_EDITION
 from labhelpers.lifecycle.requirements import MissingRequirement, missing_requirement, require_lab_support
+from tests.support.course_files import generated_folder
 from tests.support.instance import EDITION
 from tests.support.junit import Case, read_cases
 from tests.support.labs import CHOSEN_LAB

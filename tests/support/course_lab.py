@@ -8,14 +8,14 @@ from contextlib import closing
 from pathlib import Path
 
 from labhelpers.common.i18n import Language
-from labhelpers.course.authoring.catalogue import ChapterFile, foundations, read_course
-from labhelpers.course.authoring.installer import generated_folder
+from labhelpers.course.authoring.catalogue import ChapterFile, foundations
 from labhelpers.course.execution import start_states
 from labhelpers.course.execution.executor import CellStarted, execute_notebook
 from labhelpers.course.execution.results import ChapterRecord
 from labhelpers.lab.lab import open_lab
 from labhelpers.lab.nodes.topology import scratch_lab_name
 from labhelpers.lifecycle.up import ensure_up
+from tests.support.course_files import generated_folder, read_course
 from tests.support.instance import EDITION
 from tests.support.labs import claim
 

@@ -9,7 +9,6 @@ from typing import Any
 import nbformat
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.generator import generate, notebook_json
 from labhelpers.jupyter.widgets.display import STATUS
 from labhelpers.recording.analysis.outage import measure_outage
@@ -18,6 +17,7 @@ from labhelpers.recording.charts.incident import incident_figure
 from labhelpers.recording.storage import Recording
 from labhelpers.trainer.titles import Question, read_question
 from tests.support import scenes
+from tests.support.course_files import read_course
 from tests.support.scenes import predict
 
 SOURCES = {

@@ -13,7 +13,6 @@ from typing import Any
 import nbformat
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.recording import charts
 from labhelpers.recording.analysis.outage import measure_outage
@@ -24,6 +23,7 @@ from labhelpers.trainer.slides.deck import BODY_PIXELS
 from labhelpers.trainer.slides.exhibits import exhibit
 from labhelpers.trainer.slides.lesson import lesson_of
 from tests.support import executed_course, scenes
+from tests.support.course_files import read_course
 from tests.support.scenes import predict
 
 COLUMNS = {

@@ -152,24 +152,6 @@ def choose(names: Iterable[str], files: Sequence[ChapterFile]) -> list[ChapterFi
     return [file for file in files if not selected_names or file.name in selected_names]
 
 
-def read_course(directory: Path | None = None, edition: Edition = DEFAULT_EDITION) -> list[Chapter]:
-    """Read and validate all chapters.
-
-    Args:
-        directory: A ``notebooks/`` directory to use instead of the course's.
-
-    Returns:
-        The chapters, in order.
-
-    Raises:
-        InvalidSourcesError: The sources have errors; it lists those of all chapters.
-    """
-    chapters, errors = read_valid_chapters(directory, edition)
-    if errors:
-        raise InvalidSourcesError(errors)
-    return chapters
-
-
 def read_valid_chapters(
     directory: Path | None = None, edition: Edition = DEFAULT_EDITION
 ) -> tuple[list[Chapter], list[SourceError]]:

@@ -42,11 +42,6 @@ def edition_folder(edition: Edition) -> Path:
     return own_folder() if edition == DEFAULT_EDITION else own_folder() / f"postgres-{edition.name}"
 
 
-def generated_folder(edition: Edition) -> Path:
-    """Return the folder of an edition's unedited notebooks. Only the default's exists before ``install``."""
-    return notebooks_directory() if edition == DEFAULT_EDITION else edition_folder(edition) / DELIVERED
-
-
 def install(edition: Edition, own_chapters: Sequence[Chapter] = ()) -> list[str]:
     """Install or update an edition's notebooks in its ``edition_folder``.
 

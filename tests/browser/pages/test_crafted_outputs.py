@@ -12,13 +12,13 @@ import nbformat
 import pytest
 from playwright.sync_api import Browser, expect
 
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.generator import generate
 from labhelpers.recording.charts.embedding import PLOTLY_MIME
 from labhelpers.trainer.book import build_book
 from labhelpers.trainer.selection import Selection, collect
 from labhelpers.trainer.slides import make_decks
 from tests.support import executed_course
+from tests.support.course_files import read_course
 from tests.support.jupyterlab import PATIENCE_MILLISECONDS
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")

@@ -11,9 +11,9 @@ import pytest
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.lab.lab import Lab
 from tests.support.cluster_lab import cluster_lab
+from tests.support.course_files import read_course
 from tests.support.instance import EDITION
 
 PATH = "/tmp/minimal.yml"

@@ -20,7 +20,6 @@ from labhelpers import incidents, recording
 from labhelpers.common.i18n import Language
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.catalogue import chapter_files, choose, clone_root
-from labhelpers.course.authoring.installer import generated_folder
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.snapshots import operations
 from tests.lab.wrong_states.case import Case
@@ -28,6 +27,7 @@ from tests.lab.wrong_states.catalogue import QUICK_CASES
 from tests.lab.wrong_states.runner import try_case
 from tests.run import NBVAL
 from tests.support import cluster_lab, jupyterlab
+from tests.support.course_files import generated_folder
 from tests.support.course_lab import CourseLab
 from tests.support.instance import EDITION
 from tests.support.labs import CHOSEN_LAB, session_lab

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.course.authoring.catalogue import ChapterFile, chapter_files, choose, foundations, read_course
+from labhelpers.course.authoring.catalogue import ChapterFile, chapter_files, choose, foundations
 from labhelpers.course.authoring.source import Cell, Chapter, read_chapter
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import open_lab
@@ -21,6 +21,7 @@ from labhelpers.lifecycle.up import ensure_up
 from labhelpers.trainer.batch import runner
 from labhelpers.trainer.batch.checkpoints import LabCheckpoints
 from labhelpers.trainer.batch.progress import Lines
+from tests.support.course_files import read_course
 from tests.support.this_machine import WORKSHOP, leaving_nothing, workshop
 
 LAB = "test-resume"

@@ -28,9 +28,9 @@ import pytest
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.catalogue import chapter_files
-from labhelpers.course.authoring.installer import generated_folder
 from labhelpers.course.execution.executor import OUTPUT_TIMEOUT_SECONDS
 from labhelpers.lifecycle.labs import lab_names
+from tests.support.course_files import generated_folder
 from tests.support.course_lab import CourseLab, course_foundations
 from tests.support.expected_outputs import unmet_expectations
 from tests.support.instance import EDITION

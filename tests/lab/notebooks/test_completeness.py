@@ -10,8 +10,8 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from labhelpers.course.authoring.installer import generated_folder
 from labhelpers.course.chapters.loader import load_chapter
+from tests.support.course_files import generated_folder
 from tests.support.instance import EDITION
 from tests.support.junit import read_cases
 from tests.support.notebook_selection import shard_of

@@ -13,12 +13,13 @@ import yaml
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.catalogue import MONITORING, clone_root
-from labhelpers.course.authoring.installer import generated_folder, install
+from labhelpers.course.authoring.installer import install
 from labhelpers.course.chapters.ch23_monitoring import prometheus_alerts as alerts
 from labhelpers.course.execution import start_states
 from labhelpers.course.execution.executor import execute_notebook
 from labhelpers.lab.edition import DEFAULT_EDITION
 from labhelpers.lab.lab import Lab
+from tests.support.course_files import generated_folder
 from tests.support.instance import CONFIG, EDITION, UNIT
 
 ADAPT_PROMETHEUS = r"""

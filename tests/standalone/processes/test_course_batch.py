@@ -19,7 +19,7 @@ import pytest
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import Language
 from labhelpers.common.state_files import decode
-from labhelpers.course.authoring.catalogue import chapter_files, clone_root, foundations, read_course
+from labhelpers.course.authoring.catalogue import chapter_files, clone_root, foundations
 from labhelpers.course.authoring.generator import generate
 from labhelpers.course.authoring.source import Chapter
 from labhelpers.course.execution.executor import CellStarted, first_line
@@ -27,6 +27,7 @@ from labhelpers.course.execution.kernels import batch_kernel_manager, sweep_sock
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
 from labhelpers.trainer.batch import runner
 from labhelpers.trainer.batch.report import report_html, write_report
+from tests.support.course_files import read_course
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

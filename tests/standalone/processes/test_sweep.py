@@ -12,11 +12,11 @@ import pytest
 from click.testing import CliRunner, Result
 
 from labhelpers.cli.run import run as run_command
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.generator import generate
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.trainer.batch import report
 from tests.standalone.processes.test_course_batch import add_chapter
+from tests.support.course_files import read_course
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

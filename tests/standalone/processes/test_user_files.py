@@ -8,10 +8,10 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.generator import notebook_texts, write_outdated
 from labhelpers.course.authoring.installer import deliver
 from labhelpers.course.authoring.user_files import GENERATED
+from tests.support.course_files import read_course
 
 CHAPTER = "en/05_small.ipynb"
 SOURCE = '---\ntitle: {en: Small, fr: Petit}\n---\n+++ {"lang": "en"}\nTEXT\n\n+++ {"lang": "fr"}\nTEXT\n'

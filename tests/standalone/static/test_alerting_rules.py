@@ -7,7 +7,8 @@ import re
 import pytest
 import yaml
 
-from labhelpers.course.authoring.catalogue import MONITORING, clone_root, read_course
+from labhelpers.course.authoring.catalogue import MONITORING, clone_root
+from tests.support.course_files import read_course
 
 GROUPS = yaml.safe_load((MONITORING / "patroni.rules.yml").read_text(encoding="utf-8"))["groups"]
 RULES = {rule["alert"]: rule for group in GROUPS for rule in group["rules"]}

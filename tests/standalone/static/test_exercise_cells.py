@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from labhelpers.course.authoring.catalogue import read_course
+from tests.support.course_files import read_course
 
 FIRST_LINE = re.compile(r"%%(on|host|sql|file)\b.*")
 

@@ -8,8 +8,9 @@ from xml.etree import ElementTree
 import pytest
 
 from labhelpers.common.i18n import LANGUAGES
-from labhelpers.course.authoring.catalogue import chapter_files, notebooks_directory, read_course
+from labhelpers.course.authoring.catalogue import chapter_files, notebooks_directory
 from labhelpers.course.authoring.figures import REFERENCE, draw, figure_templates
+from tests.support.course_files import read_course
 
 TEMPLATES = figure_templates(notebooks_directory() / "src")
 

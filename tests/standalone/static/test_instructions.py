@@ -7,8 +7,9 @@ from collections.abc import Iterator
 
 from babel.messages.pofile import read_po
 
-from labhelpers.course.authoring.catalogue import clone_root, read_course
+from labhelpers.course.authoring.catalogue import clone_root
 from labhelpers.course.authoring.source import Cell
+from tests.support.course_files import read_course
 
 BACKUP_NAME = r"\S*(?:before|\.open|\.paris|\.orig|\.bak|\.old|snapshot\.db|shop-configuration)[^\s;']*"
 WRITES_BACKUP = re.compile(rf"(?:\bcp(?: [^\s|;&]+)+(?= \S+$)| >|\btee|snapshot save) ({BACKUP_NAME})", re.M)

@@ -9,7 +9,8 @@ import pytest
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.build_cells import all_chapter_code, required_chapters
-from labhelpers.course.authoring.catalogue import PATH_TITLES, PATHS, chapter_files, read_course
+from labhelpers.course.authoring.catalogue import PATH_TITLES, PATHS, chapter_files
+from tests.support.course_files import read_course
 
 HOURS = {"two-hours": 2, "tutorial": 3, "one-day": 6, "three-days": 18, "second-year": 9}
 

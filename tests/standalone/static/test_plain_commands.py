@@ -8,9 +8,9 @@ from itertools import pairwise
 
 import pytest
 
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.tasks import tasks_of
 from labhelpers.lab.edition import DEFAULT_EDITION, NEXT_EDITION, Edition
+from tests.support.course_files import read_course
 
 SHELL_MAGICS = ("%%on", "%%host", "%%wait", "%watch")
 WAITING_LOOP = re.compile(r"^ *(until|while) ", re.M)

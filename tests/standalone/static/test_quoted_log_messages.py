@@ -11,8 +11,9 @@ import patroni
 import pytest
 
 from labhelpers.common.i18n import Language
-from labhelpers.course.authoring.catalogue import notebooks_directory, read_course
+from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.course.authoring.runbook_pages import read_runbook
+from tests.support.course_files import read_course
 
 VARIABLE_PART = re.compile(
     r"…|[Ss]witchover|Failover|412|503|None|graceful|offline|immediate-nolock|Linux watchdog device|from leader"

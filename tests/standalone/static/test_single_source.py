@@ -10,12 +10,13 @@ from pathlib import Path
 import pytest
 
 from labhelpers.common.i18n import LANGUAGES
-from labhelpers.course.authoring.catalogue import chapter_files, clone_root, notebooks_directory, read_course
+from labhelpers.course.authoring.catalogue import chapter_files, clone_root, notebooks_directory
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.course.authoring.runbook_pages import runbook_sources
 from labhelpers.course.authoring.template import render, topology_of
 from labhelpers.course.authoring.terminal import derived_block, written_block
 from labhelpers.lab.edition import DEFAULT_EDITION, NEXT_EDITION
+from tests.support.course_files import read_course
 
 SOURCES = [file.source for file in chapter_files()]
 RUNBOOKS = runbook_sources(notebooks_directory())

@@ -13,10 +13,11 @@ from itertools import pairwise
 
 import pytest
 
-from labhelpers.course.authoring.catalogue import notebooks_directory, read_course
+from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.course.authoring.runbook_pages import course_pages
 from labhelpers.course.authoring.tasks import tasks_of
 from labhelpers.lab.edition import DEFAULT_EDITION, NEXT_EDITION, Edition
+from tests.support.course_files import read_course
 
 BLOCK = re.compile(r"^ *```(?:bash|sh|shell|console)\n(.*?)^ *```$", re.M | re.S)
 NODE = r"(?:e[123]|pg-[123]|backup|\$\w+)"

@@ -7,8 +7,8 @@ import re
 import pytest
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.trainer.slides.lesson import lesson_of
+from tests.support.course_files import read_course
 
 LABELS = {
     "en": ["The idea", "Demonstrate", "Likely mistakes", "If time is short"],

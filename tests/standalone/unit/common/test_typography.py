@@ -7,7 +7,7 @@ import re
 import pytest
 
 from labhelpers.common.typography import french
-from labhelpers.course.authoring.catalogue import read_course
+from tests.support.course_files import read_course
 
 N, W = "\u202f", "\u00a0"
 

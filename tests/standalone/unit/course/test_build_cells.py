@@ -12,7 +12,7 @@ from labhelpers.course.authoring.build_cells import (
     left_out,
     required_chapters,
 )
-from labhelpers.course.authoring.catalogue import read_course
+from tests.support.course_files import read_course
 
 CODE = "```{{code-cell}} ipython3\n:tags: [{tags}]\n\n{code}\n```\n"
 PROSE = '+++ {"lang": "en"}\nWords.\n'

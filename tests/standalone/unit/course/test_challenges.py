@@ -18,7 +18,6 @@ from labhelpers.cli.main import main
 from labhelpers.common.errors import BusyError, CommandFailedError, LabError, PatroniUnreachableError, UsageError
 from labhelpers.common.i18n import LANGUAGES, speaking
 from labhelpers.common.locks import held
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.challenges import engine, texts
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.commands import listing, symptoms
@@ -46,6 +45,7 @@ from labhelpers.recording.records import Attempt, AttemptOutcome
 from labhelpers.recording.session import Session
 from labhelpers.recording.storage import Recording
 from tests.standalone.unit.lifecycle.test_records import SNAPSHOT
+from tests.support.course_files import read_course
 from tests.support.scripted_driver import HEALTHY
 from tests.support.scripted_lab import ScriptedNodes
 

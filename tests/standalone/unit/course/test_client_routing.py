@@ -11,7 +11,6 @@ from psycopg.conninfo import conninfo_to_dict
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.chapters.ch17_client_routing import route_comparison
 from labhelpers.course.chapters.ch17_client_routing.route_comparison import (
     ROUTES,
@@ -24,6 +23,7 @@ from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.collectors.workload_launcher import TIME_LIMITS, Client
 from labhelpers.recording.records import Attempt, ClientInfo, Mark, client_label
 from labhelpers.recording.storage import Recording
+from tests.support.course_files import read_course
 from tests.support.scripted_lab import topology
 
 NAMES = {"libpq": "app-1", **{way.name: f"{way.client_name}-1" for way in ROUTES if way.port}}

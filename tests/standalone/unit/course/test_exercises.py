@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.course.authoring.source import Chapter, read_chapter
 from labhelpers.course.authoring.tasks import notebook_cells, tasks_of
@@ -18,6 +17,7 @@ from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import checks_of, find_check, run_check
 from labhelpers.course.toolkit.questions import LookupTask, QuestionCheck
 from tests.support import scripted_lab
+from tests.support.course_files import read_course
 from tests.support.tasks import complaint
 
 SOURCES = Path(__file__).parents[4] / "notebooks" / "src"

@@ -9,9 +9,10 @@ import nbformat
 import pytest
 from nbformat import NotebookNode
 
-from labhelpers.course.authoring.catalogue import chapter_files, choose, foundations, read_course
+from labhelpers.course.authoring.catalogue import chapter_files, choose, foundations
 from labhelpers.course.authoring.errors import InvalidSourcesError, UnknownChapterError
 from labhelpers.course.authoring.generator import PREDICT_CAPTION, generate, notebook_texts, outdated_paths
+from tests.support.course_files import read_course
 
 CHAPTER = """\
 ---

@@ -7,8 +7,9 @@ import re
 import pytest
 
 from benchmarks.minutes import pace_of
-from labhelpers.course.authoring.catalogue import PATHS, clone_root, read_course
+from labhelpers.course.authoring.catalogue import PATHS, clone_root
 from labhelpers.course.authoring.source import Chapter
+from tests.support.course_files import read_course
 
 CHAPTERS = read_course()
 

@@ -7,8 +7,8 @@ import re
 import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_output
 
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.execution.executor import CellStarted
+from tests.support.course_files import read_course
 from tests.support.expected_outputs import unmet_expectations
 from tests.support.reading_time import SlowReader
 

@@ -17,7 +17,7 @@ from bs4 import BeautifulSoup, Tag
 from labhelpers.cli.main import main
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
-from labhelpers.course.authoring.catalogue import notebooks_directory, read_course
+from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.predict import PredictionMagics
@@ -30,6 +30,7 @@ from labhelpers.trainer.selection import Selection, Translation
 from labhelpers.trainer.titles import Question
 from tests.support import executed_course
 from tests.support.book_links import broken
+from tests.support.course_files import read_course
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 

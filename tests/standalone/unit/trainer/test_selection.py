@@ -7,12 +7,12 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.errors import InvalidSourcesError
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.trainer.predictions import Predictions
 from labhelpers.trainer.selection import Selection, Translation, collect
 from tests.support import executed_course
+from tests.support.course_files import read_course
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 

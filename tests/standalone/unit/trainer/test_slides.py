@@ -10,7 +10,6 @@ from bs4 import BeautifulSoup, Tag
 
 from labhelpers.cli.main import main
 from labhelpers.common.errors import UsageError
-from labhelpers.course.authoring.catalogue import read_course
 from labhelpers.course.authoring.generator import generate
 from labhelpers.course.authoring.source import parse_chapter
 from labhelpers.recording.analysis.audit import account_for
@@ -24,6 +23,7 @@ from labhelpers.trainer.slides.exhibits import exhibit
 from labhelpers.trainer.slides.lesson import lesson_of
 from labhelpers.trainer.slides.notes import notes_of
 from tests.support import executed_course, scenes
+from tests.support.course_files import read_course
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 
