@@ -26,8 +26,8 @@ from labhelpers.lab.edition import EDITION_VARIABLE, Edition
     ),
     tr("A run removes only the labs that it created. The exit status is 0 only if a test passed and none failed."),
     examples={
-        "test fast": tr("2 minutes, without a lab"),
-        "test release": tr("before a release: 5 hours"),
+        "test fast": tr("without a lab"),
+        "test release": tr("before a release"),
         "test nbval --language fr": tr("every French notebook"),
         "test tests/lab/api/test_chart.py": tr("one file"),
         "test lifecycle -k snapshot": tr("some tests of a part"),
