@@ -96,6 +96,9 @@ class ScriptedContainers:
     def state(self, name: str) -> str:
         return self._states.get(name, "running")
 
+    def states(self) -> dict[str, str]:
+        return {name: self.state(name) for name in topology().names}
+
 
 @dataclass
 class ScriptedLab:

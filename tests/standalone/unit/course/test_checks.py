@@ -135,7 +135,9 @@ def test_check_passes_when_packages_are_installed() -> None:
     [("", False), ("ETCD_AUTO_COMPACTION_RETENTION=0", False), ("ETCD_AUTO_COMPACTION_RETENTION=10m", True)],
 )
 def test_check_detects_etcd_without_auto_compaction(line: str, passes: bool) -> None:
-    assert run_check(lab(answering(variables=f"ETCD_NAME=e1\n{line}")), "03.compaction").passed is passes
+    scripted = lab(answering(variables=f"ETCD_NAME=e1\n{line}"))
+    scripted.patroni = SimpleNamespace(node_status=lambda _: {"role": "replica"})  # asked before a restart is advised
+    assert run_check(scripted, "03.compaction").passed is passes
 
 
 def test_check_retries_until_a_change_reaches_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
