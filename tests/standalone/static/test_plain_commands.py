@@ -103,10 +103,13 @@ def test_bash_accepts_the_syntax_of_each_shell_cell(edition: Edition) -> None:
     assert (result.returncode, result.stderr) == (0, "")
 
 
-def test_wait_for_a_replica_after_a_failover_allows_for_a_rewind() -> None:
+def test_wait_for_a_replica_after_a_failover_allows_for_a_rewind(edition: Edition) -> None:
     """On a busy machine, a rewind and the start after it have taken 83 s."""
     old_leader_returns = r"(?:lxc-unfreeze [^\n]* pg-\d|heal --no-wait)(?:(?!--until).)*--until "
     wait = re.compile(rf"(?:--until leader!=\S*,|{old_leader_returns})(?:streaming=\d|healthy) --timeout (\d+)", re.S)
-    code = {chapter.number: "\n".join(c.text for c in chapter.cells if c.kind == "code") for chapter in read_course()}
+    code = {
+        chapter.number: "\n".join(c.text for c in chapter.cells if c.kind == "code")
+        for chapter in read_course(edition=edition)
+    }
     limits = {(number, int(limit)) for number, text in code.items() for limit in wait.findall(text)}
     assert limits and {(number, limit) for number, limit in limits if limit < 180} == set()
