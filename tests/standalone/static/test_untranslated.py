@@ -9,8 +9,9 @@ from collections.abc import Iterator
 import pytest
 
 from labhelpers.common.i18n import LANGUAGES
-from labhelpers.course.authoring.catalogue import clone_root, read_course
+from labhelpers.course.authoring.catalogue import clone_root
 from labhelpers.course.authoring.tasks import notebook_cells
+from tests.support.course_files import read_course
 
 SHOWS_TEXT = {"print", "draw", "draw_card", "draw_success", "Chip", "Button", "Finding", "NotDoneError", "command_hint"}
 PROSE = re.compile(r"\b(the|is|are|no|not|has|was|does|cannot|your?|this|of|to|for|with|and)\b [a-z]", re.I)
