@@ -8,6 +8,7 @@ import sys
 import pytest
 
 from labhelpers.common.errors import UsageError
+from labhelpers.simulation import Fault, InitialState, SimulatedCluster, simulate
 from labhelpers.trainer.classroom import inventory
 
 
@@ -74,3 +75,9 @@ def test_inventory_that_ansible_does_not_finish_is_named(tmp_path, monkeypatch):
     (file := tmp_path / "class.ini").write_text("vm-1\n")
     with pytest.raises(UsageError, match="has not read it within"):
         inventory.read_class(file)
+
+
+def test_long_ttl_below_the_limit_is_simulated():
+    cluster = SimulatedCluster({"db1": {}, "db2": {}}, settings={"ttl": 30_000})
+    trace = simulate(cluster, [Fault("power-cut", ("db1",))], InitialState("db1"))
+    assert trace.outcome.seconds == pytest.approx(30_000, abs=20)
