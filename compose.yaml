@@ -13,7 +13,7 @@ services:
       JUPYTER_TOKEN: ${JUPYTER_TOKEN:-}
       WORKSHOP_HOST_NOTEBOOKS: ${NOTEBOOKS:-./notebooks/mine} # for the paths in messages
       WORKSHOP_LANGUAGE: ${WORKSHOP_LANGUAGE:-${LANG:-}}
-      WORKSHOP_CHAPTERS: ${CHAPTERS:+/notebooks/${CHAPTERS}} # a folder inside NOTEBOOKS
+      WORKSHOP_CHAPTERS: ${CHAPTERS:+/notebooks/${CHAPTERS:-}} # a folder inside NOTEBOOKS
       WORKSHOP_POSTGRES: ${WORKSHOP_POSTGRES:-}
       WORKSHOP_APT_OPTIONS: ${WORKSHOP_APT_OPTIONS:-}
     privileged: true
