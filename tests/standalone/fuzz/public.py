@@ -65,6 +65,7 @@ EXCUSED = {
     "topology.for_instance": "the same",
     "experiment.explain": "takes a recording",
     "experiment.writers": "takes a recording",
+    "experiment.results": "takes recordings",
     "quorum.circles_html": "takes a Quorum",
     "quorum.picture_html": "takes a Quorum",
     "quorum.table_html": "takes a Quorum",
