@@ -106,6 +106,14 @@ class LazyText:
         return _format(_catalogue(of or language()).gettext(self.english), fields)
 
 
+class UserText(LazyText):
+    """A user's own text in the place of a message. It is neither translated nor searched for placeholders."""
+
+    def translate(self, of: Language | None = None, /, **fields: object) -> str:
+        """Return the text as it is."""
+        return self.english
+
+
 def translator(default: Language) -> Callable[..., str]:
     """Return a ``tr`` function for the templates of a page.
 

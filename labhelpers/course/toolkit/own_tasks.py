@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import LazyText
+from labhelpers.common.i18n import UserText
 from labhelpers.course.authoring.errors import SourceError
 from labhelpers.course.toolkit import tasks
 from labhelpers.course.toolkit.check import Check
@@ -47,6 +47,6 @@ def task(name: str, *, title: str, hint: str, tool: str) -> Callable[[Callable[[
                 reason = "a task's function returns nothing: it raises NotDoneError if the task is not done"
                 raise tasks.NotDoneError(str(SourceError(path, code.co_firstlineno, reason)))
 
-        return tasks.task(name, LazyText(title), LazyText(hint), tool)(reporting_faults)
+        return tasks.task(name, UserText(title), UserText(hint), tool)(reporting_faults)
 
     return declare
