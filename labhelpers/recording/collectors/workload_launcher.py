@@ -93,10 +93,10 @@ class ClientProcess(ABC):
     def start(self, log: Path) -> None:
         """Start the process, which appends its records to the file ``log``."""
 
-    def _spawn(self, argv: list[str], settings: str, log: Path, **options: Any) -> None:
+    def _spawn(self, argv: list[str], settings: str, log: Path, *, env: dict[str, str], **options: Any) -> None:
         with contextlib.closing(RecordingWriter(log)) as file:
             self._process = subprocess.Popen(
-                argv, stdin=subprocess.PIPE, stdout=file.descriptor, stderr=subprocess.PIPE, **options
+                argv, stdin=subprocess.PIPE, stdout=file.descriptor, stderr=subprocess.PIPE, env=env, **options
             )
         assert self._process.stdin is not None
         with contextlib.suppress(BrokenPipeError):  # `check` reports why it died
