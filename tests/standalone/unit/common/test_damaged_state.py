@@ -354,6 +354,9 @@ def test_state_files_are_read_through_one_module() -> None:
     }
     assert record_types == {
         "course/authoring/provenance.py",
+        "course/authoring/repairs.py",
+        "incidents/precompute.py",  # the table in the package
+        "recording/collectors/relay.py",  # its standard input
         "trainer/batch/charts.py",
         "trainer/titles.py",
         "lab/playbook/files/preflight.py",
