@@ -170,8 +170,11 @@ class Venv:
         return self._runs("-c", IS_SUPPORTED) and (not self._stamp.exists() or (is_in_place and self.has_pip()))
 
     def _runs(self, *arguments: str) -> bool:
-        argv = [str(self.python), "-I", *arguments]
-        return os.access(self.python, os.X_OK) and subprocess.run(argv, capture_output=True).returncode == 0
+        argv = [str(self.python), "-I", *arguments]  # isolated, so the variables only help it to start
+        return (
+            os.access(self.python, os.X_OK)
+            and subprocess.run(argv, capture_output=True, env=os.environ).returncode == 0
+        )
 
 
 def lock_entries(lock: Path) -> list[str]:
