@@ -22,6 +22,7 @@ from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.prediction import Prediction
+from labhelpers.lab.cluster import Member
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.parameters import LEAST_TTL_SECONDS, Lease, set_lease
 from tests.lab.random_incidents.outcomes import Verdict, Writers, judge
@@ -159,9 +160,14 @@ def settings(lab: Lab, config: Mapping[str, Any]) -> Iterator[None]:
 def put_in_force(lab: Lab, config: Mapping[str, Any], tags: Mapping[str, Mapping[str, Any]]) -> None:
     """Apply the settings, these members' tags and the shortest lease, and wait until the cluster is healthy."""
     _tag(lab, tags)
-    tagged = {node for node, own in tags.items() if own}
+
+    def is_published(member: Member) -> bool:
+        """The DCS may still have the tags of the trial before."""
+        own = tags.get(member.name)
+        return set(own) <= set(member.tags) if own else not member.tags
+
     wait_until(  # or the leader would choose a standby that is about to get the tag nosync
-        lambda: {member.name for member in lab.patroni.cluster().members if member.tags} == tagged,
+        lambda: all(map(is_published, lab.patroni.cluster().members)),
         goal="the tags to be in the DCS",
         timeout=60,
         every=0.5,
