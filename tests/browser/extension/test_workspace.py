@@ -161,7 +161,8 @@ def test_a_chapter_without_automatic_cells_asks_for_the_first_cell(page: Page, j
     open_path(page, "fr/98_plain.ipynb")
     await_kernel(page)
     for code in ("panel.open(", "%check"):
-        output = run_cell(page, code).locator(".jp-OutputArea")
+        ran(cell := run_cell(page, code))  # the kernel would abort a request that arrives while this cell fails
+        output = cell.locator(".jp-OutputArea")
         expect(output).to_contain_text("Exécutez la première cellule")
         expect(output).not_to_contain_text("Traceback")
     save(page)
