@@ -13,12 +13,13 @@ def psql(lab: Lab, node: str, query: str) -> str:
     return lab.nodes[node].run(command, user="postgres", input=query).stdout.strip()
 
 
-def wait_for_sql(lab: Lab, node: str, condition: str) -> None:
-    """Wait until ``select CONDITION`` is true on a node, whose PostgreSQL may be restarting."""
+def try_psql(lab: Lab, node: str, query: str) -> str:
+    """Like ``psql``, for a node whose PostgreSQL may be restarting: the output is then empty."""
     command = f"{BIN}/psql -XAtq -p {lab.topology.port} -d app"
-    wait_until(
-        lambda: lab.nodes[node].try_run(command, user="postgres", input=f"select {condition}").stdout.strip() == "t",
-        goal=f"{condition} on {node}",
-        timeout=90,
-        every=0.5,
-    )
+    return lab.nodes[node].try_run(command, user="postgres", input=query).stdout.strip()
+
+
+def wait_for_sql(lab: Lab, node: str, condition: str) -> None:
+    """Wait until ``select CONDITION`` is true on a node."""
+    goal = f"{condition} on {node}"
+    wait_until(lambda: try_psql(lab, node, f"select {condition}") == "t", goal=goal, timeout=90, every=0.5)

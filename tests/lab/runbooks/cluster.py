@@ -14,7 +14,7 @@ from labhelpers.lab.lab import Lab
 from tests.lab.runbooks.cluster_state import LOGICAL_SLOT, Baseline
 from tests.lab.runbooks.consumer import Consumer
 from tests.support.instance import CONFIG, UNIT
-from tests.support.sql import psql, wait_for_sql
+from tests.support.sql import psql, try_psql, wait_for_sql
 from tests.support.writing_client import TABLE, WritingClient
 
 
@@ -35,9 +35,11 @@ class Cluster(Baseline):
         """Wait for two streaming replicas. Return the leader, a replica that can take over, and the other one."""
         leader = self.lab.patroni.wait_for_leader()
         states = {False: "async,async", True: "async,sync", "quorum": "quorum,quorum"}[self.mode]
-        streaming = "from pg_stat_replication where state = 'streaming'"
-        wait_for_sql(self.lab, leader, f"string_agg(sync_state, ',' order by sync_state) = '{states}' {streaming}")
-        standby, other = psql(self.lab, leader, f"select application_name {streaming} order by sync_state desc").split()
+        # One query, because a member that has just rejoined may reconnect between two.
+        query = f"""select string_agg(application_name, ' ' order by sync_state desc) from pg_stat_replication
+            where state = 'streaming' having string_agg(sync_state, ',' order by sync_state) = '{states}'"""
+        names = wait_until(lambda: try_psql(self.lab, leader, query), goal=f"{states} replicas", timeout=90, every=0.5)
+        standby, other = names.split()
         if self.mode:  # the leader publishes a synchronous standby one cycle later
             role = "quorum_standby" if self.mode == "quorum" else "sync_standby"
             wait_until(lambda: (self.lab.patroni.node_status(standby) or {}).get(role), goal=f"a {role}", timeout=30)
