@@ -67,6 +67,11 @@ def names(lab: Lab, kind: str) -> list[str]:
     return [snapshot.name for snapshot in read_snapshots(lab.paths) if snapshot.kind == kind]
 
 
+def layers_megabytes(lab: Lab) -> int:
+    command = ["du", "--summarize", "--dereference-args", "--total", "-BMB", *lab.paths.snapshots.glob("layers/*")]
+    return int(subprocess.check_output(command, text=True).split()[-2].removesuffix("MB"))
+
+
 def forget_all(lab: Lab) -> None:
     for snapshot in read_snapshots(lab.paths):
         operations.delete(LAB, snapshot.name)
@@ -344,11 +349,13 @@ def test_deleting_a_snapshot_says_what_it_freed_and_what_keeps_the_rest(lab: Lab
     operations.take(lab, "large")
     assert "these snapshots are deleted: b, large" in workshop("snapshots", "--lab", LAB, "--delete", "a").stdout
     in_use = workshop("snapshots", "--lab", LAB, "--delete", "large").stdout
-    assert "freed 0 MB" in in_use and re.search(r"based on 5\d MB .* goto", in_use), in_use
+    [kept] = re.findall(r"(?s)freed 0 MB.* based on (\d+) MB .* goto", in_use)
     mark(lab, "changed")
     automatic = operations.goto(lab, "b").automatic
     assert automatic
-    assert re.search(r"freed [56]\d MB", workshop("snapshots", "--lab", LAB, "--delete", automatic.name).stdout)
+    before = layers_megabytes(lab)
+    [freed] = re.findall(r"freed (\d+) MB", workshop("snapshots", "--lab", LAB, "--delete", automatic.name).stdout)
+    assert 50 < int(kept) <= int(freed) == pytest.approx(before - layers_megabytes(lab), rel=0.05)
 
 
 @pytest.mark.long
