@@ -34,4 +34,4 @@ def test_guides_sweep_measures_an_outage_for_each_value(tmp_path: Path) -> None:
     assert result.returncode == 0, result.stdout + result.stderr
     [summary] = tmp_path.glob("mine/runs/*/summary.csv")
     rows = csv.DictReader(summary.read_text(encoding="utf-8-sig").splitlines())
-    assert [float(row["loop_wait"]) for row in rows] == [2, 10]
+    assert [float(row["loop_wait_seconds"]) for row in rows] == [2, 10]
