@@ -161,7 +161,7 @@ def _type_freeze(task: Locator) -> None:
 def _film_failover(page: Page) -> None:
     page.screenshot()  # the first one is slow
     started_at = time.monotonic()
-    result = page.locator(".workshop-chart", has_text=re.compile(r"took over\.\s?Writes stopped for"))
+    result = page.locator(".workshop-chart", has_text=re.compile(r"took over\.\s?Client multi-host: writes\s?stopped"))
 
     def take_frame() -> None:
         page.screenshot(path=FRAMES / f"{(time.monotonic() - started_at) * 1000:06.0f}.png")

@@ -154,14 +154,17 @@ def test_frozen_primary_is_charted_live_and_the_chart_outlives_the_healing(lab: 
     recording = run_cell(page, RECORDING)
     ran(recording)
     expect(recording).not_to_contain_text("chart")
-    expect(chart).to_contain_text(f"{leader} holds the leader key. Writes succeed.")
+    # On a busy machine one client may begin with a pause, and the headline then names the other.
+    calm = re.compile(rf"{leader} holds the leader key\.\s?(Writes|Client multi-host: writes)\s?succeed\.")
+    expect(chart).to_contain_text(calm)
     assert not re.search("Simulated|[Pp]redict", panel.inner_text())
 
     button(page, "primary-frozen").click()
     expect(chip(page, str(leader))).to_have_class(re.compile("frozen"))
-    expect(chart).to_contain_text("No commit for")
+    expect(chart).to_contain_text(re.compile("(No|Client multi-host: no) commit for"))
     expect(chart).not_to_contain_text("Simulated")
-    expect(chart).to_contain_text(re.compile(r"took over\.\s?Writes stopped for"), timeout=FAILOVER_MILLISECONDS)
+    outage = re.compile(r"took over\.\s?Client multi-host: writes\s?stopped\s?for")
+    expect(chart).to_contain_text(outage, timeout=FAILOVER_MILLISECONDS)
     expect(chart).to_contain_text(re.compile(r"Simulated beforehand: writes resume after 23–33\ss"))
     for size in WINDOW_SIZES:
         page.set_viewport_size(size)
