@@ -213,7 +213,7 @@ def _run_request(request: RunRequest, directory: Path) -> list[RunRecord]:
             if record.interrupted:
                 break
     if has_summary and records:
-        click.echo(f"{tr('Summary')}: {host_path(directory / SUMMARY_PAGE)}")
+        click.echo(f"{tr('Summary')}{tr(':')} {host_path(directory / SUMMARY_PAGE)}")
     return list(records.values())
 
 
@@ -276,4 +276,4 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
     console.print()
     console.print(table)
     report = host_path(directory / "report.html")
-    console.print(f"\n{counts(record)}, {duration(record.seconds)}. {tr('Report')}: {report}")
+    console.print(f"\n{counts(record)}, {duration(record.seconds)}. {tr('Report')}{tr(':')} {report}")

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from labhelpers.common import html_templates
-from labhelpers.common.i18n import Language, speaking
+from labhelpers.common.i18n import Language, LazyText, speaking
 from labhelpers.common.state_files import write, write_text
 from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
 from labhelpers.recording.charts.embedding import script_json
@@ -155,8 +155,11 @@ def counts(record: RunRecord) -> str:
     Returns:
         A text such as ``5 passed, 1 failed``, in the language of the run.
     """
-    words = _outcomes(record.language)
-    return ", ".join(f"{record.count(outcome)} {words[outcome]}" for outcome in words if record.count(outcome))
+    return ", ".join(
+        LazyText("{count} {outcome}").translate(record.language, count=count, outcome=word)
+        for outcome, word in _outcomes(record.language).items()
+        if (count := record.count(outcome))
+    )
 
 
 def _outcomes(language: Language) -> dict[Outcome, str]:
