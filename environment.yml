@@ -25,6 +25,7 @@ dependencies:
   - jupyterlab>=4.6,<4.8
   - jupytext>=1.17
   - lazy-loader
+  - markupsafe
   - nbclient
   - nbconvert>=7
   - nbformat>=5.10

@@ -7,12 +7,13 @@ visible files of the home directory (https://snapcraft.io/docs/home-interface).
 
 from __future__ import annotations
 
-import html
 import threading
 import webbrowser
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
+
+from markupsafe import Markup
 
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.state_files import write_text
@@ -22,7 +23,7 @@ from labhelpers.jupyter.server_extension import address
 def open_course(server: Mapping[str, Any]) -> None:
     """Write the page for a server, as ``jupyter server list --json`` describes it, and show it in a browser."""
     page = _page(server)
-    redirect = f'<!DOCTYPE html><meta http-equiv="refresh" content="0;url={html.escape(address(server))}">\n'
+    redirect = Markup('<!DOCTYPE html><meta http-equiv="refresh" content="0;url={}">\n').format(address(server))
     with suppress_and_log(OSError):  # with a read-only home directory, the printed address remains
         write_text(page, redirect, mode=0o600)
         # A browser that $BROWSER names is waited for.

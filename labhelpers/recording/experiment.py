@@ -12,8 +12,9 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Collection
-from html import escape
 from typing import TYPE_CHECKING
+
+from markupsafe import Markup
 
 from labhelpers import incidents
 from labhelpers.common.activity import activity
@@ -358,10 +359,10 @@ def _show_folded(summary: str, text: str) -> None:
     if in_batch() or get_ipython() is None:
         print(text)
         return
-    html = (
-        f'<details><summary style="cursor:pointer">{escape(summary)}</summary>'
-        f'<pre style="margin:0.5em 0;white-space:pre-wrap">{escape(text)}</pre></details>'
-    )
+    html = Markup(
+        '<details><summary style="cursor:pointer">{}</summary>'
+        '<pre style="margin:0.5em 0;white-space:pre-wrap">{}</pre></details>'
+    ).format(summary, text)
     display({"text/html": html, "text/plain": text}, raw=True)
 
 

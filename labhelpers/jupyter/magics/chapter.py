@@ -11,6 +11,7 @@ from typing import Any, NoReturn
 
 from IPython.core.magic import line_magic, magics_class
 from IPython.core.magic_arguments import argument
+from markupsafe import Markup
 
 from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError, WaitTimeoutError
@@ -38,7 +39,7 @@ from labhelpers.jupyter.magics import check_results
 from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import WrongStateError
-from labhelpers.jupyter.widgets.display import GOOD, MUTED, WARN, NotebookCanvas, card, escape
+from labhelpers.jupyter.widgets.display import GOOD, WARN, NotebookCanvas, card, markup
 from labhelpers.lab import progress
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lab.lab import Lab
@@ -166,13 +167,15 @@ def start_warning(results: Sequence[CheckResult], *, experiment: str | None) -> 
     )
 
 
-def _prepare_button(chapter: str, *, has_state: bool = True) -> str:
+def _prepare_button(chapter: str, *, has_state: bool = True) -> Markup:
     """Return the HTML of the button that the course's JupyterLab extension shows and handles (``preparation.js``)."""
     if chapter < FIRST_THAT_CHANGES:  # the first page must not offer to discard the cluster
-        return ""
-    button = f'<button class="workshop-prepare" value="{escape(chapter)}">{escape(tr("Prepare the lab"))}</button>'
-    note = escape(tr("Its present state is kept as a snapshot.")) if has_state else ""
-    return f'<div class="workshop-offer" style="display:none">{button} <span style="{MUTED}">{note}</span></div>'
+        return Markup()
+    button = markup('<button class="workshop-prepare" value="{}">{}</button>', chapter, tr("Prepare the lab"))
+    note = tr("Its present state is kept as a snapshot.") if has_state else ""
+    return markup(
+        '<div class="workshop-offer" style="display:none">{} <span style="{MUTED}">{}</span></div>', button, note
+    )
 
 
 def _await_preparation(paths: LabPaths, chapter: str, canvas: NotebookCanvas) -> bool:
@@ -227,7 +230,7 @@ class CourseMagics(WorkshopMagics):
                 name=challenge.name,
                 end=command_hint("challenge --give-up", lab.name),
             )
-            self._stop(WrongStateError(message), canvas, f"<b>{escape(name)}</b>", name, _prepare_button(number))
+            self._stop(WrongStateError(message), canvas, markup("<b>{}</b>", name), name, _prepare_button(number))
         has_cluster = "start.healthy" in load_chapter(number).requires
         if has_cluster and not in_batch():
             from labhelpers.jupyter.widgets.panel import panel  # only here, because it loads slowly
@@ -249,10 +252,10 @@ class CourseMagics(WorkshopMagics):
         nodes = tr("lab {lab}, {running} of {total} nodes running", lab=lab.topology.lab, running=running, total=total)
         start = tr("resumed where you stopped") if is_resumed else start_text(number, results, wrong=error is not None)
         colour = WARN if warning or running < total else GOOD
-        body = f'<b>{escape(name)}</b> <span style="{MUTED}">· {escape(nodes)}</span> · {escape(start)}'
+        body = markup('<b>{}</b> <span style="{MUTED}">· {}</span> · {}', name, nodes, start)
         plain = f"{name} · {nodes} · {start}"
         if chapter_numbers() and error is None and (note := warning or start_states.other_start(lab, number)):
-            body, plain = f"{body}<br>{escape(note)}", f"{plain}\n{note}"
+            body, plain = markup("{}<br>{}", body, note), f"{plain}\n{note}"
         if error:
             self._stop(error, canvas, body, plain, _prepare_button(number))
         if warning and not is_resumed:
@@ -266,16 +269,18 @@ class CourseMagics(WorkshopMagics):
         if current_step(self.shell) and not paths.ssh_config.exists():  # a build writes it last
             name, button = tr("Chapter {number}", number=chapter), _prepare_button(chapter, has_state=False)
             error = WrongStateError(tr("The lab is not built yet ({up} in a terminal).", up=command_hint("up")))
-            self._stop(error, canvas, f"<b>{escape(name)}</b>", name, button)
+            self._stop(error, canvas, markup("<b>{}</b>", name), name, button)
         lab = self.session.lab()
         if was_prepared:
             lab.nodes.close()  # the connections are to nodes that no longer exist
         return lab
 
-    def _stop(self, error: WrongStateError, canvas: NotebookCanvas, html: str, plain: str, button: str) -> NoReturn:
+    def _stop(
+        self, error: WrongStateError, canvas: NotebookCanvas, html: Markup, plain: str, button: Markup
+    ) -> NoReturn:
         """Draw the chapter's card and fail. In the course's JupyterLab, only the card shows the reason."""
         if current_step(self.shell):
-            html, plain = f"{html}<br>{escape(str(error))}", f"{plain}\n{error}"
+            html, plain = markup("{}<br>{}", html, error), f"{plain}\n{error}"
         canvas.draw(card(html + button, WARN), plain)
         raise error
 
@@ -297,7 +302,7 @@ class CourseMagics(WorkshopMagics):
         require_no_challenge(lab)
         self.session.failed_check = None
         results: list[CheckResult] = []
-        html, plain = "", []
+        html, plain = Markup(), []
         is_step = current_step(self.shell) is not None
         canvas = NotebookCanvas()
         for result in course_checks.check_in_order(lab, [check.name for check in checks], self.session.answers):
@@ -347,8 +352,7 @@ class CourseMagics(WorkshopMagics):
         results = (course_checks.check_patiently(lab, check.name, self.session.answers) for check in checks)
         failed_result = next((result for result in results if not result.passed), None)
         if failed_result is None:
-            message = tr("No hint is needed: the check passes.")
-            NotebookCanvas().draw(card(f'<span style="color:{GOOD}">✓</span> {escape(message)}', GOOD), message)
+            NotebookCanvas().draw_success(tr("No hint is needed: the check passes."))
             return
         name = failed_result.check.name
         level = min(self.session.hints_given.get(name, 0 if name == self.session.task else 1) + 1, 3)

@@ -6,19 +6,12 @@ import dataclasses
 import re
 from collections.abc import Sequence
 
+from markupsafe import Markup
+
 from labhelpers.common.i18n import tr
 from labhelpers.course.toolkit.check import CheckResult
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.jupyter.widgets.display import (
-    BAD,
-    GOOD,
-    MONO,
-    MUTED,
-    bar,
-    card,
-    escape,
-    plain_bar,
-)
+from labhelpers.jupyter.widgets.display import BAD, GOOD, bar, card, details, markup, plain_bar
 
 _NODE_IN_COMMAND = re.compile(r"(?<=^%%)(on|file \S+) (\S+)")
 SHOWN_FINDINGS = 4
@@ -50,9 +43,11 @@ def _so_far(done: int, total: int) -> str:
     return tr("{done} of {total} checks passed", done=done, total=total)
 
 
-def progress_html(done: int, total: int) -> str:
+def progress_html(done: int, total: int) -> Markup:
     """Render the line that follows the results of ``%check``."""
-    return f'<div style="padding:0 15px">{bar(done, total)} <span style="{MUTED}">{_so_far(done, total)}</span></div>'
+    return markup(
+        '<div style="padding:0 15px">{} <span style="{MUTED}">{}</span></div>', bar(done, total), _so_far(done, total)
+    )
 
 
 def progress_text(done: int, total: int) -> str:
@@ -60,59 +55,55 @@ def progress_text(done: int, total: int) -> str:
     return f"{plain_bar(done, total)} {_so_far(done, total)}"
 
 
-def passed_html(result: CheckResult) -> str:
+def passed_html(result: CheckResult) -> Markup:
     """Render a check that has passed."""
-    title = f'<span style="color:{GOOD};font-weight:600">✓</span> {escape(result.check.title)}'
-    return card(title, GOOD)
+    return card(markup('<span style="color:{GOOD};font-weight:600">✓</span> {}', result.check.title), GOOD)
 
 
-def failed_html(result: CheckResult, hints: int) -> str:
+def failed_html(result: CheckResult, hints: int) -> Markup:
     """Render a check that has failed.
 
     Args:
         hints: How many of each finding's hints are shown, from 0 to 3; the third is the command.
     """
-    title = f'<span style="color:{BAD};font-weight:600">✗</span> <b>{escape(result.check.title)}</b>'
+    title = markup('<span style="color:{BAD};font-weight:600">✗</span> <b>{}</b>', result.check.title)
     findings = merged(result.findings)
-    html = f'<div style="margin:0 0 4px 0">{title}</div>'
-    html += "".join(finding_html(finding, hints) for finding in findings[:SHOWN_FINDINGS])
+    html = markup('<div style="margin:0 0 4px 0">{}</div>', title)
+    html += Markup().join(finding_html(finding, hints) for finding in findings[:SHOWN_FINDINGS])
     if len(findings) > SHOWN_FINDINGS:
         text = tr("… and {more} more; begin with the first.", more=len(findings) - SHOWN_FINDINGS)
-        html += f'<div style="{MUTED}">{text}</div>'
+        html += markup('<div style="{MUTED}">{}</div>', text)
     return card(html, BAD)
 
 
-def folded_hints_html(result: CheckResult) -> str:
+def folded_hints_html(result: CheckResult) -> Markup:
     """Render all hints of a failed check in a folded section, for a trainee who has no cell for ``%hint``."""
-    return f"<details><summary>{tr('All hints')}</summary>{hints_html(result.findings, 3)}</details>"
+    return details(tr("All hints"), hints_html(result.findings, 3))
 
 
-def not_yet_html(result: CheckResult) -> str:
+def not_yet_html(result: CheckResult) -> Markup:
     """Render a check that fails after another has failed."""
-    return card(f'<span style="{MUTED}">✗ {escape(result.check.title)}</span>')
+    return card(markup('<span style="{MUTED}">✗ {}</span>', result.check.title))
 
 
-def finding_html(finding: Finding, hints: int) -> str:
+def finding_html(finding: Finding, hints: int) -> Markup:
     """Render one finding.
 
     Args:
         hints: How many of its hints are shown, from 0 to 3; the third is the command.
     """
-    label = f"{MUTED};font-size:0.9em"
-    rows = (
-        f'<div><b style="{MONO}">{escape(finding.node)}</b> {escape(finding.observed)}</div>'
-        f'<div style="{label}">{tr("expected:")} {escape(finding.expected)}</div>'
-    )
+    rows = markup('<div><b style="{MONO}">{0.node}</b> {0.observed}</div>', finding)
+    rows += markup('<div style="{MUTED};font-size:0.9em">{} {}</div>', tr("expected:"), finding.expected)
     if finding.hint and hints >= 1:
-        rows += f'<div style="margin-top:2px">→ {escape(finding.hint)}</div>'
+        rows += markup('<div style="margin-top:2px">→ {}</div>', finding.hint)
     if finding.remedy and hints >= 2:
-        rows += f"<div>→ {escape(finding.remedy)}</div>"
+        rows += markup("<div>→ {}</div>", finding.remedy)
     if finding.command and hints >= 3:
-        rows += (
-            f'<pre style="margin:3px 0 0 0;padding:4px 8px;{MONO};background-color:rgba(128,128,128,0.12)">'
-            f"{escape(finding.command.rstrip())}</pre>"
+        rows += markup(
+            '<pre style="margin:3px 0 0 0;padding:4px 8px;{MONO};background-color:rgba(128,128,128,0.12)">{}</pre>',
+            finding.command.rstrip(),
         )
-    return f'<div style="padding:3px 0 5px 18px">{rows}</div>'
+    return markup('<div style="padding:3px 0 5px 18px">{}</div>', rows)
 
 
 def result_text(result: CheckResult, hints: int, *, brief: bool = False) -> str:
@@ -157,10 +148,10 @@ def report_of(result: CheckResult) -> dict[str, object]:
     }
 
 
-def hints_html(findings: Sequence[Finding], level: int) -> str:
+def hints_html(findings: Sequence[Finding], level: int) -> Markup:
     """Render the output of ``%hint``.
 
     Args:
         level: How many of each finding's hints are shown, from 1 to 3.
     """
-    return card("".join(finding_html(finding, level) for finding in merged(findings)[:SHOWN_FINDINGS]))
+    return card(Markup().join(finding_html(finding, level) for finding in merged(findings)[:SHOWN_FINDINGS]))

@@ -13,7 +13,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.jupyter.flow import current_step
 from labhelpers.jupyter.magics.advice import first_line_advice
-from labhelpers.jupyter.widgets.display import NotebookCanvas, escape
+from labhelpers.jupyter.widgets.display import NotebookCanvas, details, markup
 
 
 class CellInterruptedError(LabError):
@@ -74,8 +74,8 @@ def _show_cell_error(
             name=name,
         )
     elif current_step(ipython) and not isinstance(error, LabError):
-        summary, details = tr("Traceback"), "".join(traceback.format_exception(error))
-        NotebookCanvas().draw(f"<details><summary>{summary}</summary><pre>{escape(details)}</pre></details>", summary)
+        summary, text = tr("Traceback"), "".join(traceback.format_exception(error))
+        NotebookCanvas().draw(details(summary, markup("<pre>{}</pre>", text)), summary)
         message = f"{kind.__name__}: {error}"
     if message is None:
         ipython.showtraceback((kind, error, trace), tb_offset=tb_offset)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from markupsafe import Markup
+
 from labhelpers.common import activity
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import language, tr
@@ -18,7 +20,7 @@ from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.check_results import failed_html, folded_hints_html, result_text
 from labhelpers.jupyter.magics.errors import CellInterruptedError, TaskNotDoneError
 from labhelpers.jupyter.magics.shell.output import pre
-from labhelpers.jupyter.widgets.display import NotebookCanvas, card, escape
+from labhelpers.jupyter.widgets.display import NotebookCanvas, card, details
 from labhelpers.lab.nodes.topology import load_topology
 
 _SELF_EXPLANATORY = (KeyboardInterrupt, CellInterruptedError, TaskNotDoneError, NameError, SyntaxError)
@@ -55,8 +57,7 @@ def announce_step(session: NotebookSession, step: Step) -> None:
     activity.listen(step.show_activity)
     if cells and (command := _hidden_command(cells[-1])):
         heading = tr("The command of this step")
-        folded = f"<details><summary>{escape(heading)}</summary>{pre(escape(command))}</details>"
-        NotebookCanvas().draw(folded, f"{heading}\n{command}")
+        NotebookCanvas().draw(details(heading, pre(command)), f"{heading}\n{command}")
 
 
 def _hidden_command(cell: Cell) -> str:
@@ -87,7 +88,7 @@ def explain_failure(session: NotebookSession, cell_id: str, error: BaseException
         NotebookCanvas().draw_card(tr("Stopped waiting for {goal}", goal=goal))
     if command := _hidden_command(cells[-1]):
         heading = tr("This step ran:")
-        NotebookCanvas().draw(card(f"{escape(heading)}{pre(escape(command))}"), f"{heading}\n{command}")
+        NotebookCanvas().draw(card(heading + pre(command)), f"{heading}\n{command}")
     checks = checks_above(session, cell_id)
     if isinstance(error, CheckFailedError):
         chapter_checks = load_chapter(session.chapter or "").checks
@@ -109,15 +110,15 @@ def _show_failures(session: NotebookSession, checks: list[Check]) -> None:
         canvas.draw_card(str(lab_error))
         return
     if not causes:  # not every earlier step has a check that can be repeated, so this proves nothing
-        canvas.draw("", "")
+        canvas.draw(Markup(), "")
         return
     session.failed_check = causes[0].check.name
     advice = tr(
         "Checking the earlier steps found the following, which may be the cause. Leave as it is whatever a step above "
         "told you to stop or break. Correct the rest, then try again."
     )
-    html = "".join(failed_html(cause, hints=1) + folded_hints_html(cause) for cause in causes)
-    canvas.draw(card(escape(advice)) + html, "\n".join([advice, *(result_text(cause, 1) for cause in causes)]))
+    html = Markup().join(failed_html(cause, hints=1) + folded_hints_html(cause) for cause in causes)
+    canvas.draw(card(advice) + html, "\n".join([advice, *(result_text(cause, 1) for cause in causes)]))
 
 
 def _cells_through(session: NotebookSession, cell_id: str | None) -> list[Cell]:

@@ -10,6 +10,7 @@ from typing import Any
 
 from IPython.core.magic import cell_magic, magics_class
 from IPython.core.magic_arguments import argument
+from markupsafe import Markup
 
 from labhelpers.common.errors import CommandFailedError, LabError, UsageError
 from labhelpers.common.i18n import plural, tr
@@ -18,15 +19,7 @@ from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, parse, wi
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.shell.output import FOLD_ABOVE, pre
-from labhelpers.jupyter.widgets.display import (
-    BAD,
-    GOOD,
-    MONO,
-    MUTED,
-    NotebookCanvas,
-    colour_of,
-    escape,
-)
+from labhelpers.jupyter.widgets.display import BAD, GOOD, MUTED, NotebookCanvas, colour_of, markup
 
 _FIELD = re.compile(r"\{\{\s*([A-Za-z_][\w.-]*)\s*\}\}")
 
@@ -97,30 +90,32 @@ def merged(diffs: Mapping[str, str]) -> list[tuple[list[str], str]]:
     return [(nodes, change) for change, nodes in groups.items()]
 
 
-def diff_html(nodes: Sequence[str], change: str, path: str, colour: str, *, folded: bool = False) -> str:
+def diff_html(nodes: Sequence[str], change: str, path: str, colour: str, *, folded: bool = False) -> Markup:
     """Render the change of a file on some nodes.
 
     Args:
         change: The lines of the diff; empty if nothing changed.
         folded: Show only the number of lines until the block is opened.
     """
-    heading_style = f"{MUTED};font-size:0.9em"
+    heading = Markup('<div style="{};font-size:0.9em">{}</div>')
     lines = []
     for line in change.splitlines():
         style = {"+": f"color:{GOOD}", "-": f"color:{BAD}"}.get(line[:1], MUTED)
-        lines.append(f'<span style="{style};white-space:pre-wrap">{escape(line)}</span>')
-    body = pre("\n".join(lines)) if lines else f'<div style="{heading_style}">{tr("no change")}</div>'
+        lines.append(markup('<span style="{};white-space:pre-wrap">{}</span>', style, line))
+    body = pre(Markup("\n").join(lines)) if lines else heading.format(MUTED, tr("no change"))
     if folded and lines:
         count = plural("{count} changed line", "{count} changed lines", len(lines))
-        summary = f'<summary style="{heading_style};cursor:pointer">{escape(path)} · {count}</summary>'
-        content = f"<details>{summary}{body}</details>"
+        summary = markup('<summary style="{MUTED};font-size:0.9em;cursor:pointer">{} · {}</summary>', path, count)
+        content = markup("<details>{}{}</details>", summary, body)
     else:
-        content = f'<div style="{heading_style}">{escape(path)}</div>{body}'
-    return (
-        f'<div style="display:flex;border-left:3px solid {colour};margin:0 0 5px 0">'
-        f'<div style="min-width:4.6em;padding:1px 10px;font-weight:600;{MONO};font-size:0.95em">'
-        f"{'<br>'.join(escape(node) for node in nodes)}</div>"
-        f'<div style="flex:1 1 auto;min-width:0px;overflow-x:auto">{content}</div></div>'
+        content = heading.format(MUTED, path) + body
+    return markup(
+        '<div style="display:flex;border-left:3px solid {colour};margin:0 0 5px 0">'
+        '<div style="min-width:4.6em;padding:1px 10px;font-weight:600;{MONO};font-size:0.95em">{nodes}</div>'
+        '<div style="flex:1 1 auto;min-width:0px;overflow-x:auto">{content}</div></div>',
+        colour=colour,
+        nodes=Markup("<br>").join(nodes),
+        content=content,
     )
 
 
@@ -213,7 +208,7 @@ class FileMagics(WorkshopMagics):
         names = nodes_of(lab, interpolate(args.nodes, self.names))
         body = without_prompt(cell)
         results = write_on_nodes(lab, names, args.path, body, owner=args.owner, mode=args.mode, append=args.append)
-        html, plain = "", []
+        html, plain = Markup(), []
         changes = merged({name: result for name, result in results.items() if isinstance(result, str)})
         lines_left = FOLD_ABOVE
         for nodes, change in changes:

@@ -12,7 +12,7 @@ from labhelpers.course.challenges.commands import answer
 from labhelpers.course.challenges.state import reminder
 from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.widgets.display import escape
+from labhelpers.jupyter.widgets.display import markup
 from labhelpers.lab import exam
 
 
@@ -79,5 +79,5 @@ class ChallengeMagics(WorkshopMagics):
 
 
 def _show_page(path: Path) -> None:
-    page = escape(path.read_text(encoding="utf-8"))
-    display(HTML(f'<div><iframe srcdoc="{page}" style="width:100%;height:48em;border:0"></iframe></div>'))
+    page = path.read_text(encoding="utf-8")
+    display(HTML(markup('<div><iframe srcdoc="{}" style="width:100%;height:48em;border:0"></iframe></div>', page)))

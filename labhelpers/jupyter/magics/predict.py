@@ -18,7 +18,7 @@ from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_c
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import show_missing_result
 from labhelpers.jupyter.widgets import question
-from labhelpers.jupyter.widgets.display import WARN, NotebookCanvas, card, escape
+from labhelpers.jupyter.widgets.display import WARN, NotebookCanvas, card
 
 
 @magics_class
@@ -134,7 +134,7 @@ def _report_unplanned_run(args: OutcomeLine, measured: Any) -> None:
         "to the question. A step may have been repeated or skipped. Read on for the expected result.",
         measured=value,
     )
-    NotebookCanvas().draw(card(escape(text), WARN), text)
+    NotebookCanvas().draw(card(text, WARN), text)
 
 
 def _report_of(args: OutcomeLine, quiz: question.Quiz | None, measured: Any) -> dict[str, object]:

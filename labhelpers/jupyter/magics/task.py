@@ -11,6 +11,7 @@ from typing import Any
 from IPython.core.magic import cell_magic, line_magic, magics_class
 from IPython.core.magic_arguments import argument
 from IPython.display import display
+from markupsafe import Markup
 
 from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError, UsageError
@@ -27,7 +28,7 @@ from labhelpers.jupyter.magics.errors import TaskNotDoneError
 from labhelpers.jupyter.magics.failed_step import checks_above
 from labhelpers.jupyter.magics.shell.output import wrapped
 from labhelpers.jupyter.magics.task_card import TaskCard, TaskView
-from labhelpers.jupyter.widgets.display import MUTED, STATUS, NotebookCanvas, card, escape, folded
+from labhelpers.jupyter.widgets.display import STATUS, NotebookCanvas, card, folded, markup
 from labhelpers.lab import progress
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
@@ -128,7 +129,7 @@ class ExerciseMagics(WorkshopMagics):
         else:
             view = self._inspect(check, task, 0.0)
         if not view.result.passed and not may_solve:
-            canvas.draw("", "")
+            canvas.draw(Markup(), "")
             raise _not_done_error(view, has_card=shown is not None)
         self.session.task = None
         if shown:
@@ -187,7 +188,7 @@ class ExerciseMagics(WorkshopMagics):
             self._run(solution)
         elif re.sub(r"(?m)^#.*", "", previous_code).split() != solution.split():
             with folded(tr("The solution, and its output")):
-                NotebookCanvas().draw(wrapped(escape(solution.strip())), solution.strip())
+                NotebookCanvas().draw(wrapped(solution.strip()), solution.strip())
                 self._run(solution)
 
     def _show_answer(self, check: QuestionCheck, solution: str, canvas: NotebookCanvas) -> None:
@@ -267,11 +268,10 @@ def _not_done_error(view: TaskView, *, has_card: bool) -> TaskNotDoneError:
 
 
 def _show_note(canvas: NotebookCanvas, text: str, report: object = None) -> None:
-    canvas.draw(card(f'<span style="{MUTED}">{escape(text)}</span>'), text, report=report)
+    canvas.draw(card(markup('<span style="{MUTED}">{}</span>', text)), text, report=report)
 
 
 def _show_solution(solution: str) -> None:
     """Show the commands whose output follows, because their cell is hidden."""
     title, code = tr("The solution, and its output:"), solution.strip()
-    listing = wrapped(escape(code))
-    NotebookCanvas().draw(card(f'<span style="{MUTED}">{escape(title)}</span>{listing}'), f"{title}\n{code}")
+    NotebookCanvas().draw(card(markup('<span style="{MUTED}">{}</span>', title) + wrapped(code)), f"{title}\n{code}")

@@ -9,6 +9,7 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 
 import ipywidgets
+from markupsafe import Markup
 
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.tasks import ChapterTask
@@ -18,18 +19,7 @@ from labhelpers.course.toolkit.check import Check, CheckResult
 from labhelpers.course.toolkit.questions import WRONG_ANSWER, QuestionCheck
 from labhelpers.jupyter.flow import Action, Step, Submission
 from labhelpers.jupyter.magics.check_results import merged
-from labhelpers.jupyter.widgets.display import (
-    FAINT,
-    GOOD,
-    LINE,
-    MONO,
-    MUTED,
-    WARN,
-    NotebookCanvas,
-    card,
-    draw_widget,
-    escape,
-)
+from labhelpers.jupyter.widgets.display import GOOD, LINE, WARN, NotebookCanvas, card, draw_widget, markup
 from labhelpers.lab import progress
 from labhelpers.lab.lab import Lab
 
@@ -106,28 +96,28 @@ class TaskView:
 
     @property
     def hints(self) -> list[str]:
-        """The HTML of each hint for the first problem."""
+        """The hints for the first problem; its command is ``Markup``."""
         if self.result.passed:
             return []
         finding = merged(self.result.findings)[0]
-        hints = [escape(hint) for hint in (finding.hint, finding.remedy) if hint]
-        style = f"margin:3px 0;padding:4px 8px;{MONO};background-color:{FAINT}"
-        return [*hints, f'<pre style="{style}">{escape(finding.command.rstrip())}</pre>'] if finding.command else hints
+        hints = [hint for hint in (finding.hint, finding.remedy) if hint]
+        listing = '<pre style="margin:3px 0;padding:4px 8px;{MONO};background-color:{FAINT}">{}</pre>'
+        return [*hints, markup(listing, finding.command.rstrip())] if finding.command else hints
 
     @property
-    def solution(self) -> str:
+    def solution(self) -> Markup:
         """The HTML of the chapter's solution; empty if it is not known."""
         from nbconvert.filters import markdown2html  # slow to import, and seldom needed
 
-        return str(markdown2html(self.task.solution_markdown)) if self.task else ""
+        return Markup(markdown2html(self.task.solution_markdown) if self.task else "")
 
     def as_text(self) -> str:
         """Return the heading and the status as plain text."""
         return f"{self.heading}\n{self.status}".rstrip()
 
-    def as_html(self) -> str:
+    def as_html(self) -> Markup:
         """Return the heading and the status as a card, for a reader without a kernel."""
-        return card(f"<b>{escape(self.heading)}</b><div>{escape(self.status)}</div>", self.colour)
+        return card(markup("<b>{}</b><div>{}</div>", self.heading, self.status), self.colour)
 
 
 POLL_SECONDS = 2.0
@@ -213,10 +203,12 @@ class TaskCard:
     def finish(self) -> None:
         """Replace the widget with HTML, which outlasts the kernel."""
         self.is_finished, view = True, self.view
-        solution = f'<details><summary style="{MUTED}">{tr("Show solution")}</summary>{view.solution}</details>'
+        solution = markup(
+            '<details><summary style="{MUTED}">{}</summary>{}</details>', tr("Show solution"), view.solution
+        )
         lines = [view.given_answer, view.status if view.submission.reason else ""]
-        answer = "".join(f'<div style="overflow-wrap:anywhere">{escape(line)}</div>' for line in lines if line)
-        html = card(f"<b>{escape(view.heading)}</b>{answer}{solution}", GOOD if view.result.passed else LINE)
+        answer = Markup().join(markup('<div style="overflow-wrap:anywhere">{}</div>', line) for line in lines if line)
+        html = card(markup("<b>{}</b>", view.heading) + answer + solution, GOOD if view.result.passed else LINE)
         self._canvas.draw(html, "\n".join(filter(None, [view.heading, *lines])))
 
     def close(self) -> None:
@@ -323,20 +315,22 @@ class TaskCard:
             view = self.view
             hints, is_done = view.hints, view.result.passed
             heading = view.heading.replace("✓", "○", 1) if self._is_checking else view.heading
-            rows = [f"<b>{escape(heading)}</b>", f'<span role="status">{escape(self._status())}</span>']
+            rows = [markup("<b>{}</b>", heading), markup('<span role="status">{}</span>', self._status())]
             rows += [
-                f'<div style="display:flex;gap:6px">→ <div>{hint}</div></div>' for hint in hints[: self._hints_shown]
+                markup('<div style="display:flex;gap:6px">→ <div>{}</div></div>', hint)
+                for hint in hints[: self._hints_shown]
             ]
             style = "line-height:1.5;overflow-wrap:anywhere"  # a quoted setting may be one long word
-            self._text.value = "".join(f'<div style="{style}">{row}</div>' for row in rows)
+            self._text.value = Markup().join(markup('<div style="{}">{}</div>', style, row) for row in rows)
             self.widget.layout.border_left = f"4px solid {LINE if self._is_checking else view.colour}"
             self._hint_button.description = tr(
                 "Hint {number} of {total}", number=self._hints_shown + 1, total=len(hints)
             )
             if self.solution_requested:
-                self._solution.value = (
-                    f'<div class="jp-RenderedHTMLCommon" style="line-height:1.5">{view.solution}'
-                    f'<div style="{MUTED}">{escape(self._offer())}</div></div>'
+                self._solution.value = markup(
+                    '<div class="jp-RenderedHTMLCommon" style="line-height:1.5">{}<div style="{MUTED}">{}</div></div>',
+                    view.solution,
+                    self._offer(),
                 )
             (self.widget.add_class if is_done else self.widget.remove_class)("workshop-done")
             is_open = self._step is not None and not is_done

@@ -34,7 +34,7 @@ from labhelpers.jupyter.magics.watch_conditions import (
     observe,
     parse_conditions,
 )
-from labhelpers.jupyter.widgets.display import WARN, Canvas, NotebookCanvas, colour_of, escape
+from labhelpers.jupyter.widgets.display import WARN, Canvas, NotebookCanvas, colour_of
 
 COMMAND_TIMEOUT_SECONDS = 15.0
 """The time limit for one run of the command. A node that does not answer is shown as such, and the watch continues."""
@@ -147,7 +147,7 @@ def _progress(elapsed: float, limit_seconds: float, goal: str) -> str:
 
 def _draw(canvas: Canvas, command: str, block: Block, text: str = "", colour: str | None = None) -> None:
     # The cell is usually hidden, so its command is a part of the output.
-    html = wrapped(f"$ {escape(command)}") + block.as_html()
+    html = wrapped(f"$ {command}") + block.as_html()
     plain = f"$ {command}\n{block.as_text(len(block.name))}"
     if text:
         html += note(text, colour or block.colour)

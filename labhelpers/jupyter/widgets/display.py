@@ -8,13 +8,14 @@ translucent greys), refined by JupyterLab's variables if available. Each output 
 
 from __future__ import annotations
 
-import html
 import re
 import uuid
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, Protocol
+
+from markupsafe import Markup
 
 from labhelpers.common.batch import in_batch
 from labhelpers.lab.nodes.topology import Topology
@@ -30,6 +31,7 @@ LINE = "rgba(128,128,128,0.35)"
 FAINT = "rgba(128,128,128,0.10)"
 MONO = "font-family:monospace;font-family:var(--jp-code-font-family,monospace)"
 MUTED = "opacity:0.7"
+_STYLES = {"GOOD": GOOD, "BAD": BAD, "LINE": LINE, "FAINT": FAINT, "MONO": MONO, "MUTED": MUTED}
 
 STATUS = {"kind": "status"}
 """The ``report`` of an output that matters only while the notebook runs. The book leaves such an output out."""
@@ -37,16 +39,12 @@ STATUS = {"kind": "status"}
 _ESCAPES = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-Z\\-_=>])")
 
 
-def escape(text: object) -> str:
-    """Escape a value for HTML, including its quotes.
+def markup(template: str, /, *values: object, **named_values: object) -> Markup:
+    """Fill in HTML as ``str.format`` does, and escape each value that is not ``Markup``.
 
-    Args:
-        text: Any value; it is converted with ``str``.
-
-    Returns:
-        Text that is safe in an element or an attribute.
+    The template can also name this module's colours and styles, such as ``{MUTED}``.
     """
-    return html.escape(str(text), quote=True)
+    return Markup(template).format(*values, **named_values, **_STYLES)
 
 
 def strip_terminal(line: str) -> str:
@@ -72,24 +70,21 @@ def colour_of(node: str, topology: Topology | None) -> str:
     return ETCD_COLOUR
 
 
-def card(body: str, colour: str = LINE) -> str:
-    """Wrap HTML in a light box with a coloured left edge.
-
-    Args:
-        body: The content, as HTML.
-    """
-    return (
-        f'<div style="border-left:3px solid {colour};background-color:{FAINT};padding:6px 12px;margin:2px 0;'
-        f'max-width:60em">{body}</div>'
-    )
+def card(body: str, colour: str = LINE) -> Markup:
+    """Wrap a text, or ``Markup``, in a light box with a coloured left edge."""
+    style = f"border-left:3px solid {colour};background-color:{FAINT};padding:6px 12px;margin:2px 0;max-width:60em"
+    return markup('<div style="{}">{}</div>', style, body)
 
 
-def bar(done: int, total: int) -> str:
+def details(summary: str, body: str) -> Markup:
+    """Fold a text, or ``Markup``, behind a summary."""
+    return markup("<details><summary>{}</summary>{}</details>", summary, body)
+
+
+def bar(done: int, total: int) -> Markup:
     """Render a progress bar from characters, which every renderer can show."""
-    return (
-        f'<span style="letter-spacing:1px;color:{GOOD}">{"■" * done}</span>'
-        f'<span style="letter-spacing:1px;opacity:0.35">{"■" * (total - done)}</span>'
-    )
+    squares = Markup('<span style="letter-spacing:1px;{}">{}</span>')
+    return squares.format(f"color:{GOOD}", "■" * done) + squares.format("opacity:0.35", "■" * (total - done))
 
 
 def plain_bar(done: int, total: int) -> str:
@@ -104,7 +99,7 @@ def plain_bar(done: int, total: int) -> str:
 class Canvas(Protocol):
     """A place in the output that can be drawn again."""
 
-    def draw(self, html: str, plain: str) -> None:
+    def draw(self, html: Markup, plain: str) -> None:
         """Replace the output."""
         ...
 
@@ -120,17 +115,17 @@ class NotebookCanvas:
         self._shown = False
         self._last: Mapping[str, Any] | None = None
 
-    def draw(self, html: str, plain: str, *, report: object = None) -> None:
+    def draw(self, html: Markup, plain: str, *, report: object = None) -> None:
         """Replace the output with this HTML and its plain text form; ``report`` is as for ``draw_bundle``."""
         self.draw_bundle({"text/html": html, "text/plain": plain}, report=report)
 
     def draw_card(self, text: str) -> None:
         """Replace the output with a card that shows a plain text."""
-        self.draw(card(escape(text)), text)
+        self.draw(card(text), text)
 
     def draw_success(self, text: str) -> None:
         """Replace the output with a card that shows a plain text after a green tick."""
-        self.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(text)}', GOOD), f"✓ {text}")
+        self.draw(card(markup('<span style="color:{GOOD}">✓</span> {}', text), GOOD), f"✓ {text}")
 
     def draw_bundle(self, bundle: Mapping[str, Any], *, report: object = None) -> None:
         """Replace the output with a MIME bundle; nothing is sent if it has not changed.
@@ -179,15 +174,17 @@ def folded(summary: str) -> Iterator[None]:
         publisher.publish = publish
         is_in_block.reset(token)
         bundles = outputs.values()
-        body = "".join(bundle.get("text/html") or f"<pre>{escape(bundle['text/plain'])}</pre>" for bundle in bundles)
+        body = Markup().join(
+            Markup(bundle.get("text/html", "")) or markup("<pre>{}</pre>", bundle["text/plain"]) for bundle in bundles
+        )
         plain = "\n".join([summary, *(bundle["text/plain"] for bundle in bundles)])
-        NotebookCanvas().draw(f"<details><summary>{escape(summary)}</summary>{body}</details>", plain)
+        NotebookCanvas().draw(details(summary, body), plain)
 
 
 WIDGET_MIME = "application/vnd.jupyter.widget-view+json"
 
 
-def draw_widget(canvas: NotebookCanvas, widget: Any, html: str, plain: str) -> None:
+def draw_widget(canvas: NotebookCanvas, widget: Any, html: Markup, plain: str) -> None:
     """Show a widget whose output can also be read without a kernel, as HTML and as text.
 
     A notebook opened elsewhere is untrusted and shows the HTML. A batch keeps only the HTML and the text.

@@ -10,11 +10,13 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any
 
+from markupsafe import Markup
+
 from labhelpers.common.batch import in_batch
 from labhelpers.common.i18n import state_text, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.jupyter.widgets import display
-from labhelpers.jupyter.widgets.display import BAD, FAINT, GOOD, LINE, MONO, MUTED, escape
+from labhelpers.jupyter.widgets.display import BAD, GOOD, LINE, markup
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.lifecycle.status import LabStatus, NodeStatus, lab_status
 
@@ -62,25 +64,29 @@ def _leader(status: LabStatus) -> str | None:
     return status.cluster.leader.name if status.cluster and status.cluster.leader else None
 
 
-def _node_html(node: NodeStatus, status: LabStatus, topology: Topology) -> str:
+def _node_html(node: NodeStatus, status: LabStatus, topology: Topology) -> Markup:
     """Render one node of the map. The leader gets a border in its colour."""
     words, leads = _member_words(status, node.name), node.name == _leader(status)
     colour = display.colour_of(node.name, topology)
     mark, state, mark_colour = state_words()[node.state]
     is_running = node.state == "running"
-    border = colour if leads else LINE
-    return (
-        f'<div style="border:{2 if leads else 1}px {"solid" if is_running else "dashed"} {border};border-radius:6px;'
-        f'padding:6px 9px;margin:0 7px 8px 0;min-width:7.4em;{"" if is_running else "opacity:0.8"}">'
-        f'<div><span style="color:{colour}">■</span> <b style="{MONO}">{escape(node.name)}</b></div>'
-        f'<div><span style="color:{mark_colour}">{mark}</span> {escape(state)}</div>'
-        f'<div style="{MUTED};{MONO};font-size:0.85em">{escape(node.address)}</div>'
-        + (f'<div style="font-size:0.9em">{escape(words)}</div>' if words else "")
-        + "</div>"
+    return markup(
+        '<div style="border:{border};border-radius:6px;padding:6px 9px;margin:0 7px 8px 0;min-width:7.4em;{opacity}">'
+        '<div><span style="color:{colour}">■</span> <b style="{MONO}">{node.name}</b></div>'
+        '<div><span style="color:{mark_colour}">{mark}</span> {state}</div>'
+        '<div style="{MUTED};{MONO};font-size:0.85em">{node.address}</div>{words}</div>',
+        border=f"{2 if leads else 1}px {'solid' if is_running else 'dashed'} {colour if leads else LINE}",
+        opacity="" if is_running else "opacity:0.8",
+        colour=colour,
+        node=node,
+        mark_colour=mark_colour,
+        mark=mark,
+        state=state,
+        words=words and markup('<div style="font-size:0.9em">{}</div>', words),
     )
 
 
-def map_html(status: LabStatus, topology: Topology) -> str:
+def map_html(status: LabStatus, topology: Topology) -> Markup:
     """Render the map as HTML.
 
     Args:
@@ -90,28 +96,25 @@ def map_html(status: LabStatus, topology: Topology) -> str:
     Returns:
         The three groups of nodes, and a line about the lab.
     """
-    groups = ""
+    groups = Markup()
     for role, (title, purpose) in group_titles().items():
-        cards = "".join(_node_html(node, status, topology) for node in status.nodes if node.role == role)
-        groups += (
-            f'<div style="background-color:{FAINT};border-radius:8px;padding:8px 3px 2px 10px;margin:0 9px 9px 0">'
-            f'<div style="margin:0 0 6px 0"><b>{escape(title)}</b> <span style="{MUTED};font-size:0.9em">'
-            f'{escape(purpose)}</span></div><div style="display:flex;flex-wrap:wrap">{cards}</div></div>'
+        groups += markup(
+            '<div style="background-color:{FAINT};border-radius:8px;padding:8px 3px 2px 10px;margin:0 9px 9px 0">'
+            '<div style="margin:0 0 6px 0"><b>{}</b> <span style="{MUTED};font-size:0.9em">{}</span></div>'
+            '<div style="display:flex;flex-wrap:wrap">{}</div></div>',
+            title,
+            purpose,
+            Markup().join(_node_html(node, status, topology) for node in status.nodes if node.role == role),
         )
-    running = sum(node.state == "running" for node in status.nodes)
-    lab = status.lab
-    subnet = status.subnet
-    total = len(status.nodes)
     foot = tr(
         "lab {lab} · {subnet} · {running} of {total} nodes running",
-        lab=lab,
-        subnet=subnet,
-        running=running,
-        total=total,
+        lab=status.lab,
+        subnet=status.subnet,
+        running=sum(node.state == "running" for node in status.nodes),
+        total=len(status.nodes),
     )
-    return (
-        f'<div style="display:flex;flex-wrap:wrap">{groups}</div>'
-        f'<div style="{MUTED};font-size:0.9em">{escape(foot)}</div>'
+    return markup(
+        '<div style="display:flex;flex-wrap:wrap">{}</div><div style="{MUTED};font-size:0.9em">{}</div>', groups, foot
     )
 
 

@@ -19,6 +19,8 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from markupsafe import Markup
+
 from labhelpers import incidents
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
@@ -27,7 +29,7 @@ from labhelpers.incidents.journal import Group
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, predict
 from labhelpers.jupyter.widgets import display
-from labhelpers.jupyter.widgets.display import BAD, FAINT, GOOD, LINE, MONO, MUTED, escape
+from labhelpers.jupyter.widgets.display import BAD, GOOD, LINE, markup
 from labhelpers.jupyter.widgets.nodemap import group_titles
 from labhelpers.jupyter.widgets.partition_runs import (
     PartitionOutcome,
@@ -150,32 +152,34 @@ class Explorer:
 
 def _picture(
     lab_state: LabState, groups: Sequence[Group], prediction: Prediction | None = None, run: PartitionRun | None = None
-) -> tuple[str, str]:
+) -> tuple[Markup, str]:
     """Return the map with the sides, the prediction and, once it is known, the outcome, as HTML and as text."""
     topology, leader = lab_state.topology, lab_state.leader
     side = {node: place for place, group in enumerate(groups) for node in group}
-    blocks, lines = "", []
+    blocks, lines = Markup(), []
     for role, nodes in (("etcd", topology.etcd), ("postgres", topology.postgres)):
         title = group_titles()[role][0]
-        chips = "".join(_chip(node, side.get(node), leads=node == leader) for node in nodes)
-        blocks += (
-            f'<div style="background-color:{FAINT};border-radius:8px;padding:8px 3px 4px 10px;margin:0 9px 9px 0">'
-            f'<b>{escape(title)}</b><div style="display:flex;flex-wrap:wrap;margin:6px 0 0 0">{chips}</div></div>'
+        blocks += markup(
+            '<div style="background-color:{FAINT};border-radius:8px;padding:8px 3px 4px 10px;margin:0 9px 9px 0">'
+            '<b>{}</b><div style="display:flex;flex-wrap:wrap;margin:6px 0 0 0">{}</div></div>',
+            title,
+            Markup().join(_chip(node, side.get(node), leads=node == leader) for node in nodes),
         )
         node_labels = [f"{node} {_letter(side[node])}" if node in side else node for node in nodes]
         lines.append(f"{title}: {', '.join(node_labels)}")
     results = [(tr("predicted"), prediction.short())] if prediction else []
     if run:
         results.append((tr("measured"), str(run.measured)))
-    lines += [f"{label}: {text}" for label, text in results]
-    rows = "".join(f'<div><span style="{MUTED}">{label}:</span> {escape(text)}</div>' for label, text in results)
+    results = [(label + tr(":"), text) for label, text in results]
+    lines += map(" ".join, results)
+    rows = Markup().join(markup('<div><span style="{MUTED}">{}</span> {}</div>', *result) for result in results)
     verdict = run.predicted == run.measured if run and run.predicted else None
     colour = LINE if verdict is None else GOOD if verdict else BAD
     if verdict is not None:
         mark = tr("✓ as predicted") if verdict else tr("✗ not as predicted")
-        rows += f'<div style="color:{colour}">{mark}</div>'
+        rows += markup('<div style="color:{}">{}</div>', colour, mark)
         lines.append(mark)
-    html = f'<div style="display:flex;flex-wrap:wrap">{blocks}</div>' + (display.card(rows, colour) if rows else "")
+    html = markup('<div style="display:flex;flex-wrap:wrap">{}</div>{}', blocks, rows and display.card(rows, colour))
     return html, "\n".join(lines)
 
 
@@ -183,14 +187,15 @@ def _letter(side: int) -> str:
     return SIDES[side % len(SIDES)]
 
 
-def _chip(node: str, side: int | None, *, leads: bool) -> str:
+def _chip(node: str, side: int | None, *, leads: bool) -> Markup:
     colour = LINE if side is None else SIDE_COLOURS[side % len(SIDE_COLOURS)]
-    letter = "" if side is None else f' <b style="color:{colour}">{_letter(side)}</b>'
-    role = f' <span style="{MUTED};font-size:0.9em">{tr("leader")}</span>' if leads else ""
-    return (
-        f'<div style="border:2px solid {colour};border-radius:6px;padding:3px 9px;margin:0 7px 6px 0">'
-        f'<b style="{MONO}">{escape(node)}</b>{role}{letter}</div>'
-    )
+    label = markup('<b style="{MONO}">{}</b>', node)
+    if leads:
+        label += markup(' <span style="{MUTED};font-size:0.9em">{}</span>', tr("leader"))
+    if side is not None:
+        label += markup(' <b style="color:{}">{}</b>', colour, _letter(side))
+    style = f"border:2px solid {colour};border-radius:6px;padding:3px 9px;margin:0 7px 6px 0"
+    return markup('<div style="{}">{}</div>', style, label)
 
 
 class _Map:
@@ -213,7 +218,7 @@ class _Map:
         self._message, self._leader = w.HTML(), w.HTML()
         rows = []
         for role, nodes in (("etcd", topology.etcd), ("postgres", topology.postgres)):
-            title = w.HTML(f"<b>{group_titles()[role][0]}</b>", layout=w.Layout(width="7em"))
+            title = w.HTML(markup("<b>{}</b>", group_titles()[role][0]), layout=w.Layout(width="7em"))
             rows.append(w.HBox([title, *(self._buttons[node] for node in nodes)]))
         rows[-1].children += (self._leader,)
         self.widget = w.VBox([*rows, w.HBox([self._run_button, self._one_way]), self._message])
@@ -245,7 +250,7 @@ class _Map:
 
     def _show_leader(self) -> None:
         leader = self._explorer.leader or tr("nobody")
-        self._leader.value = f'<span style="margin-left:1em">{escape(tr("Leader: {leader}", leader=leader))}</span>'
+        self._leader.value = markup('<span style="margin-left:1em">{}</span>', tr("Leader: {leader}", leader=leader))
 
     def _start_prediction(self) -> None:
         self._run_button.disabled = len(self.sides) < 2
@@ -262,7 +267,7 @@ class _Map:
     def _predict(self, sides: Sequence[str], one_way: bool) -> None:
         """Show the prediction; runs in a thread, so that the next click need not wait."""
         try:
-            message = f"{tr('predicted')}: {self._explorer.predict(*sides, one_way=one_way).sentence()}"
+            message = f"{tr('predicted')}{tr(':')} {self._explorer.predict(*sides, one_way=one_way).sentence()}"
         except LabError as error:
             message = str(error)
         if (sides, one_way) == (self.sides, self._one_way.value):
@@ -279,10 +284,10 @@ class _Map:
         except Exception as error:  # no caller would show an error of this thread
             self._show_message(str(error))
         else:
-            self._show_message(f"{tr('measured')}: {run.measured}")
+            self._show_message(f"{tr('measured')}{tr(':')} {run.measured}")
         finally:
             self._show_leader()
             self._run_button.disabled = False
 
     def _show_message(self, sentence: str) -> None:
-        self._message.value = f'<div style="max-width:60em;line-height:1.4">{escape(sentence)}</div>'
+        self._message.value = markup('<div style="max-width:60em;line-height:1.4">{}</div>', sentence)

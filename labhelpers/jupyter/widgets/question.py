@@ -14,24 +14,16 @@ from itertools import chain
 from typing import Any
 
 import yaml
+from markupsafe import Markup
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.jupyter.flow import Step
-from labhelpers.jupyter.widgets.display import (
-    BAD,
-    GOOD,
-    LINE,
-    MUTED,
-    WARN,
-    NotebookCanvas,
-    card,
-    draw_widget,
-    escape,
-)
+from labhelpers.jupyter.widgets.display import BAD, GOOD, LINE, MUTED, WARN, NotebookCanvas, card, draw_widget, markup
 from labhelpers.lab import progress
 
 YES, NO = ("true", "yes", "oui", "vrai"), ("false", "no", "non", "faux")
+_TITLE = Markup('<div style="font-weight:600;margin:0 0 4px 0">{}</div>')
 
 
 @dataclass(frozen=True, slots=True)
@@ -248,19 +240,18 @@ def _problem(error: yaml.YAMLError) -> str:
     return f"{getattr(error, 'problem', None) or 'YAML'}{line}"
 
 
-def question_html(quiz: Quiz) -> str:
+def question_html(quiz: Quiz) -> Markup:
     """Render a question for readers without a kernel."""
     rows = []
     for place, answer in enumerate(quiz.answers):
         is_chosen = place == quiz.chosen and not quiz.skipped
         mark = "●" if is_chosen else "○"
-        tail = ""
+        tail = Markup()
         if is_chosen and not quiz.touched:
-            tail = f' <span style="{MUTED};font-size:0.9em">{tr("not chosen by anyone yet")}</span>'
+            tail = markup(' <span style="{MUTED};font-size:0.9em">{}</span>', tr("not chosen by anyone yet"))
         weight = "font-weight:600" if is_chosen and quiz.touched else ("" if is_chosen else MUTED)
-        rows.append(f'<div style="padding:1px 0;{weight}">{mark} {escape(answer.label)}{tail}</div>')
-    title = f'<div style="font-weight:600;margin:0 0 4px 0">{escape(quiz.text)}</div>'
-    return card(title + "".join(rows), LINE)
+        rows.append(markup('<div style="padding:1px 0;{}">{} {}{}</div>', weight, mark, answer.label, tail))
+    return card(_TITLE.format(quiz.text) + Markup().join(rows), LINE)
 
 
 def question_text(quiz: Quiz) -> str:
@@ -271,7 +262,7 @@ def question_text(quiz: Quiz) -> str:
 
 def render_outcome(
     quiz: Quiz | None, measured: Any, unit: str = "", *, known: bool = False, repeats_question: bool = True
-) -> tuple[str, str]:
+) -> tuple[Markup, str]:
     """Render what was predicted, what happened, and whether they agree.
 
     Args:
@@ -302,15 +293,15 @@ def render_outcome(
         rows = {tr("✓ as predicted"): result}
     colour = {True: GOOD, False: BAD, None: LINE}[is_right]
     style = f"color:{GOOD}" if is_right else MUTED
-    html = "".join(
-        f'<div><span style="{style}">{name}{tr(":")}</span> {escape(text)}</div>' for name, text in rows.items()
+    html = Markup().join(
+        markup('<div><span style="{}">{}</span> {}</div>', style, name + tr(":"), text) for name, text in rows.items()
     )
     lines = [f"{name}{tr(':')} {text}" for name, text in rows.items()]
     if is_right is False:
-        html += f'<div style="color:{BAD}">{tr("✗ not as predicted")}</div>'
+        html += markup('<div style="color:{BAD}">{}</div>', tr("✗ not as predicted"))
         lines.append(tr("✗ not as predicted"))
     if quiz and repeats_question:
-        html = f'<div style="font-weight:600;margin:0 0 4px 0">{escape(quiz.text)}</div>{html}'
+        html = _TITLE.format(quiz.text) + html
     return card(html, colour), "\n".join(lines)
 
 
@@ -360,7 +351,7 @@ def ask(quiz: Quiz, step: Step | None = None) -> None:
     options = [(answer.label, place) for place, answer in enumerate(quiz.answers)]
     selection = quiz.chosen if quiz.touched else None
     choices = w.RadioButtons(options=options, value=selection, layout=w.Layout(width="max-content"))
-    title = w.HTML(f'<div style="font-weight:600;line-height:1.4">{escape(quiz.text)}</div>')
+    title = w.HTML(markup('<div style="font-weight:600;line-height:1.4">{}</div>', quiz.text))
     status = w.HTML()
     accept = w.Button(description=tr("Continue"), button_style="primary", layout={"width": "auto"})
     accept.disabled = not quiz.touched
@@ -381,7 +372,9 @@ def ask(quiz: Quiz, step: Step | None = None) -> None:
             return
         quiz.chosen, quiz.touched = int(change["new"]), True
         accept.disabled = False
-        status.value = f'<span style="{MUTED};font-size:0.9em">{tr("Noted. The chapter comes back to it.")}</span>'
+        status.value = markup(
+            '<span style="{MUTED};font-size:0.9em">{}</span>', tr("Noted. The chapter comes back to it.")
+        )
 
     choices.observe(choose, names="value")
     accept.on_click(go_on)

@@ -10,18 +10,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from markupsafe import Markup
+
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.jupyter.widgets.display import (
-    BAD,
-    FAINT,
-    GOOD,
-    LINE,
-    MUTED,
-    NotebookCanvas,
-    draw_widget,
-    escape,
-)
+from labhelpers.jupyter.widgets.display import BAD, FAINT, GOOD, LINE, NotebookCanvas, draw_widget, markup
 
 SIZES = range(1, 10)
 STATIC_SIZES = (1, 2, 3, 4, 5, 6, 7)
@@ -85,7 +78,7 @@ class Quorum:
         )
 
 
-def circles_html(quorum: Quorum) -> str:
+def circles_html(quorum: Quorum) -> Markup:
     """Render the members as circles.
 
     Args:
@@ -94,27 +87,27 @@ def circles_html(quorum: Quorum) -> str:
     Returns:
         HTML in which shapes and words show which members are alive, which have failed, and where the majority ends.
     """
-    parts = []
+    html = Markup()
     for place in range(1, quorum.members + 1):
         alive = place <= quorum.alive
-        border = GOOD if alive and quorum.decides else (LINE if alive else BAD)
-        fill = f"background-color:{FAINT}" if alive else "opacity:0.75"
-        style = "solid" if alive else "dashed"
-        inner = str(place) if alive else "✗"
-        parts.append(
-            f'<span style="display:inline-block;width:34px;height:34px;line-height:32px;text-align:center;'
-            f'border:2px {style} {border};border-radius:50%;margin:2px 4px 2px 0;{fill}">{inner}</span>'
+        html += markup(
+            '<span style="display:inline-block;width:34px;height:34px;line-height:32px;text-align:center;'
+            'border:2px {line} {colour};border-radius:50%;margin:2px 4px 2px 0;{fill}">{label}</span>',
+            line="solid" if alive else "dashed",
+            colour=GOOD if alive and quorum.decides else (LINE if alive else BAD),
+            fill=f"background-color:{FAINT}" if alive else "opacity:0.75",
+            label=place if alive else "✗",
         )
         if place == quorum.needed and quorum.members > 1:
-            word = tr("majority")
-            parts.append(
-                f'<span style="display:inline-block;padding:0 8px 0 4px;border-left:2px dotted {LINE};{MUTED};'
-                f'font-size:0.85em">← {word}</span>'
+            html += markup(
+                '<span style="display:inline-block;padding:0 8px 0 4px;border-left:2px dotted {LINE};{MUTED};'
+                'font-size:0.85em">← {}</span>',
+                tr("majority"),
             )
-    return "".join(parts)
+    return html
 
 
-def picture_html(quorum: Quorum) -> str:
+def picture_html(quorum: Quorum) -> Markup:
     """Render a cluster's members, and whether they have a quorum.
 
     Args:
@@ -123,17 +116,15 @@ def picture_html(quorum: Quorum) -> str:
     Returns:
         The HTML of the circles and the sentences below them.
     """
-    colour = GOOD if quorum.decides else BAD
-    comparison = quorum.comparison()
-    return (
-        f'<div style="padding:2px 0">{circles_html(quorum)}</div>'
-        f'<div><span style="color:{colour};font-weight:600">{"✓" if quorum.decides else "✗"}</span> '
-        f"{escape(quorum.sentence())}</div>"
-        + (f'<div style="{MUTED}">{escape(comparison)}</div>' if comparison else "")
-    )
+    colour, mark = (GOOD, "✓") if quorum.decides else (BAD, "✗")
+    html = markup('<div style="padding:2px 0">{}</div>', circles_html(quorum))
+    html += markup('<div><span style="color:{};font-weight:600">{}</span> {}</div>', colour, mark, quorum.sentence())
+    if comparison := quorum.comparison():
+        html += markup('<div style="{MUTED}">{}</div>', comparison)
+    return html
 
 
-def table_html(chosen: Quorum) -> str:
+def table_html(chosen: Quorum) -> Markup:
     """Render a table of how many members must agree and how many may fail, for each size.
 
     Args:
@@ -144,8 +135,8 @@ def table_html(chosen: Quorum) -> str:
     """
     cell = "padding:2px 16px 2px 0;text-align:left;border:none"
     heads = (tr("members"), tr("must agree"), tr("may fail"), "")
-    rows = "".join(f'<th style="{cell};{MUTED};font-weight:400">{head}</th>' for head in heads)
-    body = ""
+    rows = Markup().join(markup('<th style="{};{MUTED};font-weight:400">{}</th>', cell, head) for head in heads)
+    body = Markup()
     for members in STATIC_SIZES:
         quorum = Quorum(members)
         words = (
@@ -156,17 +147,14 @@ def table_html(chosen: Quorum) -> str:
         remark = "" if members % 2 else words
         weight = "font-weight:600" if chosen.members == members else ""
         dots = "●" * quorum.needed + "○" * quorum.tolerated
-        body += (
-            f'<tr style="background-color:transparent;{weight}"><td style="{cell}">{members}</td>'
-            f'<td style="{cell}">{quorum.needed}</td>'
-            f'<td style="{cell}">{quorum.tolerated}</td>'
-            f'<td style="{cell}"><span style="letter-spacing:2px">{dots}</span> '
-            f'<span style="{MUTED};font-size:0.9em">{remark}</span></td></tr>'
+        picture = markup(
+            '<span style="letter-spacing:2px">{}</span> <span style="{MUTED};font-size:0.9em">{}</span>', dots, remark
         )
-    return (
-        f'<table style="border:none;margin:6px 0"><thead><tr style="background-color:transparent">{rows}</tr></thead>'
-        f"<tbody>{body}</tbody></table>"
-    )
+        values = (members, quorum.needed, quorum.tolerated, picture)
+        cells = Markup().join(markup('<td style="{}">{}</td>', cell, value) for value in values)
+        body += markup('<tr style="background-color:transparent;{}">{}</tr>', weight, cells)
+    head = markup('<thead><tr style="background-color:transparent">{}</tr></thead>', rows)
+    return markup('<table style="border:none;margin:6px 0">{}<tbody>{}</tbody></table>', head, body)
 
 
 def table_text() -> str:

@@ -11,10 +11,11 @@ from functools import partial
 from typing import Any
 
 import ipywidgets as w
+from markupsafe import Markup
 
 from labhelpers.common.batch import in_batch
 from labhelpers.common.i18n import in_seconds, tr
-from labhelpers.jupyter.widgets.display import MONO, MUTED, NotebookCanvas, draw_widget, escape
+from labhelpers.jupyter.widgets.display import NotebookCanvas, draw_widget, markup
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.embedding import show_frozen
 from labhelpers.recording.charts.headline import Headline, final_headline
@@ -127,18 +128,16 @@ class Run:
                 first_times.setdefault((line.member, text), line.at)
         return [(in_seconds(at), member, text) for (member, text), at in first_times.items()]
 
-    def decisions_html(self) -> str:
+    def decisions_html(self) -> Markup:
         """Render the decisions below their heading."""
         cell = "padding:0 12px 0 0;border:none;vertical-align:top;line-height:1.5"
-        rows = "".join(
-            f'<tr><td style="{cell};text-align:right;white-space:nowrap;{MUTED}">{time}</td>'
-            f'<td style="{cell};white-space:nowrap">{escape(member)}</td>'
-            f'<td style="{cell};text-align:left;{MONO}">{escape(text)}</td></tr>'
-            for time, member, text in self.decisions()
+        row = (
+            '<tr><td style="{cell};text-align:right;white-space:nowrap;{MUTED}">{}</td>'
+            '<td style="{cell};white-space:nowrap">{}</td><td style="{cell};text-align:left;{MONO}">{}</td></tr>'
         )
-        title = tr("Patroni's decisions")
-        body = f'<table style="margin:0">{rows}</table>' if rows else escape(tr("Patroni takes no action."))
-        return f"<div><b>{escape(title)}</b></div>{body}"
+        rows = Markup().join(markup(row, *decision, cell=cell) for decision in self.decisions())
+        body = markup('<table style="margin:0">{}</table>', rows) if rows else tr("Patroni takes no action.")
+        return markup("<div><b>{}</b></div>{}", tr("Patroni's decisions"), body)
 
 
 class Simulator:
@@ -208,5 +207,5 @@ def show() -> None:
         show_frozen(Figure(example.figure(STATIC_SIZE)), str(example.headline))
         NotebookCanvas().draw(html, text)
     else:
-        summary = f"<p>{escape(example.headline)}</p>"
+        summary = markup("<p>{}</p>", example.headline)
         draw_widget(NotebookCanvas(), Simulator().widget, summary + html, f"{example.headline}\n{text}")

@@ -12,9 +12,10 @@ import json
 import re
 from base64 import b64decode, b64encode
 from collections.abc import Mapping
-from html import escape
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+from markupsafe import Markup
 
 from labhelpers.common.i18n import tr
 from labhelpers.recording.charts.svg import WIDTH, picture
@@ -49,21 +50,25 @@ def bundle(figure: Figure, summary: str) -> dict[str, Any]:
     document["layout"].pop("template", None)
     embedded = script_json(document)
     identity = "workshop-" + hashlib.sha256(embedded.encode()).hexdigest()[:12]
-    html = (
-        f'<figure id="{identity}" style="margin:0">'
-        f'<div class="drawn"></div><div class="still">{_image(picture(document, identity), summary)}</div>'
-        f"<figcaption>{escape(summary)}</figcaption>"
-        f'<script type="application/json">{embedded}</script>'
-        f"<script>{_DRAW.replace('FIGURE_ID', identity)}</script></figure>"
+    html = Markup(
+        '<figure id="{identity}" style="margin:0"><div class="drawn"></div><div class="still">{image}</div>'
+        '<figcaption>{summary}</figcaption><script type="application/json">{embedded}</script>'
+        "<script>{script}</script></figure>"
+    ).format(
+        identity=identity,
+        image=_image(picture(document, identity), summary),
+        summary=summary,
+        embedded=embedded,
+        script=Markup(_DRAW.replace("FIGURE_ID", identity)),
     )
     return {PLOTLY_MIME: document, "text/html": html, "text/plain": summary}
 
 
-def script_json(figure: Mapping[str, Any]) -> str:
+def script_json(figure: Mapping[str, Any]) -> Markup:
     """Return a figure as JSON that cannot close its script element."""
     from jinja2.utils import htmlsafe_json_dumps
 
-    return str(htmlsafe_json_dumps(figure, separators=(",", ":"), ensure_ascii=False))
+    return htmlsafe_json_dumps(figure, separators=(",", ":"), ensure_ascii=False)
 
 
 def has_picture(forms: Mapping[str, Any]) -> bool:
@@ -71,14 +76,14 @@ def has_picture(forms: Mapping[str, Any]) -> bool:
     return PLOTLY_MIME in forms and 'class="still"' in "".join(forms.get("text/html", ""))
 
 
-def _image(svg: str, summary: str) -> str:
+def _image(svg: str, summary: str) -> Markup:
     """Return a picture as an ``<img>``. In an untrusted notebook, JupyterLab removes an inline ``<svg>``."""
     data = b64encode(svg.replace("<svg", f"<svg{_OWN_COLOURS}", 1).encode()).decode()
     hint = tr("For an interactive chart, run “Trust Notebook” (Ctrl+Shift+C in JupyterLab) if you trust this file.")
-    return (
-        f'<img src="data:image/svg+xml;base64,{data}" alt="{escape(summary)}" width="{WIDTH:g}" '
-        f'style="display:block;max-width:100%"/><small>{escape(hint)}</small>'
-    )
+    return Markup(
+        '<img src="data:image/svg+xml;base64,{}" alt="{}" width="{:g}" style="display:block;max-width:100%"/>'
+        "<small>{}</small>"
+    ).format(data, summary, WIDTH, hint)
 
 
 def with_inline_picture(html: str) -> str:

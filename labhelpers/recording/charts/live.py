@@ -10,9 +10,10 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable
-from html import escape
 from pathlib import Path
 from typing import Any, Protocol
+
+from markupsafe import Markup
 
 from labhelpers.common.batch import in_batch
 from labhelpers.common.i18n import tr
@@ -273,7 +274,7 @@ def _freeze(session: ShownSession, display_id: str | None = None) -> None:
 
 def _sentence(text: str) -> dict[str, str]:
     """Return a MIME bundle with HTML too, because JupyterLab breaks plain text inside words."""
-    return {"text/plain": text, "text/html": f"<div>{escape(text)}</div>"}
+    return {"text/plain": text, "text/html": Markup("<div>{}</div>").format(text)}
 
 
 def _chart_location_hint() -> str:

@@ -8,10 +8,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from html import escape
 from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+from markupsafe import Markup
 
 from labhelpers.common.i18n import Language, LazyText, speaking, translator
 from labhelpers.course.authoring.generator import other
@@ -347,7 +348,7 @@ def best_form(data: Mapping[str, Any]) -> str:
         return f'<div class="html">{_joined(data["image/svg+xml"])}</div>'
     for mime in PICTURES:
         if mime in data:
-            return f'<img alt="{escape(text)}" src="data:{mime};base64,{_joined(data[mime]).strip()}">'
+            return str(Markup('<img alt="{}" src="data:{};base64,{}">').format(text, mime, _joined(data[mime]).strip()))
     return f'<pre class="text">{ansi2html(text)}</pre>' if text else ""
 
 
@@ -370,11 +371,10 @@ def _chart(figure: Mapping[str, Any], html: str, summary: str) -> str:
     still = BeautifulSoup(with_inline_picture(html), "html.parser").select_one(".still")
     if still:
         still["aria-hidden"] = "true"  # the caption has the same text
-    return (
-        f'<figure class="chart"><div class="canvas"><div class="drawn"></div>{still or ""}</div>'
-        f"<figcaption>{escape(summary)}</figcaption>"
-        f'<script type="application/json">{script_json(figure)}</script></figure>'
-    )
+    return Markup(
+        '<figure class="chart"><div class="canvas"><div class="drawn"></div>{}</div>'
+        '<figcaption>{}</figcaption><script type="application/json">{}</script></figure>'
+    ).format(Markup(still or ""), summary, script_json(figure))
 
 
 def _joined(value: Any) -> str:

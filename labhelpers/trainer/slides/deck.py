@@ -10,7 +10,8 @@ import math
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from html import escape
+
+from markupsafe import Markup
 
 from labhelpers.common.i18n import Language, speaking, tr
 from labhelpers.common.typography import french
@@ -111,8 +112,8 @@ def _turn(translation: Translation, lesson: Sequence[Entry], index: int) -> str:
     section = section_at(chapter, language, entry.line) or translation.title
     place = tr("**Chapter {number}**, “{section}”", number=chapter.number, section=section)
     if entry.tasks:
-        goals = "".join(f"<li>{_goal(task, language)}</li>" for task in entry.tasks)
-        steps = f'<ol start="{entry.tasks[0].number}">{goals}</ol>'
+        goals = Markup().join(Markup("<li>{}</li>").format(_goal(task, language)) for task in entry.tasks)
+        steps = str(Markup('<ol start="{}">{}</ol>').format(entry.tasks[0].number, goals))
     elif lesson[index - 1].kind == "question":
         steps = _html(tr("Give your prediction, and run the steps below it."), language)
     else:
@@ -122,12 +123,12 @@ def _turn(translation: Translation, lesson: Sequence[Entry], index: int) -> str:
 
 
 def _goal(task: ChapterTask, language: Language) -> str:
-    """Return the title of a task's card in HTML. Unless it asks for an answer, it is a state, which needs a label."""
+    """Return the title of a task's card. Unless it asks for an answer, it is a state, which needs a label."""
     check = find_check(task.check)
-    title = escape(typeset(str(check.title), language))
+    title = typeset(str(check.title), language)
     if isinstance(check, QuestionCheck):
         return title
-    return f"<strong>{typeset(tr('Done when:'), language)}</strong> {title}"
+    return Markup("<strong>{}</strong> {}").format(typeset(tr("Done when:"), language), title)
 
 
 def _ending(turn: Entry, later: Sequence[Entry]) -> str:

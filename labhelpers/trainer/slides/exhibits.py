@@ -5,10 +5,11 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Mapping, Sequence
-from html import escape
 from itertools import accumulate, chain
 from typing import Any
 from zlib import crc32
+
+from markupsafe import Markup, escape
 
 from labhelpers.recording.charts.embedding import PLOTLY_MIME, has_picture
 from labhelpers.recording.charts.frame import HEADLINE_PIXELS, PADDING, TIME_AXIS_PIXELS
@@ -49,7 +50,7 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     charts = (_chart(form[PLOTLY_MIME], form.get("text/plain", ""), height) for form in forms if has_picture(form))
     tables = (BeautifulSoup(form.get("text/html", ""), "html.parser").select_one("table") for form in forms)
     pictures = (
-        f'<img alt="" src="data:{mime};base64,{escape(form[mime])}">'
+        Markup('<p class="workshop-figure"><img alt="" src="data:{};base64,{}"></p>').format(mime, form[mime])
         for form in forms
         for mime in PICTURES
         if mime in form
@@ -60,12 +61,12 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     html = (
         next(charts, None)
         or next((f'<div class="table">{table}</div>' for table in tables if table and not commands), None)
-        or next((f'<p class="workshop-figure">{image}</p>' for image in pictures), None)
+        or next(pictures, None)
         or _terminal(commands, texts, height, options)
     )
     if html is None:
         return None
-    soup = BeautifulSoup(html, "html.parser")
+    soup = BeautifulSoup(str(html), "html.parser")
     make_inert(soup)
     # reveal.js opens frames for attributes such as data-background-iframe, and parses an <aside> again as notes.
     return re.sub(r"(?i)<(?=aside)|(?<=data)-", lambda match: f"&#{ord(match[0])};", without_navigation(str(soup)))
@@ -124,9 +125,11 @@ def _terminal(commands: Sequence[Listing], texts: Sequence[str], height: int, op
     if len(shown) < len(lines):
         shown.append("…")
     typed = [line for listing in commands for line in ("…", *listing.body.splitlines())]  # a caption takes one row
-    parts = [f"<small>{escape(listing.caption)}</small>\n<b>{escape(listing.body)}</b>" for listing in commands]
-    text = "\n".join([*parts, *map(escape, shown)])
-    return f'<pre class="terminal" style="font-size:{_font_size(typed, shown, height)}px">{text}</pre>'
+    parts = [Markup("<small>{0.caption}</small>\n<b>{0.body}</b>").format(listing) for listing in commands]
+    text = Markup("\n").join([*parts, *shown])
+    return Markup('<pre class="terminal" style="font-size:{}px">{}</pre>').format(
+        _font_size(typed, shown, height), text
+    )
 
 
 def _with_node(above: str, line: str) -> str:

@@ -34,7 +34,7 @@ MOMENTS = {
     "during-first": ("panel.show(45)", "No commit for 25 s."),
     "ten-minutes-later": ("panel.show(635)", "pg-1 thawed"),
     "during-second": ("panel.show(700)", "pg-1 took over."),
-    "after-second": ("panel.show(749, 'pg-2 is thawed.<br>Cluster healthy.')", "pg-2 thawed"),
+    "after-second": ("panel.show(749, 'pg-2 is thawed.\\nCluster healthy.')", "pg-2 thawed"),
     "no-lease": ("panel.show(65, scene='no lease')", "pg-2 took over."),
     "virtual-ips": ("panel.show(70, scene='virtual IPs')", "Who has the address"),
 }

@@ -22,7 +22,7 @@ from labhelpers.jupyter.magics.interruption import run_interruptibly
 from labhelpers.jupyter.magics.shell.host import run_on_host
 from labhelpers.jupyter.magics.shell.output import Block, BlocksView
 from labhelpers.jupyter.magics.shell.prompts import typed
-from labhelpers.jupyter.widgets.display import WARN, Canvas, NotebookCanvas, card, colour_of, escape
+from labhelpers.jupyter.widgets.display import WARN, Canvas, NotebookCanvas, card, colour_of
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -113,7 +113,7 @@ def run_on_nodes(
     if advice and any(result.failed for result in results):
         raise UsageError(advice)
     if advice:  # patronictl exits with 0 when it has no configuration
-        NotebookCanvas().draw(card(escape(advice), WARN), advice)
+        NotebookCanvas().draw(card(advice, WARN), advice)
     _raise_on_unexpected_result(results, failure_expected)
 
 

@@ -16,18 +16,11 @@ from dataclasses import dataclass, field
 from itertools import chain, dropwhile, repeat
 from typing import Literal
 
+from markupsafe import Markup
+
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.output_buffer import shortened
-from labhelpers.jupyter.widgets.display import (
-    BAD,
-    FAINT,
-    GOOD,
-    MONO,
-    MUTED,
-    Canvas,
-    escape,
-    strip_terminal,
-)
+from labhelpers.jupyter.widgets.display import BAD, GOOD, MONO, MUTED, Canvas, markup, strip_terminal
 
 LIVE_LINES = 12
 """The number of lines that a block shows while its command runs."""
@@ -171,7 +164,7 @@ class Block:
         hidden = count - min(FOLDED_LINES, most)
         return hidden if count > most and hidden >= FEWEST_HIDDEN else 0
 
-    def as_html(self, now_seconds: float = 0.0, most: int = FOLD_ABOVE) -> str:
+    def as_html(self, now_seconds: float = 0.0, most: int = FOLD_ABOVE) -> Markup:
         """Render the block as HTML.
 
         Args:
@@ -191,22 +184,24 @@ class Block:
             if self.dropped:
                 summary += tr(" (the first {dropped} are not kept)", dropped=self.dropped)
             folded = _lines_html(folded_lines, is_error, size)
-            parts.append(f'<details><summary style="{MUTED};cursor:pointer">{summary}</summary>{folded}</details>')
+            parts.append(
+                markup('<details><summary style="{MUTED};cursor:pointer">{}</summary>{}</details>', summary, folded)
+            )
         if texts:
             parts.append(_lines_html(texts, is_error, size))
         remark, colour = self.remark(now_seconds)
-        if remark:
+        if remark or not parts:
             style = f"color:{colour}" if colour else MUTED
-            parts.append(f'<div style="font-size:0.9em;{style}">{escape(remark)}</div>')
-        if not parts:
-            parts.append(f'<div style="font-size:0.9em;{MUTED}">{tr("done, no output")}</div>')
-        edge = BAD if is_error else self.colour
-        return (
-            f'<div style="display:flex;flex-wrap:wrap;border-left:3px solid {edge};margin:0 0 5px 0">'
-            f'<div style="min-width:4.6em;padding:1px 10px;font-weight:600;{MONO};font-size:0.95em">'
-            f"{escape(self.name)}</div>"
-            f'<div style="flex:1 1 {math.ceil(longest * PIXELS_A_CHARACTER)}px;min-width:0px;overflow-x:auto;'
-            f'container-type:inline-size;padding:1px 0 1px 4px">{"".join(parts)}</div></div>'
+            parts.append(markup('<div style="font-size:0.9em;{}">{}</div>', style, remark or tr("done, no output")))
+        return markup(
+            '<div style="display:flex;flex-wrap:wrap;border-left:3px solid {edge};margin:0 0 5px 0">'
+            '<div style="min-width:4.6em;padding:1px 10px;font-weight:600;{MONO};font-size:0.95em">{name}</div>'
+            '<div style="flex:1 1 {width}px;min-width:0px;overflow-x:auto;'
+            'container-type:inline-size;padding:1px 0 1px 4px">{parts}</div></div>',
+            edge=BAD if is_error else self.colour,
+            name=self.name,
+            width=math.ceil(longest * PIXELS_A_CHARACTER),
+            parts=Markup().join(parts),
         )
 
     def as_text(self, width: int, most: int = FOLD_ABOVE) -> str:
@@ -243,51 +238,41 @@ def _font_size(longest: int) -> str:
     return f"font-size:clamp({SMALLEST_PIXELS}px,calc(100cqi / {ems:.1f}),var(--jp-code-font-size,1em));"
 
 
-def pre(html: str, size: str = "") -> str:
+def pre(lines: str, size: str = "") -> Markup:
     """Render lines as selectable text that is not wrapped.
 
     Args:
-        html: The lines, already escaped.
+        lines: A text, or ``Markup``.
         size: A CSS declaration of the font size, with its semicolon; by default JupyterLab's size.
 
     Returns:
         The ``<pre>`` element.
     """
     style = f"margin:0;padding:0;background-color:transparent;white-space:pre;{MONO};{size}line-height:1.35"
-    return f'<pre style="{style}">{html}</pre>'
+    return markup('<pre style="{}">{}</pre>', style, lines)
 
 
-def _lines_html(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> str:
+def _lines_html(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> Markup:
     """Render lines; if the command failed, those from stderr are highlighted."""
 
     def render(text: str, stderr: bool) -> str:
         styles = [f"color:{BAD}"] if failed and stderr else []
         if _may_wrap(text):
             styles.append("white-space:pre-wrap")
-        return f'<span style="{";".join(styles)}">{escape(text)}</span>' if styles else escape(text)
+        return markup('<span style="{}">{}</span>', ";".join(styles), text) if styles else text
 
-    return pre("\n".join(render(*line) for line in lines), size)
-
-
-def wrapped(html: str) -> str:
-    """Render commands, with long lines wrapped. Outside ``<pre>``, MathJax would typeset the text between two ``$``.
-
-    Args:
-        html: The commands, already escaped.
-    """
-    return pre(f'<span style="white-space:pre-wrap">{html}</span>')
+    return pre(Markup("\n").join(render(*line) for line in lines), size)
 
 
-def note(text: str, colour: str) -> str:
-    """Render a muted line between or below the blocks.
+def wrapped(commands: str) -> Markup:
+    """Render commands, with long lines wrapped. Outside ``<pre>``, MathJax would typeset the text between two ``$``."""
+    return pre(markup('<span style="white-space:pre-wrap">{}</span>', commands))
 
-    Args:
-        text: The line, as plain text.
-    """
-    return (
-        f'<div style="border-left:3px solid {colour};padding:1px 10px;margin:0 0 5px 0;font-size:0.9em;'
-        f'background-color:{FAINT}">{escape(text)}</div>'
-    )
+
+def note(text: str, colour: str) -> Markup:
+    """Render a muted line between or below the blocks."""
+    style = f"border-left:3px solid {colour};padding:1px 10px;margin:0 0 5px 0;font-size:0.9em"
+    return markup('<div style="{};background-color:{FAINT}">{}</div>', style, text)
 
 
 def lines_each(lengths: Iterable[int]) -> int:
@@ -373,7 +358,7 @@ class BlocksView:
             elapsed_seconds = time.monotonic() - self._started_at
             width = max((len(name) for name in self._blocks), default=0)
             line_limit = lines_each(block.length for block in visible_blocks)
-            html = "".join(block.as_html(elapsed_seconds, line_limit) for block in visible_blocks)
+            html = Markup().join(block.as_html(elapsed_seconds, line_limit) for block in visible_blocks)
             plain = [block.as_text(width, line_limit) for block in visible_blocks]
             if quiet_blocks:
                 longest_seconds = max(block.took_seconds for block in quiet_blocks)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from IPython.core.magic import cell_magic, magics_class
 from IPython.core.magic_arguments import argument
+from markupsafe import Markup
 
 from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import CommandFailedError, LabError, UsageError
@@ -91,7 +92,9 @@ def wait(
     shown = [result for result in results if result.failed or (result.stdout and not quiet)]
     if blocks := [_block(lab, result, list(variables.values())) for result in shown]:
         width = max(len(block.name) for block in blocks)
-        canvas.draw("".join(block.as_html() for block in blocks), "\n".join(block.as_text(width) for block in blocks))
+        canvas.draw(
+            Markup().join(block.as_html() for block in blocks), "\n".join(block.as_text(width) for block in blocks)
+        )
     failures = [result for result in results if result.failed]
     if any(result.seconds < limit_seconds - 1 for result in failures):  # bash counts whole seconds
         raise CommandFailedError(results)

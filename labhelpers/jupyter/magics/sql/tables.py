@@ -9,11 +9,12 @@ from itertools import zip_longest
 from typing import Any
 
 import pandas as pd
+from markupsafe import Markup
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import shortened
 from labhelpers.jupyter.magics.sql.execution import Column, NodeRows
-from labhelpers.jupyter.widgets.display import MUTED, escape
+from labhelpers.jupyter.widgets.display import markup
 
 SHOWN_ROWS = 40
 LONGEST_VALUE = 2_000
@@ -40,17 +41,17 @@ class NodeFrame(pd.DataFrame):
         (header, *rows), is_numeric, note = self._texts()
         cell = "padding:2px 18px 2px 0;border:none;vertical-align:top;white-space:pre-wrap;text-align:"
 
-        def row_html(tag: str, texts: Iterable[str], style: str = "") -> str:
+        def row_html(tag: str, texts: Iterable[str], style: str = "") -> Markup:
             cells = (
-                f'<{tag} style="{cell}{"right" if right else "left"};{style}">{escape(text)}</{tag}>'
+                markup('<{tag} style="{};{}">{}</{tag}>', cell + ("right" if right else "left"), style, text, tag=tag)
                 for text, right in zip(texts, is_numeric, strict=True)
             )
-            return f'<tr style="background-color:transparent">{"".join(cells)}</tr>'
+            return markup('<tr style="background-color:transparent">{}</tr>', Markup().join(cells))
 
         head = row_html("th", header, "border-bottom:1px solid rgba(128,128,128,0.4)")
-        body = "".join(row_html("td", row) for row in rows)
-        table = f'<table style="border:none;margin:2px 0"><thead>{head}</thead><tbody>{body}</tbody></table>'
-        return table + (f'<div style="{MUTED}">{note}</div>' if note else "")
+        body = Markup().join(row_html("td", row) for row in rows)
+        table = markup('<table style="border:none;margin:2px 0"><thead>{}</thead><tbody>{}</tbody></table>', head, body)
+        return table + (note and markup('<div style="{MUTED}">{}</div>', note))
 
     def __repr__(self) -> str:
         rows, is_numeric, note = self._texts()

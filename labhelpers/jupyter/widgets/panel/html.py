@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from markupsafe import Markup
+
 from labhelpers.common.i18n import tr
-from labhelpers.jupyter.widgets.display import GOOD, LINE, colour_of, escape
+from labhelpers.jupyter.widgets.display import colour_of, markup
 from labhelpers.jupyter.widgets.panel.model import Chip, IncidentButton, PanelState
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.recording.charts.palette import behind_white, rgba
@@ -17,33 +19,36 @@ STYLE = f"<style>{Path(__file__).with_name('panel.css').read_text(encoding='utf-
 _SYMBOLS = {"frozen": "❄", "stopped": "□", "unknown": "○", "running": "●", "etcd-leader": "★"}
 
 
-def chips_html(state: PanelState, topology: Topology) -> str:
+def chips_html(state: PanelState, topology: Topology) -> Markup:
     """Render the row of node chips."""
-    chips = "".join(_chip_html(chip, colour_of(chip.node, topology)) for chip in state.chips)
-    return f'<div class="workshop-chips" role="list" aria-label="{tr("The nodes now")}">{chips}</div>'
+    chips = Markup().join(_chip_html(chip, colour_of(chip.node, topology)) for chip in state.chips)
+    return markup('<div class="workshop-chips" role="list" aria-label="{}">{}</div>', tr("The nodes now"), chips)
 
 
-def _chip_html(chip: Chip, colour: str) -> str:
+def _chip_html(chip: Chip, colour: str) -> Markup:
     status = "" if chip.shape in ("running", "etcd-leader") else chip.status
     text = " ".join(filter(None, (_SYMBOLS.get(chip.shape), chip.node, status)))
-    return (
-        f'<div class="workshop-chip {chip.shape}" role="listitem" title="{escape(chip.node)}: {escape(chip.status)}" '
-        f'style="--workshop-solid:{behind_white(colour)};--workshop-pale:{rgba(colour, 0.24)}">{escape(text)}</div>'
+    return markup(
+        '<div class="workshop-chip {chip.shape}" role="listitem" title="{chip.node}: {chip.status}" '
+        'style="{style}">{text}</div>',
+        chip=chip,
+        style=f"--workshop-solid:{behind_white(colour)};--workshop-pale:{rgba(colour, 0.24)}",
+        text=text,
     )
 
 
-def menu_entry_html(button: IncidentButton) -> str:
+def menu_entry_html(button: IncidentButton) -> Markup:
     """Render the text beside a button in the menu: the incident's title, and why it can't be injected now."""
-    return escape(button.title) + (f"<small>{escape(button.obstacle)}</small>" if button.obstacle else "")
+    return markup("{0.title}<small>{0.obstacle}</small>" if button.obstacle else "{0.title}", button)
 
 
-def message_html(message: str) -> str:
-    """Wrap a message, which is HTML already, so that screen readers announce it and a keyboard can scroll it."""
-    focus = ' tabindex="0"' if message else ""
-    return f'<div class="workshop-message" role="status"{focus}><div>{message}</div></div>'
+def message_html(message: str) -> Markup:
+    """Wrap the lines of a message, so that screen readers announce it and a keyboard can scroll it."""
+    focus, lines = Markup(' tabindex="0"' if message else ""), Markup("<br>").join(message.splitlines())
+    return markup('<div class="workshop-message" role="status"{}><div>{}</div></div>', focus, lines)
 
 
-def stale_html(notebook: str, scope: str, requests: int, *, is_open: bool) -> str:
+def stale_html(notebook: str, scope: str, requests: int, *, is_open: bool) -> Markup:
     """Render the note that replaces the panel when its kernel ends.
 
     Its attributes tell the extension's ``panels.js`` whose panel this is, which cluster it shows, how often the kernel
@@ -51,20 +56,19 @@ def stale_html(notebook: str, scope: str, requests: int, *, is_open: bool) -> st
     """
     text = tr("This panel is out of date, because its kernel has stopped. It comes back when the chapter starts again.")
     data = {"notebook": notebook, "scope": scope, "requests": requests, "open": is_open}
-    attributes = " ".join(f'data-{name}="{escape(value)}"' for name, value in data.items())
-    return f"<div {attributes}>{escape(text)}</div>"
+    attributes = Markup(" ").join(markup('data-{}="{}"', name, value) for name, value in data.items())
+    return markup("<div {}>{}</div>", attributes, text)
 
 
-def summary_html(state: PanelState, topology: Topology) -> str:
+def summary_html(state: PanelState, topology: Topology) -> Markup:
     """Render the summary that stays in the executed notebook."""
-    chips = " ".join(
-        f'<span style="display:inline-block;border:1px solid {LINE};border-left:4px solid '
-        f'{colour_of(chip.node, topology)};padding:2px 7px;margin:2px 0"><b>{escape(chip.node)}</b> '
-        f"{escape(chip.status)}</span>"
-        for chip in state.chips
+    template = (
+        '<span style="display:inline-block;border:1px solid {LINE};border-left:4px solid {0};padding:2px 7px;'
+        'margin:2px 0"><b>{1.node}</b> {1.status}</span>'
     )
-    tick = "" if state.anything_to_heal else f'<span style="color:{GOOD}">✓</span> '
-    return f'<div>{chips}</div><div style="margin:4px 0">{tick}{escape(_incidents_sentence(state))}</div>'
+    chips = Markup(" ").join(markup(template, colour_of(chip.node, topology), chip) for chip in state.chips)
+    tick = "" if state.anything_to_heal else markup('<span style="color:{GOOD}">✓</span> ')
+    return markup('<div>{}</div><div style="margin:4px 0">{}{}</div>', chips, tick, _incidents_sentence(state))
 
 
 def summary_text(state: PanelState) -> str:

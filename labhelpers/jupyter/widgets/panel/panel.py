@@ -18,7 +18,6 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from html import unescape
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
 
@@ -30,7 +29,7 @@ from labhelpers.common.waiting import timeout_factor
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.changes import describe_changes
 from labhelpers.incidents import HealReport, Incident
-from labhelpers.jupyter.widgets.display import NotebookCanvas, draw_widget, escape
+from labhelpers.jupyter.widgets.display import NotebookCanvas, draw_widget
 from labhelpers.jupyter.widgets.panel.chart import PanelChart
 from labhelpers.jupyter.widgets.panel.html import summary_html, summary_text
 from labhelpers.jupyter.widgets.panel.model import PanelState, panel_state
@@ -117,7 +116,7 @@ class Panel:
             self._message, self._healed_state = "", None
             return work()
         except Exception as error:
-            self._message = escape(error if isinstance(error, LabError) else f"{type(error).__name__}: {error}")
+            self._message = str(error) if isinstance(error, LabError) else f"{type(error).__name__}: {error}"
             raise
         finally:
             self.try_refresh()  # so that a further click finds the button's present state
@@ -137,7 +136,7 @@ class Panel:
 
     def _heal(self) -> HealReport:
         def progress(sentence: str) -> None:
-            self._message = tr("Healing: {sentence}", sentence=escape(sentence))
+            self._message = tr("Healing: {sentence}", sentence=sentence)
             self._wake_up.set()
 
         require_no_challenge(self.lab)
@@ -145,7 +144,7 @@ class Panel:
         report = incidents.heal(self.lab, progress=progress)
         if report.has_warnings or not report.ok:
             report.changes = describe_changes(self.lab)
-        self._message = "<br>".join(escape(sentence) for sentence in report.sentences)
+        self._message = "\n".join(report.sentences)
         if report.ok and not report.has_warnings:
             self.try_refresh()
             self._healed_state = self._state
@@ -212,7 +211,7 @@ class Panel:
             if work.done():
                 raise  # raised by this panel itself
             description = tr("{key} to finish", key=key)
-            raise WaitTimeoutError(description, timeout, unescape(self._message.replace("<br>", " "))) from None
+            raise WaitTimeoutError(description, timeout, self._message.replace("\n", " ")) from None
 
     # Polling.
 
@@ -255,7 +254,7 @@ class Panel:
         try:
             self.refresh()
         except Exception as error:  # shown in the panel; the next poll tries again
-            self.view.show_message(escape(error))
+            self.view.show_message(str(error))
 
     def _poll(self) -> None:
         polls, interval = 0, BATCH_POLL_SECONDS if in_batch() else POLL_SECONDS
@@ -275,7 +274,7 @@ class Panel:
                 if self._chart is None or not self._chart.is_suspended:
                     self.refresh()
             except Exception as error:  # a failed poll is reported, and the thread continues
-                self.view.show_message(escape(error))
+                self.view.show_message(str(error))
             polls += 1
 
     def draw_summary(self) -> None:

@@ -15,6 +15,7 @@ import ipywidgets as w
 
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE
+from labhelpers.jupyter.widgets.display import markup
 from labhelpers.jupyter.widgets.panel.html import STYLE, chips_html, menu_entry_html, message_html, stale_html
 from labhelpers.jupyter.widgets.panel.model import IncidentButton, PanelState
 from labhelpers.lab.nodes.topology import Topology
@@ -99,7 +100,7 @@ class PanelView:
         """
         with self._lock:
             self._chips.value = chips_html(state, self._topology)
-            self._heading.value = f"<b>{tr('Incidents in this chapter')}</b>" if self.kinds else ""
+            self._heading.value = markup("<b>{}</b>", tr("Incidents in this chapter")) if self.kinds else ""
             running = [button.key for button in state.buttons if button.runs]
             keys = list(dict.fromkeys([*self.kinds, *running]))
             self.buttons = {key: self.buttons.get(key) or self._new_button(key) for key in keys}
@@ -113,7 +114,7 @@ class PanelView:
             self.show_message(message)
 
     def show_message(self, message: str) -> None:
-        """Update only the message below the buttons, which is given as HTML."""
+        """Update only the message below the buttons."""
         self._message.value = message_html(message)
 
     def mark_busy(self, key: str) -> None:

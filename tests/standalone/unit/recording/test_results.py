@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import sys
 from collections.abc import Callable
 from dataclasses import replace
+from html import unescape
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +22,7 @@ from labhelpers.recording.archive import PastSession, load_session, save_audit
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.headline import final_headline
 from labhelpers.recording.charts.lanes import Stretches
+from labhelpers.recording.charts.svg import picture
 from labhelpers.recording.records import Attempt, KeyEvent, Mark, ProgramEnd, Record, to_json
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.settings import Settings
@@ -113,6 +116,16 @@ def test_recording_without_an_incident_has_a_row_whose_outage_is_unknown() -> No
     assert row[["incident", "resumed", "outage_seconds", "new_leader"]].isna().all()
     assert (row.lost_commits, row.latency_ms) == (0, 4)
     assert experiment.compare(calm, frozen)["incident"].tolist() == ["—"] * 2 + ["Freeze the primary"] * 2
+
+
+def test_name_of_a_program_stays_text(monkeypatch: pytest.MonkeyPatch) -> None:
+    name = "<a href=x>shop</a> &amp;"
+    monkeypatch.setitem(CLIENTS, "shop", f"program:{name}")
+    session = Series().failover("primary-frozen", OUTAGES, lost=2).session()
+    figure = charts.incident_figure(session.recording, accounts=session.accounts).to_dict()
+    del figure["layout"]["meta"]  # the summary as plain text, which Plotly does not draw
+    for html in (json.dumps(figure), picture(figure, "chart"), experiment.compare(session)._repr_html_()):
+        assert "<a " not in html and name in unescape(html)
 
 
 def test_simultaneous_faults_are_one_incident() -> None:
