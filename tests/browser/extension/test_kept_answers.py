@@ -13,6 +13,11 @@ from tests.support.trainee import Trainee
 
 PATH = f"en/{NAME}.ipynb"
 WRONG = "<img src=x>41"
+NOTE_DRAWN_CELLS = """window.drawn = [];
+new MutationObserver(changes => {
+    const nodes = changes.flatMap(change => [...change.addedNodes]);
+    drawn.push(...nodes.filter(node => node.matches?.(".jp-Cell")));
+}).observe(document, {childList: true, subtree: true})"""
 
 
 def live_card(page: Page) -> Locator:
@@ -71,7 +76,7 @@ def test_chapter_goes_on_after_another_tool_has_stripped_it(page: Page, jupyterl
     expect(Trainee(page).notebook.locator(".workshop-warning")).to_be_hidden()
 
 
-def test_reload_reaches_the_current_step_in_a_browser_that_is_never_idle(page: Page, jupyterlab: JupyterLab) -> None:
+def test_reload_draws_the_current_step_early_even_if_never_idle(page: Page, jupyterlab: JupyterLab) -> None:
     close_documents(page)
     paragraphs = [prose(f"## Part {number}") for number in range(60)]
     install_chapter(jupyterlab, code(SETUP), code("note('first')"), *paragraphs, code("note('late')"))
@@ -79,5 +84,10 @@ def test_reload_reaches_the_current_step_in_a_browser_that_is_never_idle(page: P
     Trainee(page).run("note('first')")
     step = Trainee(page).stop("due", "note('late')")
     page.add_init_script("window.requestIdleCallback = () => 1")
+    page.add_init_script(NOTE_DRAWN_CELLS)
     come_back(page, jupyterlab, '"workshop_steps"', is_restart=False)
+    expect(step).to_be_in_viewport()
+    cells = Trainee(page).notebook.locator(".jp-Cell")
+    expect(cells).to_contain_text(["", "first", *(f"Part {number}" for number in range(60)), "late"])
+    assert step.evaluate("step => drawn.indexOf(step)") < cells.nth(40).evaluate("cell => drawn.indexOf(cell)")
     expect(step).to_be_in_viewport()

@@ -1,5 +1,6 @@
 // Shows the state of a chapter's flow: hides code and answers, and puts buttons below the step where it has stopped.
 
+import { drawCells } from "./drawing.js";
 import { isUnedited, originalOf } from "./reference.js";
 import { buttonLabel, hasTag, isAutomatic, isQuestion, isStep, needsTrainee } from "./steps.js";
 
@@ -114,6 +115,7 @@ export class FlowView {
 
   goToCurrentStep() {
     const cell = this.#flow.steps.current;
+    drawCells(this.#notebook); // a cell that came later would push the step out of the view
     this.#notebook.mode = "command";
     this.#notebook.activeCellIndex = this.#notebook.widgets.indexOf(cell);
     cell.node.scrollIntoView({ block: "center" });

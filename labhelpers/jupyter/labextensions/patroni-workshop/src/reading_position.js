@@ -2,6 +2,8 @@
 //
 // A place is a cell's ID and its distance from the top of the view, in pixels.
 
+import { drawOutwards } from "./drawing.js";
+
 const RETRY_MILLISECONDS = 250;
 
 /**
@@ -61,11 +63,12 @@ function keepPlace(panel) {
     localStorage.setItem(key, JSON.stringify(place));
   });
   const observer = new ResizeObserver(() => {
-    if (view.clientWidth === 0 || view.clientWidth === width) return;
+    if (view.clientWidth === 0 || (view.clientWidth === width && !timer)) return;
     width = view.clientWidth;
     if (place) scrollToPlace(notebook, place);
   });
   observer.observe(view);
+  observer.observe(notebook.viewportNode); // it grows with each cell that is drawn
 
   const setFragment = panel.setFragment.bind(panel);
   panel.setFragment = fragment => {
@@ -82,9 +85,11 @@ function keepPlace(panel) {
     observer.disconnect();
   });
   hold();
+  const placeIndex = () => notebook.widgets.findIndex(cell => cell.model.id === place?.id);
+  drawOutwards(notebook, placeIndex);
   void panel.revealed.then(() => {
     // Shift+Enter on the first cell would scroll back to it. A code cell is not selected, because it may have run.
-    const cells = notebook.widgets.slice(0, notebook.widgets.findIndex(cell => cell.model.id === place?.id) + 1);
+    const cells = notebook.widgets.slice(0, placeIndex() + 1);
     notebook.activeCellIndex = cells.findLastIndex(cell => cell.model.type === "markdown" && !cell.isHidden);
     notebook.activeCellChanged.connect((_, cell) => cell?.model.id !== place?.id && release());
   });
