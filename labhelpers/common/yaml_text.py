@@ -186,3 +186,21 @@ def load_documents(text: str) -> list[Any]:
     except (ValueError, OverflowError):  # an escape such as "\UFFFFFFFF"
         raise YamlMistakeError(loader.line + 1, _OTHER) from None
     return [document for document in documents if document is not None]
+
+
+def load_prose(text: str, *, typed: bool = False) -> Any:
+    """Return the one document of a text whose values are prose, and may therefore have no-break spaces.
+
+    Args:
+        text: The YAML.
+        typed: Whether to convert numbers and truth values. Otherwise an answer such as ``no`` stays a string.
+
+    Raises:
+        YamlMistakeError: The text has a mistake, or exceeds a limit.
+    """
+    require_within_limits(text)
+    try:
+        return yaml.load(text, Loader=yaml.SafeLoader if typed else yaml.BaseLoader)
+    except (yaml.YAMLError, ValueError, OverflowError, LookupError, AttributeError):
+        load_documents(text)  # names every mistake but a second document
+        raise YamlMistakeError(1, _OTHER) from None

@@ -9,9 +9,8 @@ import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-import yaml
-
 from labhelpers.common.errors import UsageError, did_you_mean
+from labhelpers.common.yaml_text import YamlLimitError, YamlMistakeError, load_prose
 from labhelpers.course.authoring.catalogue import read_own_chapters, select_chapters
 from labhelpers.course.authoring.errors import InvalidSourcesError, SourceError
 from labhelpers.course.authoring.own_chapters import is_own
@@ -55,8 +54,10 @@ def _require_questions(chapter: Chapter) -> None:
     for cell in (cell for cell in chapter.cells if cell.text.startswith("%%predict")):
         head, _, body = cell.text.partition("\n")
         try:
-            document = yaml.load(body, Loader=yaml.BaseLoader)
-        except yaml.YAMLError:
+            document = load_prose(body)
+        except YamlLimitError as limit:
+            raise SourceError(chapter.path, cell.line, f"the question can't be read: {limit.reason}") from None
+        except YamlMistakeError:
             document = None
         match head.split(), document:
             case [_, _, *_], {"question": str(), "answers": [_, _, *_] as answers} if all(map(_is_answer, answers)):

@@ -295,19 +295,17 @@ def _split(path: Path, text: str) -> tuple[dict[str, Any], list[SourceCell]]:
 
 def _take_header(path: Path, text: str) -> tuple[dict[str, Any], str]:
     """Return the parsed YAML header, and the text with empty lines in its place so that line numbers stay valid."""
-    import yaml
+    from labhelpers.common.yaml_text import YamlMistakeError, load_prose
 
     lines = text.splitlines()
     if not lines or lines[0].strip() != "---" or "---" not in (line.strip() for line in lines[1:]):
         raise InvalidSourcesError([SourceError(path, 1, "the file begins with a header between two lines ---")])
     end = next(number for number, line in enumerate(lines[1:], start=1) if line.strip() == "---")
     try:
-        header = yaml.safe_load("\n".join(lines[1:end]))
-    except (yaml.YAMLError, ValueError) as error:  # the latter for a date that does not exist
-        mark = getattr(error, "problem_mark", None)
-        line = mark.line + 2 if mark else 1
-        reason = getattr(error, "problem", None) or "it can't be read"
-        raise InvalidSourcesError([SourceError(path, line, f"the header is not YAML: {reason}")]) from None
+        header = load_prose("\n".join(lines[1:end]), typed=True)
+    except YamlMistakeError as mistake:
+        reason = f"the header can't be read: {mistake.reason}"
+        raise InvalidSourcesError([SourceError(path, mistake.line + 1, reason)]) from None
     if not isinstance(header, dict):
         raise InvalidSourcesError([SourceError(path, 1, "the header is a mapping, such as title: {en: …, fr: …}")])
     return header, "\n".join([""] * (end + 1) + lines[end + 1 :])

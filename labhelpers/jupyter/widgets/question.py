@@ -13,11 +13,11 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any
 
-import yaml
 from markupsafe import Markup
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import decimal, tr
+from labhelpers.common.yaml_text import YamlMistakeError, load_prose
 from labhelpers.jupyter.flow import Step
 from labhelpers.jupyter.widgets.display import BAD, GOOD, LINE, MUTED, WARN, NotebookCanvas, card, draw_widget, markup
 from labhelpers.lab import progress
@@ -168,9 +168,9 @@ def parse_question(key: str, body: str) -> Quiz:
     """
     where = f"%%predict {key}"
     try:
-        document = yaml.load(body, Loader=yaml.BaseLoader)
-    except yaml.YAMLError as error:
-        raise _usage_error(where, tr("not YAML ({problem})", problem=_problem(error))) from error
+        document = load_prose(body)
+    except YamlMistakeError as mistake:
+        raise _usage_error(where, tr("not YAML ({problem})", problem=mistake)) from mistake
     if not isinstance(document, Mapping):
         raise _usage_error(where, tr("write question:, answers: and default:"))
     question, items = document.get("question"), document.get("answers")
@@ -232,12 +232,6 @@ def _check_expression(where: str, text: str) -> None:
 
 def _usage_error(where: str, why: str) -> UsageError:
     return UsageError(tr("{where}: {why}.", where=where, why=why))
-
-
-def _problem(error: yaml.YAMLError) -> str:
-    mark = getattr(error, "problem_mark", None)
-    line = f", {tr('line')} {mark.line + 1}" if mark else ""
-    return f"{getattr(error, 'problem', None) or 'YAML'}{line}"
 
 
 def question_html(quiz: Quiz) -> Markup:

@@ -22,6 +22,8 @@ from tests.support.own_chapter import FILES, WITHOUT_LAB, add_chapter_without_la
 
 pytestmark = pytest.mark.slow
 
+NESTED = "[" * 2000 + "]" * 2000
+
 
 @pytest.fixture
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
@@ -79,7 +81,9 @@ def test_another_folder_withdraws_the_notebook_but_a_forgotten_variable_does_not
 @pytest.mark.parametrize(
     ("name", "right", "wrong", "message"),
     [
-        ("50_acme.md", "minutes: 10", "minutes: 10: 5", "the header is not YAML"),
+        ("50_acme.md", "minutes: 10", "minutes: 10: 5", "the header can't be read"),
+        pytest.param("50_acme.md", "minutes: 10", f"minutes: {NESTED}", "more than 100 levels", id="nested header"),
+        pytest.param("50_acme.md", "The leader freezes.", NESTED, "more than 100 levels", id="nested question"),
         ("50_acme.md", "minute.\n\n!", "minute. ![](figures/acne.svg)\n\n!", "Did you mean 'acme.svg'?"),
         ("50_acme.md", ":button:", ":buton:", "Did you mean 'button'?"),
         ("50_acme.md", "%task task.acme-timing", "%task task.acme-timng", "Did you mean 'task.acme-timing'?"),

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from labhelpers.common.errors import LabError, UsageError
+from labhelpers.common.i18n import speaking
 from labhelpers.course.execution.executor import findings
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.predict import OutcomeLine, PredictionMagics, evaluate, split_outcome
@@ -65,6 +66,8 @@ def test_a_plain_answer_is_compared_with_what_was_measured(answer: str, measured
     ("body", "why"),
     [
         ("[1, 2", "not YAML"),
+        ("a: b\n---\nc: d", "not YAML"),
+        pytest.param("[" * 2000 + "]" * 2000, "more than 100 levels", id="nested"),
         ("just text", "write question:"),
         ("answers: [a, b]", "question: is missing"),
         ("question: q\nanswers: [a]", "at least two"),
@@ -78,6 +81,15 @@ def test_a_plain_answer_is_compared_with_what_was_measured(answer: str, measured
 def test_a_malformed_prediction_says_why(body: str, why: str) -> None:
     with pytest.raises(UsageError, match=re.escape(why)):
         parse_question("k", body)
+
+
+def test_yaml_mistake_in_a_question_is_named_in_french() -> None:
+    with speaking("fr"), pytest.raises(UsageError, match=r"ligne 3\s: il y a une tabulation"):
+        parse_question("k", "question: q\nanswers:\n\t- a")
+
+
+def test_question_may_have_no_break_spaces() -> None:
+    assert parse_question("k", "question: Quand\xa0?\xa0\nanswers: [oui, non]").text == "Quand\xa0?"
 
 
 def test_unchosen_default_answer_is_not_graded() -> None:
