@@ -33,8 +33,8 @@
 
     # What the trainee has changed outside notebooks/mine is kept: git stash list. Commits of the
     # trainee's own, or of a course that was rewritten, stay on a branch: git branch
-    # An earlier set-up may have been killed here: a new clone gets its name once it is whole, and a lock without a git
-    # is nobody's.
+    # An earlier set-up may have been killed here: a new clone gets its name once it is whole, and a lock is nobody's
+    # unless a git runs in this clone. git works from the clone's top, and closes the lock file while it still holds it.
     - name: Unpack the course
       ansible.builtin.shell: |
         set -eu
@@ -47,7 +47,8 @@
         fi
         cd $course
         [ -d .git ] || git init -q
-        grep -qsx git /proc/[0-9]*/comm || rm -f .git/index.lock
+        grep -lsx git /proc/[0-9]*/comm | sed 's/comm$/cwd/' | xargs -r readlink | grep -qxF "$(pwd -P)" ||
+          rm -f .git/index.lock
         [ "$(git rev-parse -q --verify HEAD || true)" != "{{ commit }}" ] || exit 0
         git fetch -q ~/.patroni-workshop.bundle HEAD
         if git rev-parse -q --verify HEAD >/dev/null && [ -n "$(git status --porcelain)" ]; then

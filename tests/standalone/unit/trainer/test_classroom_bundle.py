@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import subprocess
 import tarfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -51,6 +53,19 @@ def unpack(home: Path, course: Path) -> None:
     subprocess.run(["sh", "-c", step("Unpack the course", commit=git(course, "rev-parse", "HEAD"))], check=True)
 
 
+@contextmanager
+def commit_in_editor(clone: Path) -> Iterator[None]:
+    """A ``git commit`` that holds the clone's lock while its editor is open. It must succeed afterwards."""
+    (clone / "chapter").write_text("mine", encoding="utf-8")
+    argv = ["git", "-c", "user.name=Ada", "-c", "user.email=ada@example.org", "-C", str(clone), "commit", "-qa"]
+    environment = {**os.environ, "GIT_EDITOR": "echo open; read closed; echo mine >"}
+    with subprocess.Popen(argv, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as commit:
+        assert commit.stdout.readline() == "open\n"
+        yield
+        commit.communicate("\n")
+    assert commit.returncode == 0
+
+
 @pytest.mark.slow
 def test_course_update_keeps_a_trainees_changes_and_commits(course: Path, tmp_path: Path) -> None:
     unpack(tmp_path, course)
@@ -88,9 +103,22 @@ def test_set_up_that_was_killed_in_the_middle_continues(course: Path, tmp_path: 
         git(tmp_path, "init", "-q", str(directory))
         (directory / ".git" / "index.lock").touch()
         (directory / "chapter").write_text("half", encoding="utf-8")
-        unpack(tmp_path, course)
+        unrelated = tmp_path / f"patroni-workshop-{text}"
+        git(tmp_path, "clone", "-q", str(course), str(unrelated))
+        with commit_in_editor(unrelated):
+            unpack(tmp_path, course)
         assert (checkout / "chapter").read_text(encoding="utf-8") == text
     assert not partial_checkout.exists()
+
+
+@pytest.mark.slow
+def test_course_update_leaves_the_lock_of_a_running_git(course: Path, tmp_path: Path) -> None:
+    unpack(tmp_path, course)
+    checkout = tmp_path / "patroni-workshop"
+    git(course, "commit", "-q", "--allow-empty", "-m", "third")
+    with commit_in_editor(checkout), pytest.raises(subprocess.CalledProcessError):
+        unpack(tmp_path, course)
+    assert git(checkout, "show", "HEAD:chapter") == "mine"
 
 
 @pytest.mark.slow
