@@ -9,9 +9,8 @@ import json
 from dataclasses import dataclass
 from functools import cache
 
-import yaml
-
 from labhelpers.common.i18n import Language
+from labhelpers.common.yaml_text import load_prose
 from labhelpers.course.authoring.catalogue import chapter_files
 from labhelpers.course.authoring.own_chapters import is_own
 from labhelpers.course.validation import usable_own_chapters
@@ -39,7 +38,7 @@ def read_question(source: str) -> Question | None:
     head, _, body = source.partition("\n")
     if not head.startswith(PREDICT):
         return None
-    document = yaml.load(body, Loader=yaml.BaseLoader)
+    document = load_prose(body)
     labels = [next(iter(answer)) if isinstance(answer, dict) else answer for answer in document["answers"]]
     return Question(head.split()[1], document["question"].strip(), tuple(label.strip() for label in labels))
 
