@@ -20,9 +20,11 @@ from labhelpers.trainer.classroom import bundle
 from labhelpers.trainer.classroom.playbook import PLAYBOOKS
 from tests.support.own_chapter import WITHOUT_LAB, save_chapter
 
+GIT = ("git", "-c", "user.name=Ada", "-c", "user.email=ada@example.org")
+
 
 def git(clone: Path, *arguments: str) -> str:
-    argv = ["git", "-c", "user.name=Ada", "-c", "user.email=ada@example.org", "-C", str(clone), *arguments]
+    argv = [*GIT, "-C", str(clone), *arguments]
     return subprocess.run(argv, check=True, capture_output=True, text=True).stdout.strip()
 
 
@@ -57,7 +59,7 @@ def unpack(home: Path, course: Path) -> None:
 def commit_in_editor(clone: Path) -> Iterator[None]:
     """A ``git commit`` that holds the clone's lock while its editor is open. It must succeed afterwards."""
     (clone / "chapter").write_text("mine", encoding="utf-8")
-    argv = ["git", "-c", "user.name=Ada", "-c", "user.email=ada@example.org", "-C", str(clone), "commit", "-qa"]
+    argv = [*GIT, "-C", str(clone), "commit", "-qa"]
     environment = {**os.environ, "GIT_EDITOR": "echo open; read closed; echo mine >"}
     with subprocess.Popen(argv, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as commit:
         assert commit.stdout.readline() == "open\n"
