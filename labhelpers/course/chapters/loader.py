@@ -5,7 +5,7 @@ The course's declarations are modules of this package. A trainer's is the file `
 
 from __future__ import annotations
 
-import importlib
+import importlib.util
 import pkgutil
 import sys
 from collections.abc import Iterator
@@ -77,8 +77,9 @@ def _import(number: str, own_file: Path | None) -> ChapterSpec:
 @lru_cache  # by content, so that a running JupyterLab sees an edit
 def _execute(path: Path, code: bytes) -> ModuleType:
     """Import a trainer's file. Python's own loader would leave ``__pycache__`` in their folder."""
-    module = sys.modules[f"own_chapter_{path.stem}"] = ModuleType(f"own_chapter_{path.stem}")
-    module.__file__ = str(path)
+    spec = importlib.util.spec_from_file_location(f"own_chapter_{path.stem}", path)
+    assert spec  # its suffix is .py
+    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
     exec(compile(code, path, "exec", dont_inherit=True), vars(module))
     return module
 
