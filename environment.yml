@@ -1,6 +1,5 @@
-# The packages of pyproject.toml, for those who work with conda, mamba or micromamba. Tried with micromamba 2.9 on Debian 12
-# (2026-12-23): this environment, `workshop doctor`, a lab, and chapter 03 in it. `./workshop` does not use this file; it
-# installs the pinned versions of labhelpers/requirements.lock.
+# The packages of pyproject.toml, for those who work with conda, mamba or micromamba. `./workshop` does not use this file;
+# it installs the pinned versions of labhelpers/requirements.lock.
 #
 #   conda env create -f environment.yml && conda activate patroni-workshop
 #   pip install --no-deps --no-build-isolation -e .
@@ -10,7 +9,7 @@ name: patroni-workshop
 channels:
   - conda-forge
 dependencies:
-  - python>=3.11,<3.15
+  - python>=3.13,<3.16
   - pip
   - ansible-core>=2.19
   - anywidget
@@ -22,7 +21,6 @@ dependencies:
   - ipykernel>=7.4
   - ipywidgets>=8.1
   - jinja2
-  - jupyterlab>=4.6,<4.8
   - jupytext>=1.17
   - lazy-loader
   - markupsafe
@@ -53,9 +51,10 @@ dependencies:
   - pip:
       - axe-playwright-python
       - import-linter
+      - jupyterlab>=4.7,<4.8
       - jupyterlab-language-pack-fr-FR
       - msgspec>=0.20
-      - mypy>=2.4,<2.5
+      - mypy>=2.5,<2.6
       - patroni[consul,etcd3]>=4.0.7,<=4.1.6
       - playwright
       - psycopg[binary]>=3.2

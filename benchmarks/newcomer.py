@@ -1,6 +1,6 @@
 """How long does a newcomer wait for the course and for the lab? ``python -m benchmarks.newcomer``
 
-On a bare Debian 12 and a bare Debian 13 (privileged containers with systemd), from ``./workshop start`` in a new clone
+On a bare Debian 13 (a privileged container with systemd), from ``./workshop start`` in a new clone
 of the last commit until it prints the address, and until the lab is up. It needs a network. Prints what ``./workshop``
 said of its steps, and a Markdown table. With ``--against``, the table also has another commit and the ratios.
 """
@@ -17,7 +17,7 @@ from benchmarks.progress import say
 from labhelpers.course.authoring.catalogue import clone_root
 from tests.support.fresh_machine import USER, FreshMachine
 
-RELEASES = {"12": "bookworm", "13": "trixie"}
+SUITE = "trixie"
 COURSE = f"/home/{USER}/course"
 LONGEST_SECONDS = 3600.0
 START = """
@@ -42,13 +42,13 @@ class Times(NamedTuple):
     lab: float
 
 
-def time_first_start(suite: str, commit: str) -> Times:
+def time_first_start(commit: str) -> Times:
     """Start the course of a commit on a new machine. Raises ``RuntimeError``."""
     revision = subprocess.check_output(["git", "rev-parse", "--verify", commit], cwd=clone_root(), text=True).strip()
-    with FreshMachine(suite, host=9) as machine:
+    with FreshMachine(SUITE, host=9) as machine:
         machine.clone(clone_root(), COURSE)
         machine.run(f"git checkout --quiet {revision}", cwd=COURSE).check_returncode()
-        say(f"./workshop start of {commit} on {suite}")
+        say(f"./workshop start of {commit} on {SUITE}")
         process = machine.run(START, cwd=COURSE, timeout=LONGEST_SECONDS)
         output = machine.run("cat ~/output").stdout
     print("\n".join(line for line in output.splitlines() if " … " in line), file=sys.stderr)
@@ -62,16 +62,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
         prog="benchmarks.newcomer", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--against", metavar="COMMIT", help="also time this commit")
-    parser.add_argument("--debian", choices=RELEASES, help="only this release")
     options = parser.parse_args(arguments)
-    rows = []
-    for release in [options.debian] if options.debian else RELEASES:
-        times = time_first_start(RELEASES[release], "HEAD")
-        rows.append(f"| Debian {release} | {times.address:.0f} s | {times.lab:.0f} s |")
-        if options.against:
-            other = time_first_start(RELEASES[release], options.against)
-            rows.append(f"| Debian {release}, {options.against} | {other.address:.0f} s | {other.lab:.0f} s |")
-            rows.append(f"| ratio | {times.address / other.address:.2f} | {times.lab / other.lab:.2f} |")
+    times = time_first_start("HEAD")
+    rows = [f"| HEAD | {times.address:.0f} s | {times.lab:.0f} s |"]
+    if options.against:
+        other = time_first_start(options.against)
+        rows.append(f"| {options.against} | {other.address:.0f} s | {other.lab:.0f} s |")
+        rows.append(f"| ratio | {times.address / other.address:.2f} | {times.lab / other.lab:.2f} |")
     print("| `./workshop start` on a bare machine | the address | the lab is up |", "|---|--:|--:|", *rows, sep="\n")
     return 0
 

@@ -83,6 +83,9 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version-file: .python-version
       - run: ./workshop run --language ${{ matrix.language }} --output executed
       - uses: actions/upload-artifact@v4
         with:
@@ -103,6 +106,9 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version-file: .python-version
       - uses: actions/download-artifact@v4
         with:
           pattern: executed-*

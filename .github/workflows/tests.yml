@@ -25,11 +25,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
-      - run: sudo WORKSHOP_CHROMIUM="$(command -v google-chrome)" .ci/run
+      - uses: ./.github/actions/tools
+      - run: sudo env PATH="$PATH" WORKSHOP_CHROMIUM="$(command -v google-chrome)" .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
@@ -104,13 +101,12 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { os: ubuntu-24.04, python: "3.11", patroni: locked }
-          - { os: ubuntu-24.04, python: "3.12", patroni: locked }
           - { os: ubuntu-24.04, python: "3.13", patroni: locked }
           - { os: ubuntu-24.04, python: "3.14", patroni: locked }
-          - { os: ubuntu-24.04, python: "3.13", patroni: newest }
-          - { os: macos-latest, python: "3.13", patroni: locked }
-          - { os: windows-latest, python: "3.13", patroni: locked }
+          - { os: ubuntu-24.04, python: "3.15", patroni: locked }
+          - { os: ubuntu-24.04, python: "3.15", patroni: newest }
+          - { os: macos-latest, python: "3.15", patroni: locked }
+          - { os: windows-latest, python: "3.15", patroni: locked }
     steps:
       - uses: actions/checkout@v4
         with:

@@ -63,19 +63,21 @@ class _Loader(yaml.SafeLoader):
 
     def __init__(self, text: str) -> None:
         super().__init__(text)
-        self.joined: dict[int, yaml.ScalarToken] = {}
-        """The scalars such as ``ttl:30`` that begin a line, by their position."""
+        self.joined: dict[int, tuple[int, int]] = {}
+        """The first and the last line of the scalars such as ``ttl:30`` that begin a line, by their position."""
         self._previous_line = -1
 
     def fetch_more_tokens(self) -> None:
         super().fetch_more_tokens()
         token = self.tokens[-1]
+        start, end = token.start_mark, token.end_mark
+        assert start and end  # the scanner marks every token
         if isinstance(token, yaml.ScalarToken) and token.plain:
             if _MISPLACED_NO_BREAK_SPACE.search(token.value):
-                raise YamlMistakeError(token.start_mark.line + 1, _NO_BREAK_SPACE)
-            if token.start_mark.line > self._previous_line and _KEY_WITHOUT_SPACE.match(token.value):
-                self.joined[token.start_mark.index] = token
-        self._previous_line = token.end_mark.line
+                raise YamlMistakeError(start.line + 1, _NO_BREAK_SPACE)
+            if start.line > self._previous_line and _KEY_WITHOUT_SPACE.match(token.value):
+                self.joined[start.index] = start.line, end.line
+        self._previous_line = end.line
 
     def construct_document(self, node: yaml.Node) -> Any:
         self._refuse_joined(node)
@@ -106,11 +108,9 @@ class _Loader(yaml.SafeLoader):
         character = text[mark.index : mark.index + 1]
         if character == "\t":
             return YamlMistakeError(mark.line + 1, _TAB)
-        for token in self.joined.values():
-            if token.start_mark.line <= mark.line <= token.end_mark.line + 1 or (
-                error.context_mark and error.context_mark.index == token.start_mark.index
-            ):
-                return YamlMistakeError(token.start_mark.line + 1, _NO_SPACE)
+        for index, (first_line, last_line) in self.joined.items():
+            if first_line <= mark.line <= last_line + 1 or (error.context_mark and error.context_mark.index == index):
+                return YamlMistakeError(first_line + 1, _NO_SPACE)
         for context, reason in _UNFINISHED.items():
             if error.context_mark and (error.context or "").startswith(context):
                 return YamlMistakeError(error.context_mark.line + 1, reason)

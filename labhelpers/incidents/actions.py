@@ -16,7 +16,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import ClassVar, TypeAlias, cast, get_args
+from typing import ClassVar, cast, get_args
 
 import msgspec
 
@@ -625,7 +625,7 @@ class Partition(_Action, frozen=True, tag="partition"):
         return not driver.network.blocks(tag)
 
 
-Action: TypeAlias = (
+Action = (
     Freeze
     | PowerCut
     | Shutdown

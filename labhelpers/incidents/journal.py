@@ -17,7 +17,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Annotated, TypeAlias
+from typing import Annotated
 
 import msgspec
 
@@ -39,7 +39,7 @@ ORDER_WAIT_SECONDS = 300.0
 LOCK_WAIT_SECONDS = POWEROFF_SECONDS + REACH_SECONDS + 30.0
 """The time to wait for the journal's lock. The longest undo is that of a shutdown: the node stops and starts again."""
 
-Group: TypeAlias = tuple[str, ...]
+type Group = tuple[str, ...]
 """Nodes that an incident affects together, or one side of a partition."""
 
 

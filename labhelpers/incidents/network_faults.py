@@ -17,7 +17,7 @@ import json
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache, cached_property
-from typing import Any, TypeAlias
+from typing import Any
 
 from labhelpers.lab.nodes import firewall
 from labhelpers.lab.nodes.host import as_root
@@ -27,7 +27,7 @@ from labhelpers.lab.nodes.topology import Topology
 CHAIN = "cuts"
 CLIENT = "client"
 """The name that stands for the client, in its own network namespace, wherever a node name is expected."""
-Direction: TypeAlias = tuple[str, str]
+type Direction = tuple[str, str]
 """One direction of traffic: the sender and the receiver."""
 FAMILY = "WORKSHOP_NFT_FAMILY"
 """The environment variable with which tests force the rules' family, ``bridge`` or ``ip``."""

@@ -15,7 +15,7 @@ import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from labhelpers.common.environment import C_LOCALE, as_child
 from labhelpers.common.errors import HostError
@@ -33,7 +33,6 @@ from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, Topology
 from labhelpers.lifecycle.ansible_io import JSON_LINES, event_in, extra_variables
 from labhelpers.lifecycle.proxy import WITH_VARIABLES, encoded, proxy_variables
 
-T = TypeVar("T")
 REPORT_SECONDS = 0.1
 
 ProgressCallback = Callable[[str, Mapping[str, str]], None]
@@ -68,7 +67,7 @@ def no_progress(step: str, nodes: Mapping[str, str]) -> None:
     """
 
 
-def report_during(work: Callable[[], T], report: Callable[[], None]) -> T:
+def report_during[T](work: Callable[[], T], report: Callable[[], None]) -> T:
     """Run a function in a thread, and report progress until it returns.
 
     Args:

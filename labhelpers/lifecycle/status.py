@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import asdict, dataclass, replace
 from itertools import compress
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from labhelpers.common import schemas
 from labhelpers.common.errors import (
@@ -31,7 +31,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.cgroups import State
 from labhelpers.lab.nodes.topology import Topology
 
-Service: TypeAlias = Literal["answering", "unreachable"]
+type Service = Literal["answering", "unreachable"]
 _OF_PARTITIONS = ("etcd-no-leader", "cannot-connect", "rest-unreached")
 """The problems that a network partition causes also on nodes that are on none of its sides."""
 

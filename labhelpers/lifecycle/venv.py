@@ -15,20 +15,18 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
-from typing import TypeVar
 
 from labhelpers.common.environment import C_LOCALE
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
 from labhelpers.lifecycle.apt import failure_cause
 
-T = TypeVar("T")
-IS_SUPPORTED = "import sys; sys.exit(not (3, 11) <= sys.version_info[:2] <= (3, 14))"
+IS_SUPPORTED = "import sys; sys.exit(not (3, 13) <= sys.version_info[:2] <= (3, 15))"
 CHANGES_PACKAGES = re.compile(r"^(Installing collected packages|Prepared |Uninstalled |error: Failed to install)", re.M)
 """uv and pip download all packages before they print this, so a failed download leaves the environment intact."""
 
 
-def step(title: str, work: Callable[[], T]) -> T:
+def step[T](title: str, work: Callable[[], T]) -> T:
     """Return a function's result, and print a line with its title and its seconds, which count up on a terminal."""
     print(f"{title} … ", end="", file=sys.stderr, flush=True)
     started = time.monotonic()
@@ -81,7 +79,7 @@ class Venv:
                 shutil.rmtree(self.path)
         elif not self._is_absent() and not self._is_usable():
             message = tr(
-                "{path} is not a working environment of Python 3.11 to 3.14, and may be your own. Remove or rename "
+                "{path} is not a working environment of Python 3.13 to 3.15, and may be your own. Remove or rename "
                 "that folder, and run the command again.",
                 path=self.path,
             )

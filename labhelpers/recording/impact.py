@@ -6,7 +6,7 @@ import itertools
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from labhelpers.common.activity import activity
 from labhelpers.common.i18n import LazyText, duration, plural, tr
@@ -23,10 +23,8 @@ if TYPE_CHECKING:
 LEAST_SECONDS = least_gap_seconds(RATE)
 """A shorter pause between two commits is normal at the client's rate."""
 
-Number = TypeVar("Number", int, float)
 
-
-def _sum(left: Number | None, right: Number | None) -> Number | None:
+def _sum[Number: (int, float)](left: Number | None, right: Number | None) -> Number | None:
     """Return the sum, or None if either operand is unknown."""
     return None if left is None or right is None else left + right
 

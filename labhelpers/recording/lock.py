@@ -10,7 +10,7 @@ import os
 import sys
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import IO, Literal, TypeAlias
+from typing import IO, Literal
 
 from labhelpers.common import state_files
 from labhelpers.common.errors import BusyError, WaitTimeoutError
@@ -23,7 +23,7 @@ LOCK = ".lock"
 END_TIMEOUT_SECONDS = 20.0
 """Seconds to wait for a recording to end: clients and sampler stop within 10 s, then the nodes' logs are read."""
 
-Command: TypeAlias = Literal["goto", "snapshot", "down", "stop"]
+type Command = Literal["goto", "snapshot", "down", "stop"]
 
 
 @dataclass(frozen=True, slots=True)

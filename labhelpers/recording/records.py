@@ -16,7 +16,7 @@ import json
 import re
 import time
 from dataclasses import dataclass, fields
-from typing import Any, ClassVar, Literal, TypeAlias, get_args
+from typing import Any, ClassVar, Literal, get_args
 
 import msgspec
 
@@ -39,11 +39,11 @@ FIRST_COMMITS = 10
 SWITCHOVER = "switchover"
 """The name with which chapters mark a switchover, which is not an incident of the catalogue."""
 
-NodeState: TypeAlias = Literal["running", "frozen", "stopped", "absent"]
-Role: TypeAlias = Literal["leader", "replica", "standby_leader"]
-KeyState: TypeAlias = Literal["held", "absent", "unknown"]
-AttemptOutcome: TypeAlias = Literal["acknowledged", "refused", "unknown", "cancelled"]
-Origin: TypeAlias = Literal["declared", "by-hand", "node-state"]
+type NodeState = Literal["running", "frozen", "stopped", "absent"]
+type Role = Literal["leader", "replica", "standby_leader"]
+type KeyState = Literal["held", "absent", "unknown"]
+type AttemptOutcome = Literal["acknowledged", "refused", "unknown", "cancelled"]
+type Origin = Literal["declared", "by-hand", "node-state"]
 """The origin of a mark: a cell or the incidents' journal; nodes frozen by a plain ``lxc-freeze``; or a change of a
 node's state for any reason."""
 
@@ -486,9 +486,9 @@ def client_label(name: str, language: Language | None = None) -> str:
     return LazyText("multi-host").translate(language) if prefix == ORDINARY_CLIENT else prefix
 
 
-_LabRecord: TypeAlias = MemberSample | NodeChange | EtcdSample | KeyEvent | LeaseSample | AddressSample | NodeEvent
-_ClientRecord: TypeAlias = ClientInfo | ClientEnd | ProgramEnd | Attempt | Reading
-Record: TypeAlias = Header | _LabRecord | _ClientRecord | Awake | Mark
+_LabRecord = MemberSample | NodeChange | EtcdSample | KeyEvent | LeaseSample | AddressSample | NodeEvent
+_ClientRecord = ClientInfo | ClientEnd | ProgramEnd | Attempt | Reading
+Record = Header | _LabRecord | _ClientRecord | Awake | Mark
 
 _KINDS: dict[str, type[Any]] = {cls.kind: cls for cls in get_args(Record)}
 _FIELDS: dict[str, tuple[str, ...]] = {kind: tuple(f.name for f in fields(cls)) for kind, cls in _KINDS.items()}

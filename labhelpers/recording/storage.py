@@ -20,7 +20,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from operator import attrgetter
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -50,10 +50,8 @@ from labhelpers.recording.stalls import Stalls
 
 AT, FINISHED = attrgetter("at"), attrgetter("finished")
 
-T = TypeVar("T")
 
-
-def between(records: Sequence[T], begin: float, end: float, key: Callable[[T], float] = AT) -> Sequence[T]:
+def between[T](records: Sequence[T], begin: float, end: float, key: Callable[[T], float] = AT) -> Sequence[T]:
     """Return the records from ``begin`` to ``end``, both included, of a sequence that is sorted by ``key``."""
     return records[bisect_left(records, begin, key=key) : bisect_right(records, end, key=key)]
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.simulation.model import CLIENT, Fault, FaultKind
 
-TargetKind: TypeAlias = Literal[
+type TargetKind = Literal[
     "leader", "replica", "postgres", "etcd-all", "etcd-majority", "etcd-follower", "etcd-leader", "groups"
 ]
 """The possible targets of an incident. ``postgres``: any member, by default the leader. ``groups``: the sides of a

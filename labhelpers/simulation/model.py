@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import combinations, product
 from textwrap import shorten
-from typing import Any, Literal, TypeAlias, get_args
+from typing import Any, Literal, get_args
 
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.i18n import tr
@@ -40,15 +40,15 @@ SIMULATED_PARAMETERS = ("synchronous_commit", "synchronous_standby_names", "wal_
 """The PostgreSQL parameters that the simulation reads from ``postgresql.parameters``. A member's own value overrides
 the dynamic configuration's, as in Patroni. Values are written as in ``postgresql.conf``, such as ``5s``."""
 
-Span: TypeAlias = tuple[float, float]
+type Span = tuple[float, float]
 """The lower and the upper bound of a time, in seconds."""
-RestartPolicy: TypeAlias = Literal["no", "on-failure", "always"]
+RestartPolicy = Literal["no", "on-failure", "always"]
 """``Restart=`` of Patroni's systemd unit. Unless it is ``no``, a Patroni that is killed or fails starts again."""
 
-DcsKind: TypeAlias = Literal["etcd", "consul", "kubernetes"]
+DcsKind = Literal["etcd", "consul", "kubernetes"]
 """The kinds of DCS that are simulated, each through Patroni's own client."""
 
-FaultKind: TypeAlias = Literal[
+FaultKind = Literal[
     "freeze", "power-cut", "shutdown", "crash-postgres", "hang-postgres", "crash-patroni", "stop-patroni",
     "pause-replay", "slow-link", "write-wal", "small-disk", "copy", "partition",
     "switchover", "restart-patroni", "empty-etcd", "freeze-dcs", "leaderless-etcd",

@@ -12,7 +12,6 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter
-from typing import TypeVar
 
 from labhelpers.simulation.model import COMMIT_EVERY_SECONDS, Span
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS, Prediction
@@ -21,8 +20,6 @@ from labhelpers.simulation.trace import Outcome, OutcomeKind, Trace
 LATER_SECONDS = 0.5
 """Seconds that a real client's pace and login may add to a simulated time. ``docs/simulator-accuracy.md`` says how
 often the lab's times were inside the interval."""
-
-_Run = TypeVar("_Run", Outcome, Trace)
 
 
 def span(times: Sequence[float]) -> tuple[int, int]:
@@ -34,7 +31,7 @@ def span(times: Sequence[float]) -> tuple[int, int]:
     return math.floor(round(min(times), 1)), math.ceil(round(max(times), 1) + LATER_SECONDS)
 
 
-def _grouped(runs: Iterable[_Run], key: Callable[[_Run], Hashable]) -> list[list[_Run]]:
+def _grouped[Run: (Outcome, Trace)](runs: Iterable[Run], key: Callable[[Run], Hashable]) -> list[list[Run]]:
     """Return the runs grouped by ``key``, the largest group first; equally large groups keep their order."""
     groups = defaultdict(list)
     for run in runs:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.simulation.trace import LogLine, Mechanism
@@ -12,7 +12,7 @@ from labhelpers.simulation.trace import LogLine, Mechanism
 UNNOTICED_SECONDS = 1.0
 """The shortest pause of a client, in seconds, that counts as an outage."""
 
-Measure: TypeAlias = Literal["pause", "first commit", "last commit", "promotion"]
+type Measure = Literal["pause", "first commit", "last commit", "promotion"]
 
 
 @dataclass(frozen=True, slots=True)

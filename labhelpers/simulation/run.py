@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import Literal, TypeVar
+from typing import Literal
 
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.engine.faults import Faults
@@ -44,8 +44,6 @@ LONGEST_SECONDS = 3600.0
 """The longest time for which a run waits for a start, a shutdown or a promotion to end."""
 STEP_SECONDS = 1.0
 """The interval at which a run checks whether its outcome is certain."""
-
-_Result = TypeVar("_Result")
 
 
 class _UnexpectedLeaderError(Exception):
@@ -105,14 +103,14 @@ def survives(
     return _with_run(cluster, faults, initial_state, seed, _Run.leader_survives, worlds)
 
 
-def _with_run(
+def _with_run[Result](
     cluster: SimulatedCluster,
     faults: Sequence[Fault],
     initial_state: InitialState,
     seed: int,
-    observe: Callable[[_Run], _Result],
+    observe: Callable[[_Run], Result],
     worlds: WorldCache | None,
-) -> _Result:
+) -> Result:
     """Bring a cluster to the initial state, and return what ``observe`` makes of the run from there on."""
     validate(cluster, initial_state, faults)
     worlds = worlds or WorldCache()

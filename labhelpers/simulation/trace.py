@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from labhelpers.simulation.model import Fault
 
@@ -22,7 +22,7 @@ WATCHDOG_RESET = "the watchdog resets the machine"
 PAUSE_SECONDS = 2.0
 """A member that acknowledges no commit for this long counts as not writing."""
 
-OutcomeKind: TypeAlias = Literal["steady", "resumed", "another", "both", "read-only", "nobody"]
+type OutcomeKind = Literal["steady", "resumed", "another", "both", "read-only", "nobody"]
 """The effect of the faults on the clients' commits.
 
 steady      the leader continues to write
@@ -33,7 +33,7 @@ read-only   the leader writes for a while, and then nobody does
 nobody      nobody writes from the first moment on
 """
 
-Mechanism: TypeAlias = Literal[
+type Mechanism = Literal[
     "none", "failover", "restart", "read-only", "standby", "two-leaders", "orphan-waits", "until-healed", "unknown"
 ]
 """The cause of an outcome: :attr:`Trace.mechanism` refines the outcome's kind with the members' states.

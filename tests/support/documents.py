@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import json
-from typing import TypeVar
 
 import click
 import msgspec
 
 from labhelpers.cli.main import COMMANDS, workshop
-
-Document = TypeVar("Document")
 
 
 def _takes_json(command: str) -> bool:
@@ -22,7 +19,7 @@ WITH_JSON = tuple(name for name in COMMANDS if _takes_json(name))
 """The commands that have the option."""
 
 
-def read_document(printed: str, shape: type[Document]) -> Document:
+def read_document[Document](printed: str, shape: type[Document]) -> Document:
     """Parse the single printed document, which must have exactly the fields that ``shape`` documents."""
     document: Document = json.loads(printed)
     assert msgspec.convert(document, shape) == document, "it has fields that are not documented"

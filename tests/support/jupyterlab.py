@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import httpx
 import nbformat
@@ -30,7 +30,6 @@ from labhelpers.jupyter.settings import course_arguments, ensure_workspaces
 from tests.support import tracebacks
 from tests.support.sshd import free_port
 
-T = TypeVar("T")
 CHROMIUM = Path(__file__).with_name("chromium")
 FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-background-networking"]
 SCREENSHOTS = Path(os.environ.get("WORKSHOP_SCREENSHOTS", "test-screenshots"))
@@ -313,7 +312,7 @@ def await_in_cell(page: Page, text: str, selector: str) -> None:
     wait_until(is_visible, goal=f"{selector} in the cell with {text}", timeout=60)
 
 
-def standing_still(look: Callable[[], T]) -> T:
+def standing_still[T](look: Callable[[], T]) -> T:
     """Return the value once it has stayed the same for a second."""
     values = [look()]
 
@@ -401,7 +400,7 @@ def _set_theme(page: Page, name: str, light: str) -> None:
     expect(page.locator(f"body[data-jp-theme-light='{light}']")).to_be_attached()
 
 
-def settled(read: Callable[[], T], wanted: object) -> T:
+def settled[T](read: Callable[[], T], wanted: object) -> T:
     """The value of ``read`` once it is the wanted one, or the last value: the page may still be drawing at first."""
     values: list[T] = []
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import re
 from collections.abc import Sequence
-from typing import TypeVar
 
 import pytest
 
@@ -13,8 +12,6 @@ from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course.authoring.catalogue import ChapterFile, chapter_files
 from labhelpers.course.chapters.loader import load_chapter
 from tests.support.instance import EDITION
-
-T = TypeVar("T")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -32,7 +29,7 @@ def parse_shard(text: str) -> tuple[int, int]:
     return int(match[1]), int(match[2])
 
 
-def shard_of(chapters: Sequence[T], number: int, count: int) -> Sequence[T]:
+def shard_of[T](chapters: Sequence[T], number: int, count: int) -> Sequence[T]:
     """Consecutive chapters, because most of them continue where the previous one ended. ``number`` counts from 1."""
     return chapters[round(len(chapters) * (number - 1) / count) : round(len(chapters) * number / count)]
 

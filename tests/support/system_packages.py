@@ -11,7 +11,7 @@ from ctypes.util import find_library
 
 from labhelpers.lifecycle import apt
 
-BROWSER = ("chromium-headless-shell", "python3-seccomp", "libatomic1", "npm")
+BROWSER = ("chromium-headless-shell", "python3-seccomp", "libatomic1")
 """tests/support/chromium needs seccomp, and Playwright's Node.js needs libatomic."""
 SERVERS = ("openssh-server", "gpg", "gpg-agent")
 PACKAGES = {

@@ -60,7 +60,7 @@ def pytest_runtest_setup() -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call() -> Generator[None, None, None]:
+def pytest_runtest_call() -> Generator[None]:
     yield
     if _tracebacks:
         pytest.fail(f"An output shows a traceback:\n{_tracebacks[0][-3000:]}", pytrace=False)

@@ -12,6 +12,7 @@ inputs:
 runs:
   using: composite
   steps:
+    - uses: ./.github/actions/tools
     # Ubuntu has no package chromium-headless-shell, but the runner has Chrome.
     - shell: bash
       env:
@@ -19,7 +20,7 @@ runs:
         SEED: ${{ inputs.seed }}
       run: |
         read -ra arguments <<<"$ARGUMENTS"
-        sudo WORKSHOP_TEST_SEED="$SEED" WORKSHOP_CHROMIUM="$(command -v google-chrome)" ./workshop test "${arguments[@]}" --require-lab
+        sudo env PATH="$PATH" WORKSHOP_TEST_SEED="$SEED" WORKSHOP_CHROMIUM="$(command -v google-chrome)" ./workshop test "${arguments[@]}" --require-lab
     - if: failure()
       uses: actions/upload-artifact@v4
       with:

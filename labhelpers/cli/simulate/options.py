@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar, get_args
+from typing import Any, get_args
 
 import click
 
@@ -17,7 +17,6 @@ from labhelpers.simulation.model import MOST_NODES, DcsKind, HealthCheck, Restar
 LONGEST_SECONDS = 600
 """The limit for a time that the user gives. It keeps a simulated run short."""
 _SECONDS = r"([0-9]{1,4}(?:\.[0-9]{1,3})?)s?"
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 
 
 def _parse_nodes(ctx: click.Context, param: click.Parameter, value: str | None) -> int | tuple[str, ...] | None:
@@ -137,7 +136,7 @@ _OPTIONS = (
 )
 
 
-def cluster_options(command: _Command) -> _Command:
+def cluster_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the options that describe the cluster to a command.
 
     Args:

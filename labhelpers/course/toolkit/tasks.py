@@ -17,7 +17,6 @@ import inspect
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import ParamSpec
 
 from labhelpers.common.errors import ServiceUnreachableError
 from labhelpers.common.i18n import LazyText, tr
@@ -25,8 +24,6 @@ from labhelpers.course.toolkit.check import TASK, Check
 from labhelpers.course.toolkit.check_helpers import ReadFailedError, lxc_option, no_answer, node_finding
 from labhelpers.course.toolkit.finding import Finding, Findings
 from labhelpers.lab.lab import Lab
-
-P = ParamSpec("P")
 
 END = "end"
 """For ``holds_until``: the end of the chapter."""
@@ -77,7 +74,7 @@ def task(
     return declare
 
 
-def problem_of(expect: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> str:
+def problem_of[**P](expect: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> str:
     """Call a task's condition, and return the message of its :class:`NotDoneError`; empty if the condition holds."""
     try:
         expect(*args, **kwargs)

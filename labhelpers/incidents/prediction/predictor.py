@@ -85,7 +85,7 @@ def _answers() -> dict[str, str]:
     return {key: json.dumps(answer) for key, answer in table.get(patroni_version(), {}).items()}
 
 
-def simulated(jobs: Sequence[tuple[SimQuery, int]]) -> Generator[str, None, None]:
+def simulated(jobs: Sequence[tuple[SimQuery, int]]) -> Generator[str]:
     """Simulate queries in a worker process.
 
     Args:

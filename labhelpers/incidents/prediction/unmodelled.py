@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.lab.cluster import Cluster
@@ -17,7 +17,7 @@ from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.prediction import Prediction
 from labhelpers.simulation.settings import Settings
 
-Stage: TypeAlias = Literal["promotion", "shutdown", "role change", "outage", "always"]
+type Stage = Literal["promotion", "shutdown", "role change", "outage", "always"]
 """When something matters: when its node is promoted, is stopped as the leader, or either; in any outage; or always."""
 
 PARAMETERS: Mapping[str, tuple[Stage, tuple[str, ...]]] = {

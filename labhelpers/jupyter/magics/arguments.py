@@ -12,7 +12,7 @@ import inspect
 import re
 import shlex
 from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from IPython.core.error import UsageError as IPythonUsageError
 from IPython.core.magic import no_var_expand
@@ -24,13 +24,12 @@ from labhelpers.common.i18n import tr
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-Magic = TypeVar("Magic", bound=Callable[..., Any])
 HOST = "host"
 """The name of this machine, for magics that accept it like a node."""
 LONGEST_SECONDS = 86_400
 
 
-def with_arguments(magic: Magic) -> Magic:
+def with_arguments[Magic: Callable[..., Any]](magic: Magic) -> Magic:
     """Give a magic the parser that its ``@argument`` decorators describe, and stop IPython from expanding its line.
 
     Returns:

@@ -57,7 +57,7 @@ def _show_cell_error(
     message = None
     if isinstance(error, SyntaxError):
         message = first_line_advice("".join(linecache.getlines(error.filename or "")))
-        if message is None and kind.__name__ == "_IncompleteInputError":  # a private subclass since Python 3.13
+        if message is None and kind.__name__ == "_IncompleteInputError":  # a private subclass
             try:
                 raise SyntaxError(*error.args)
             except SyntaxError:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Literal, TypeAlias
+from typing import TYPE_CHECKING, Literal
 
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import plural, tr
@@ -28,7 +28,7 @@ PAUSE_SECONDS = 3.0
 """Seconds without a commit from which a client counts as blocked; a busy machine alone can cause a shorter pause."""
 NOTHING = "—"
 
-Leadership: TypeAlias = Literal["same", "another", "nobody"]
+type Leadership = Literal["same", "another", "nobody"]
 
 
 @dataclass(frozen=True, slots=True)

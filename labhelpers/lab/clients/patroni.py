@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 import httpx
 
@@ -22,8 +22,6 @@ from labhelpers.lab.cluster import LEADER_ROLES, Cluster, Health, Member, health
 from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.settings import Settings
-
-T = TypeVar("T")
 
 TIMEOUT = 2.0
 """Seconds for one answer: Patroni reads the DCS and its own database first."""
@@ -412,7 +410,7 @@ class Patroni:
         description = tr("a leader and its streaming replicas (at least {count}) to confirm their state", count=count)
         return self._wait_for(with_enough, description, timeout)
 
-    def _wait_for(self, condition: Callable[[Cluster], T | None], description: str, timeout: float) -> T:
+    def _wait_for[T](self, condition: Callable[[Cluster], T | None], description: str, timeout: float) -> T:
         """Return the first result of ``condition`` for the cluster. A timeout reports its last state or error."""
         last_seen: Cluster | str = ""
 
@@ -436,7 +434,7 @@ class Patroni:
 
         return wait_until(poll, goal=description, timeout=timeout, every=0.1, last_state=last_state)
 
-    def _get_any(self, path: str, via: tuple[str, ...], read: Callable[[Any], T]) -> T:
+    def _get_any[T](self, path: str, via: tuple[str, ...], read: Callable[[Any], T]) -> T:
         """Return the answer to a GET request, from a node that is up to date.
 
         The node is first asked for the cluster. That makes Patroni read the DCS; it answers other requests from its
@@ -491,7 +489,7 @@ class Patroni:
                     return node
         return candidates[0] if candidates else member.name
 
-    def _get(self, node: str, path: str, read: Callable[[Any], T]) -> T:
+    def _get[T](self, node: str, path: str, read: Callable[[Any], T]) -> T:
         lab = self._topology.lab
         try:
             return read(self._request("GET", node, path, None, TIMEOUT).json())

@@ -12,9 +12,8 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
-from typing import TypeAlias
 
-Entry: TypeAlias = tuple[float | None, str]
+type Entry = tuple[float | None, str]
 """A message with its time in seconds since the epoch, or None if the time can't be read."""
 
 _STAMP = re.compile(r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)(?:[.,](\d+))?(?: ([A-Za-z]+|[+-]\d+))?")

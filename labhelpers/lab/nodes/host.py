@@ -86,7 +86,7 @@ def user_name() -> str:
     """Return this user's name or, in a container that has no account for the user, ``#UID`` as sudo writes it."""
     try:
         return getpass.getuser()
-    except (KeyError, OSError):  # KeyError before Python 3.13
+    except OSError:
         return f"#{os.getuid()}"
 
 

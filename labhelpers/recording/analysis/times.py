@@ -7,7 +7,7 @@ such a stall, only a lower and an upper bound are known.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from labhelpers.common.i18n import tr
 from labhelpers.recording.records import Mark, ProgramEnd
@@ -21,7 +21,7 @@ TOLERATED_SHARE = 0.1
 MARK_DELAY_SECONDS = 0.3
 """A mark is written just after its action, so the action's effects may precede the mark by this much."""
 
-PhaseName: TypeAlias = Literal["writes go on", "detect", "elect", "promote", "reconnect", "wait"]
+type PhaseName = Literal["writes go on", "detect", "elect", "promote", "reconnect", "wait"]
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import lru_cache
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from labhelpers.common.i18n import language, tr
 from labhelpers.recording.records import KeyEvent, MemberSample, NodeState
 from labhelpers.recording.stalls import UNOBSERVED_AFTER_SECONDS
 
-LaneState: TypeAlias = Literal[
+type LaneState = Literal[
     "leader", "writable", "replica", "promoting", "starting", "down", "frozen", "stopped", "unreachable"
 ]
 """A lane's state. ``writable``: PostgreSQL accepts writes without Patroni. ``down``: only Patroni answers."""

@@ -13,12 +13,9 @@ import pickle
 import sys
 from collections.abc import Callable
 from contextlib import closing
-from typing import TypeVar
 
 from labhelpers.simulation.engine.world import World
 from labhelpers.simulation.model import InitialState, SimulatedCluster
-
-_Result = TypeVar("_Result")
 
 
 class WorldCache:
@@ -33,9 +30,9 @@ class WorldCache:
         self._worlds: dict[str, World | None] = {}
         """By their arguments, the most recently used last. None stands for a world that was needed only once."""
 
-    def use(
-        self, cluster: SimulatedCluster, initial_state: InitialState, seed: int, run: Callable[[World], _Result]
-    ) -> _Result:
+    def use[Result](
+        self, cluster: SimulatedCluster, initial_state: InitialState, seed: int, run: Callable[[World], Result]
+    ) -> Result:
         """Call a function with a settled world of its own, and return its result or raise its exception.
 
         Args:
@@ -56,7 +53,7 @@ class WorldCache:
             return run(world)
 
 
-def _in_child_process(call: Callable[[], _Result]) -> _Result:
+def _in_child_process[Result](call: Callable[[], Result]) -> Result:
     assert sys.platform != "win32"
     read_end, write_end = os.pipe()
     with os.fdopen(read_end, "rb") as reader, os.fdopen(write_end, "wb") as writer:

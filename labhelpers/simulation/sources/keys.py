@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from functools import cache
 from itertools import takewhile
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import allowlist, settings
@@ -25,7 +25,7 @@ from labhelpers.simulation.sources.documents import UnusableSourceError
 from labhelpers.simulation.sources.hba import admits_replicas
 from labhelpers.simulation.sources.risks import is_safe_parameter, risk_of
 
-KeyStatus: TypeAlias = Literal["simulated", "irrelevant", "not-simulated", "ignored"]
+type KeyStatus = Literal["simulated", "irrelevant", "not-simulated", "ignored"]
 """What becomes of a key.
 
 simulated      its value shapes the simulated cluster

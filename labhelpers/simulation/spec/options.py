@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from labhelpers.simulation.model import DcsKind, HealthCheck, RestartPolicy, Span
 
-Topic: TypeAlias = Literal[
+type Topic = Literal[
     "settings", "members", "leader", "dcs", "dcs_nodes", "dcs_placement", "etcd_two_names", "watchdog", "restart",
     "clients", "health_check", "crash_recovery", "shutdown", "promotion", "patroni", "consul_agent", "dcs_model",
     "member_files", "client_timeouts",
 ]  # fmt: skip
-Origin: TypeAlias = Literal["assumed", "configuration", "option"]
+type Origin = Literal["assumed", "configuration", "option"]
 """Whether a value is the simulator's guess, follows from the user's sources, or was given on the command line."""
 
 

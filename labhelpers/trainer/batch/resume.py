@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from labhelpers.common.errors import BusyError, UsageError
 from labhelpers.common.i18n import Language, tr
@@ -23,8 +23,6 @@ from labhelpers.course.authoring.errors import ForeignFileError, NothingToResume
 from labhelpers.course.authoring.provenance import has_work
 from labhelpers.course.execution.results import RunRecord
 from labhelpers.lab.edition import DEFAULT_EDITION
-
-T = TypeVar("T")
 
 REQUEST = "order.json"
 REPORT = "report.json"
@@ -160,7 +158,7 @@ def read_record(directory: Path) -> RunRecord | None:
     return _read(directory / REPORT, RunRecord)
 
 
-def _read(path: Path, kind: type[T]) -> T | None:
+def _read[T](path: Path, kind: type[T]) -> T | None:
     """Read the file; None if it does not exist. A damaged one stays, because a person may be able to repair it."""
     try:
         return read(path, kind)

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, tr
@@ -29,8 +29,6 @@ from labhelpers.course.execution.kernels import sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
 from labhelpers.trainer.batch.parameters import parameters_of, require_known
 from labhelpers.trainer.batch.versions import packages, versions
-
-T = TypeVar("T")
 
 
 class Watcher(Protocol):
@@ -185,7 +183,7 @@ class _Batch:
             interrupted=self.interrupted.is_set(),
         )
 
-    def _defer_interrupt(self, call: Callable[[], T]) -> T | None:
+    def _defer_interrupt[T](self, call: Callable[[], T]) -> T | None:
         """Delay a Ctrl-C that comes after a chapter until the chapter's result is recorded."""
         try:
             return call()

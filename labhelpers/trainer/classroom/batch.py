@@ -251,7 +251,7 @@ def take_in(batch: Batch, archive: Path, directory: Path) -> str:
 def _unpack(archive: Path, directory: Path) -> None:
     """Unpack only plain files below ``directory`` that match ``UNPACKED_PATTERNS``.
 
-    The archive comes from a trainee's machine, and Debian 12's Python has no extraction filter.
+    The archive comes from a trainee's machine, which is not trusted.
     """
     total_bytes = 0
     with tarfile.open(archive) as tar:

@@ -13,7 +13,9 @@ from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED
 from labhelpers.trainer.classroom.playbook import HostResult
 from labhelpers.trainer.classroom.suggestions import class_command
 
-RELEASES = ("12", "13")
+RELEASE = "13"
+"""The course runs on the machine's own Python, and that of Debian 12 is too old."""
+
 MAX_CLOCK_OFFSET_SECONDS = 60
 """The largest tolerated clock offset.
 
@@ -31,7 +33,7 @@ class MachineFacts:
 
     Attributes:
         system: The distribution, such as ``debian``.
-        release: The distribution's version, such as ``12``.
+        release: The distribution's version, such as ``13``.
         disk_mb: The free disk space.
         memory_mb: The free memory.
         sudo: True if the user can become root without a password.
@@ -95,8 +97,8 @@ def problems(machine: MachineFacts) -> Iterator[str]:
     Yields:
         A message for each requirement that is not met, with what to do.
     """
-    if machine.system != "debian" or machine.release not in RELEASES:
-        yield tr("it has {system} {release}; install Debian 12 or 13", system=machine.system, release=machine.release)
+    if machine.system != "debian" or machine.release != RELEASE:
+        yield tr("it has {system} {release}; install Debian 13", system=machine.system, release=machine.release)
     needed = disk_mb_needed(machine)
     if machine.disk_mb < needed:
         yield tr("the disk has {free} MB free, and {needed} MB are needed", free=machine.disk_mb, needed=needed)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from collections import Counter
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -18,8 +18,6 @@ from labhelpers.recording.analysis.summary import known_title
 from labhelpers.trainer.classroom.inventory import TraineeHost
 from labhelpers.trainer.classroom.status import HostStatus
 from labhelpers.trainer.progress import ChapterTally, Stuck, Tally
-
-T = TypeVar("T")
 
 STUCK_AFTER = datetime.timedelta(minutes=5)
 """A trainee who has not got past a check for this long is stuck. Most repair a finding within a minute or two."""
@@ -121,7 +119,7 @@ def progress_of(status: HostStatus) -> TraineeProgress:
     )
 
 
-def _convert(document: dict[str, Any] | None, kind: type[T]) -> T | None:
+def _convert[T](document: dict[str, Any] | None, kind: type[T]) -> T | None:
     return None if document is None else msgspec.convert(document, kind)
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-import playwright
 import pytest
 
 import labhelpers
@@ -13,8 +12,6 @@ from labhelpers.jupyter.settings import LABEXTENSIONS
 
 TOOLS = Path(__file__).parent
 PACKAGE = Path(labhelpers.__file__).parent
-NODE = Path(playwright.__file__).with_name("driver") / "node"
-"""Playwright's Node.js is locked with it, and Debian 12's is too old for ESLint."""
 
 
 def run(*argv: str | Path, directory: Path) -> None:
@@ -33,8 +30,8 @@ def programs() -> Path:
 
 
 def test_eslint_passes(programs: Path) -> None:
-    run(NODE, programs / "eslint", "--config", TOOLS / "eslint.config.js", "--max-warnings=0", directory=PACKAGE)
+    run(programs / "eslint", "--config", TOOLS / "eslint.config.js", "--max-warnings=0", directory=PACKAGE)
 
 
 def test_typescript_passes(programs: Path) -> None:
-    run(NODE, programs / "tsc", "--project", TOOLS, directory=LABEXTENSIONS)
+    run(programs / "tsc", "--project", TOOLS, directory=LABEXTENSIONS)

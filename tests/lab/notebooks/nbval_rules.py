@@ -153,7 +153,7 @@ def _recorded_displays(item: pytest.Item) -> Iterator[dict[str, Any]]:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     with _recorded_displays(item) as displays:
         yield
     if is_notebook_cell(item):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import subprocess
 from collections.abc import Iterator
 
 import pytest
@@ -19,6 +20,10 @@ ADDRESSES = [f"10.0.7.{host}" for host in (101, 102, 103, 201, 202, 203, 204)]
 @pytest.fixture(scope="module", params=["bookworm", "trixie"])
 def machine(request: pytest.FixtureRequest) -> Iterator[FreshMachine]:
     with FreshMachine(request.param) as fresh:
+        if request.param == "bookworm":  # its own Python is too old
+            prefix = ("--prefix", fresh.root / "opt/python", "--relocate-prefix", "/opt/python")
+            subprocess.run(["micromamba", "create", "-qy", "-c", "conda-forge", *prefix, "python=3.15"], check=True)
+            fresh.run("sudo ln -s /opt/python/bin/python3.15 /usr/local/bin").check_returncode()
         fresh.clone(REPOSITORY, COURSE)
         yield fresh
 

@@ -143,7 +143,7 @@ def lesson(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequ
     key = directory / "key"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
     with ExitStack() as stack:
-        suites = {"gateway": request.param, "ada": "bookworm", "bob": "trixie"}
+        suites = {"gateway": request.param, "ada": "trixie", "bob": "trixie"}
         machines = {
             name: stack.enter_context(FreshMachine(suite, host))
             for host, (name, suite) in enumerate(suites.items(), 11)

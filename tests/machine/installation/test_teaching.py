@@ -45,17 +45,15 @@ def on_trainee(machine: FreshMachine, command: str) -> str:
 
 @pytest.fixture(
     scope="module",
-    params=[["bookworm"], pytest.param(["bookworm", "trixie", "bookworm", "trixie"], marks=pytest.mark.long)],
+    params=[["ada"], pytest.param(["ada", "bob", "cyd", "dot"], marks=pytest.mark.long)],
     ids=["one", "four"],
 )
 def lesson(newcomer: FreshMachine, request: pytest.FixtureRequest) -> Iterator[Class]:
     typed(newcomer, "mkdir -p ~/.ssh && [ -e ~/.ssh/class ] || ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/class")
     key = typed(newcomer, "cat ~/.ssh/class.pub")
     with ExitStack() as stack:
-        names = ("ada", "bob", "cyd", "dot")
         machines = {
-            name: stack.enter_context(FreshMachine(suite, host))
-            for host, (name, suite) in enumerate(zip(names, request.param, strict=False), 3)
+            name: stack.enter_context(FreshMachine("trixie", host)) for host, name in enumerate(request.param, 3)
         }
         full = stack.enter_context(FreshMachine("trixie", 8))
         for machine in (*machines.values(), full):

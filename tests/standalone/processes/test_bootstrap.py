@@ -28,6 +28,7 @@ from tests.support.documents import read_document
 
 ROOT = clone_root()
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+BASE_PYTHON = os.path.realpath(sys.executable)
 
 
 def test_bootstrap_is_an_executable_posix_script() -> None:
@@ -49,7 +50,7 @@ def clone(tmp_path: Path) -> Path:
 
 def typed(*argv: object, **variables: str) -> subprocess.CompletedProcess[str]:
     """A newcomer's shell: no environment is on its path."""
-    environ = {"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8", **variables}
+    environ = {"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8", "WORKSHOP_PYTHON": BASE_PYTHON, **variables}
     return subprocess.run([*map(str, argv)], env=environ, capture_output=True, text=True, check=False, timeout=60)
 
 
@@ -87,20 +88,22 @@ def test_bootstrap_says_which_python_it_needs(clone: Path) -> None:
     fake.chmod(0o755)
     result = typed(clone / "workshop", "up", WORKSHOP_PYTHON=str(fake))
     assert result.returncode == 1
-    assert "is not a Python from 3.11 to 3.14" in result.stderr
+    assert "is not a Python from 3.13 to 3.15" in result.stderr
     french = typed(clone / "workshop", "up", WORKSHOP_PYTHON=str(fake), LANG="fr_FR.UTF-8")
-    assert "n'est pas un Python de 3.11 à 3.14" in french.stderr
+    assert "n'est pas un Python de 3.13 à 3.15" in french.stderr
     assert not (clone / ".venv").exists()
 
 
-def test_debians_python_comes_before_another_one_on_the_path(clone: Path) -> None:
-    if subprocess.run(["/usr/bin/python3", "-c", "import ensurepip"], check=False).returncode:
-        pytest.skip("Debian's Python can't make an environment here")
-    other = clone.parent / "python3"
-    other.write_text('#!/bin/sh\ntouch "$0.ran"\n')
-    other.chmod(0o755)
-    assert "Start here" in typed(clone / "workshop", "--help", PATH=f"{clone.parent}:/usr/bin:/bin").stdout
-    assert not other.with_suffix(".ran").exists()
+def test_newest_python_on_the_path_is_used(clone: Path) -> None:
+    tools = fake_tools(clone, {name: f"echo {name}" for name in ("python3", "python3.13", "python3.15")})
+    result = typed(clone / "workshop", "--help", PATH=f"{tools}:/usr/bin:/bin", WORKSHOP_PYTHON="")
+    assert set(result.stdout.split()) == {"python3.15"}
+
+
+def test_systems_python_can_import_what_the_playbook_runs() -> None:
+    """On Debian 12, it is older than the course's."""
+    modules = "labhelpers.lab.playbook.files.preflight, labhelpers.lifecycle.snapshots.disks.__main__"
+    subprocess.run(["/usr/bin/python3", "-BS", "-c", f"import {modules}"], cwd=ROOT, check=True)
 
 
 @pytest.mark.parametrize("language", ["en", "fr"])
@@ -164,7 +167,7 @@ def test_bootstrap_tolerates_a_file_vanishing_during_find(clone: Path) -> None:
     """Another ./workshop is at work in the same clone, say: find then ends with 1."""
     tools = fake_tools(clone, {"id": "echo 1000", "find": "exit 1"})
     result = typed(clone / "workshop", "up", PATH=f"{tools}:/usr/bin:/bin", WORKSHOP_PYTHON="/bin/false")
-    assert "is not a Python from 3.11 to 3.14" in result.stderr
+    assert "is not a Python from 3.13 to 3.15" in result.stderr
 
 
 @pytest.mark.parametrize("command", ["notebooks", "doctor"])
@@ -240,8 +243,8 @@ def failed_installation(clone: Path) -> str:
 def install_fake_command(clone: Path, command: str) -> None:
     """Let the launcher finish an environment, whose ``workshop`` prints a word."""
     fake_environment(clone, "true")
-    (clone / ".venv/bin/python").rename(clone / "python3.11")
-    (clone / ".venv/bin/python").symlink_to(clone / "python3.11")
+    (clone / ".venv/bin/python").rename(clone / "python3.13")
+    (clone / ".venv/bin/python").symlink_to(clone / "python3.13")
     (clone / ".venv/bin/workshop").write_text("#!/bin/sh\necho environment\n")
     (clone / ".venv/bin/workshop").chmod(0o755)
     assert typed(clone / "workshop", command).stdout == "environment\n"
@@ -253,7 +256,7 @@ def test_environment_is_used_until_its_python_or_the_lock_changes(change: str, c
     assert typed(clone / "workshop", "simulate", WORKSHOP_PYTHON="/bin/false").stdout == "environment\n"
     if change == "python":
         (clone / ".venv/bin/python").unlink()
-        (clone / ".venv/bin/python").symlink_to(shutil.copy(clone / "python3.11", clone / "python3.13"))
+        (clone / ".venv/bin/python").symlink_to(shutil.copy(clone / "python3.13", clone / "python3.15"))
     else:
         (clone / "labhelpers/requirements.lock").write_text("another package\n")
     assert typed(clone / "workshop", "--version").stdout.startswith("workshop ")
@@ -330,7 +333,8 @@ def test_launcher_installs_the_locked_setuptools_first_and_builds_without_isolat
 
 def test_installation_counts_its_seconds_and_ends_with_one_sentence_at_ctrl_c(clone: Path) -> None:
     fake_environment(clone, "exec sleep 60")
-    terminal = pexpect.spawn(str(clone / "workshop"), ["notebooks"], env={"PATH": "/usr/bin:/bin"}, timeout=60)
+    variables = {"PATH": "/usr/bin:/bin", "WORKSHOP_PYTHON": BASE_PYTHON}
+    terminal = pexpect.spawn(str(clone / "workshop"), ["notebooks"], env=variables, timeout=60)
     terminal.expect(rb"\d+ s\x1b")
     terminal.sendintr()
     assert terminal.read().endswith(b"s\r\nworkshop: interrupted. Run the command again to continue.\r\n")

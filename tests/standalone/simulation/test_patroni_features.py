@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 
@@ -71,7 +71,7 @@ class Steps:
         return sync["sync_standby"], sync.get("quorum", 0), self.world.servers[sync["leader"]].standby_names
 
 
-Start: TypeAlias = Callable[..., Steps]
+type Start = Callable[..., Steps]
 
 
 @pytest.fixture

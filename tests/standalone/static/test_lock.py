@@ -21,7 +21,7 @@ ROOT = clone_root()
 LOCK = (ROOT / "labhelpers" / "requirements.lock").read_text(encoding="utf-8")
 SIMULATOR_LOCK = (ROOT / "labhelpers" / "requirements-simulate.lock").read_text(encoding="utf-8")
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
-PYTHONS = ("3.11", "3.12", "3.13", "3.14")
+PYTHONS = ("3.13", "3.14", "3.15")
 SOURCES = ("python-etcd", "ydiff")
 """Packages without a wheel. They are pure Python, and setuptools builds them."""
 
@@ -126,8 +126,9 @@ def test_project_allows_no_other_python_than_the_lock_is_made_for() -> None:
     assert [f"3.{minor}" for minor in range(8, 20) if f"3.{minor}.5" in python_versions] == list(PYTHONS)
 
 
-def test_ci_tries_the_newest_supported_python() -> None:
-    assert f"newest_python={PYTHONS[-1]}\n" in (ROOT / ".ci" / "run").read_text(encoding="utf-8")
+def test_ci_tries_the_newest_and_the_oldest_supported_python() -> None:
+    assert (ROOT / ".python-version").read_text(encoding="utf-8") == f"{PYTHONS[-1]}\n"
+    assert f"oldest_python={PYTHONS[0]} " in (ROOT / ".ci" / "run").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("python", PYTHONS)

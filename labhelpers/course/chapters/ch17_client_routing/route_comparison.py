@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from importlib import resources
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import pandas as pd
 import psycopg
@@ -44,7 +44,7 @@ HAPROXY_TIMEOUT_SECONDS = 30.0
 HANGS_SECONDS = 5.0
 """An idle connection counts as hanging if it gets no answer within this time."""
 
-IdleState: TypeAlias = Literal["writes", "error", "hangs"]
+type IdleState = Literal["writes", "error", "hangs"]
 _STATES: dict[IdleState, LazyText] = {
     "writes": LazyText("writes"),
     "error": LazyText("error"),

@@ -349,7 +349,7 @@ class WatchStream(urllib3.response.HTTPResponse):
             self._sent.clear()
             self._etcd.scheduler.later(WATCH_SECONDS, self._new_chunks.set)
 
-    def read_chunked(self, *_: Any, **__: Any) -> Generator[bytes, None, None]:
+    def read_chunked(self, *_: Any, **__: Any) -> Generator[bytes]:
         """Stand in for ``HTTPResponse.read_chunked``."""
         while True:
             while self._chunks:

@@ -200,7 +200,7 @@ class _Watch(urllib3.response.HTTPResponse):
     def wake(self) -> None:
         self._kubernetes.scheduler.later(WATCH_SECONDS, self._wakeup.set)
 
-    def read_chunked(self, *_: Any, **__: Any) -> Generator[bytes, None, None]:
+    def read_chunked(self, *_: Any, **__: Any) -> Generator[bytes]:
         """Yield the changes. A server that is frozen or has no quorum sends none, but keeps the connection open."""
         kubernetes, scheduler = self._kubernetes, self._kubernetes.scheduler
         received_at, deadline = scheduler.now, math.inf

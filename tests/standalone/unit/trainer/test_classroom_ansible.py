@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import datetime
 import getpass
 import json
@@ -231,6 +232,10 @@ def test_suitable_machine_passes_the_preflight_check() -> None:
     assert list(preflight.problems(GOOD)) == []
 
 
+def test_machine_whose_own_python_is_too_old_is_refused() -> None:
+    assert list(preflight.problems(dataclasses.replace(GOOD, release="12"))) == ["it has debian 12; install Debian 13"]
+
+
 def test_unexpected_preflight_output_fails_only_that_machine() -> None:
     good = json.dumps(msgspec.to_builtins(GOOD))
     outputs = {"ada": f"Welcome to ada\n{good}", "bob": "Please change your password", "eve": '{"system": 1}'}
@@ -259,7 +264,7 @@ def test_each_thing_that_a_machine_lacks_is_reported() -> None:
 def test_a_machine_whose_lab_runs_needs_room_for_a_snapshot_only() -> None:
     running = preflight.MachineFacts(
         system="debian",
-        release="12",
+        release="13",
         disk_mb=1_000,
         memory_mb=500,
         sudo=True,
