@@ -311,7 +311,8 @@ def _add_heading_links(soup: BeautifulSoup, language: Language, page: str) -> No
         self_link.string = "#"
         address = f"../{other_language}/{page}#{cell['id']}"
         translation_link = soup.new_tag("a", attrs={"class": "place", "href": address, "lang": other_language})
-        translation_link["aria-label"] = LazyText("The same place in English").translate(other_language)
+        label = LazyText("The same place in English").translate(other_language)
+        translation_link["aria-label"] = f"{other_language}: {label}"  # voice control goes by the visible text
         translation_link.string = other_language
         wrapper.extend([self_link, translation_link])
 
