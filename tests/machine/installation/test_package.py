@@ -62,7 +62,7 @@ def test_start_builds_the_lab_and_the_panels_button_freezes_a_node(machine: Fres
         page.locator("button.workshop-all").click()
         page.locator(".workshop-menu button.workshop-incident-etcd-node-lost").click()
         expect(page.locator(".workshop-chip.frozen")).to_have_count(1)
-        assert "FROZEN" in anywhere(machine, "sudo lxc-ls -f")
+        wait_until(lambda: "FROZEN" in anywhere(machine, "sudo lxc-ls -f"), goal="LXC to finish freezing", timeout=30)
         page.locator("button.workshop-heal").click()
         expect(page.locator(".workshop-foot")).to_contain_text("Cluster healthy")
     anywhere(machine, "kill $(cat ~/start.pid) && tail -f /dev/null --pid $(cat ~/start.pid)")
