@@ -118,7 +118,9 @@ def setup(classroom: Classroom, hosts: list[str], edition: Edition | None) -> in
     with steps() as report:
         shipment = prepare(classroom.directory, report, edition)
     if chapters_folder():  # otherwise the machines keep theirs: a forgotten variable must not take them from a class
-        shipment["chapters_archive"] = str(pack_chapters(own_chapters, classroom.directory / "chapters.tar"))
+        archive = classroom.directory / "chapters.tar"
+        warn_left_out(pack_chapters(own_chapters, archive))
+        shipment["chapters_archive"] = str(archive)
     with host_steps(fit_hosts, "setup.yml") as host_report:
         answers = play(classroom, "setup.yml", shipment, only=fit_hosts, report=host_report)
     return print_answers(answers) | print_problems(unfit_hosts)

@@ -6,16 +6,20 @@ same one.
 
 from __future__ import annotations
 
+import os
 import tarfile
-from collections.abc import Iterable
+import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 
 from labhelpers.common.errors import HostError
 from labhelpers.common.git import git
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.catalogue import clone_root
+from labhelpers.course.authoring.errors import CHAPTERS, SourceError
 from labhelpers.course.authoring.figures import figure_files
 from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.validation import usable_own_chapters
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress, warm_up
@@ -63,18 +67,55 @@ def prepare(
     }
 
 
-def pack_chapters(chapters: Iterable[Chapter], archive: Path) -> Path:
-    """Pack the trainer's chapters with their checks and figures. The rest of their folder may be confidential."""
-    with tarfile.open(archive, "w", dereference=True) as packed:
-        files = {
-            str(path.relative_to(chapter.path.parent)): path
-            for chapter in chapters
-            for path in (chapter.path, chapter.path.with_suffix(".py"), *figure_files(chapter))
-        }
-        for name, path in sorted(files.items()):
-            if path.exists():  # a chapter need not have checks
+def pack_chapters(chapters: Sequence[Chapter], archive: Path) -> list[SourceError]:
+    """Pack the trainer's chapters with their checks and figures. The rest of their folder may be confidential.
+
+    Returns:
+        The errors of the chapters that were left out, because they need a file that is not shipped.
+    """
+    files, errors = {}, []
+    for chapter in chapters:
+        try:
+            files[chapter.name] = _files_of(chapter)
+        except SourceError as error:
+            errors.append(error)
+    while True:  # a chapter may build on one that has just been left out
+        with tarfile.open(archive, "w", dereference=True) as packed:
+            for name, path in sorted({pair for pairs in files.values() for pair in pairs}):
                 packed.add(path, name)
-    return archive
+        if not files or not (faults := _unpacked_errors(archive, chapters[0].path.parent, chapters[0].edition)):
+            return errors
+        errors += faults
+        for stem in {fault.path.stem for fault in faults}:
+            del files[stem]
+
+
+def _files_of(chapter: Chapter) -> list[tuple[str, Path]]:
+    """Return a chapter's files, each with its name in the archive. Raises ``SourceError`` if one is elsewhere."""
+    folder = chapter.path.parent
+    candidates = (chapter.path, chapter.path.with_suffix(".py"), *sorted(figure_files(chapter)))
+    paths = [path for path in candidates if path.exists()]  # a chapter need not have checks
+    for path in paths:
+        if not path.resolve().is_relative_to(folder.resolve()):
+            reason = f"a link leads to {path.resolve()}, outside the chapters' folder: replace the link by a copy"
+            raise SourceError(path, 1, reason)
+    return [(str(path.relative_to(folder)), path) for path in paths]
+
+
+def _unpacked_errors(archive: Path, folder: Path, edition: Edition) -> list[SourceError]:
+    """Return the errors that the machines would find in an archive, with the paths of the trainer's folder."""
+    with tempfile.TemporaryDirectory() as unpacked, tarfile.open(archive) as packed:
+        packed.extractall(unpacked, filter="data")
+        os.environ[CHAPTERS] = unpacked
+        try:
+            _, errors = usable_own_chapters(edition)
+        finally:
+            os.environ[CHAPTERS] = str(folder)
+    note = "in the copy for the class, which has only the texts, checks and pictures of usable chapters"
+    return [
+        SourceError(folder / error.path.name, error.line, f"{error.why.replace(unpacked, str(folder))} ({note})")
+        for error in errors
+    ]
 
 
 def course_commit() -> str:

@@ -174,6 +174,55 @@ def test_only_usable_chapters_are_packed_with_their_checks_and_figures(
     picture = (folder / "figures/acme.svg").read_text(encoding="utf-8")
     for name in ("figures/drawn.svg.j2", "figures/shapes.j2", "figures/unused.svg", "52_draft.md", "offer.md", ".env"):
         (folder / name).write_text(picture, encoding="utf-8")
-    with tarfile.open(bundle.pack_chapters(usable_own_chapters()[0], tmp_path / "chapters.tar")) as packed:
-        figures = ["figures/acme.svg", "figures/drawn.svg.j2", "figures/shapes.j2"]
-        assert packed.getnames() == ["50_acme.md", "50_acme.py", "51_sums.md", *figures]
+    figures = ["figures/acme.svg", "figures/drawn.svg.j2", "figures/shapes.j2"]
+    assert pack(tmp_path)[0] == ["50_acme.md", "50_acme.py", "51_sums.md", *figures]
+
+
+def pack(directory: Path) -> tuple[list[str], list[str]]:
+    """The names in the archive, and the errors."""
+    errors = bundle.pack_chapters(usable_own_chapters()[0], directory / "chapters.tar")
+    with tarfile.open(directory / "chapters.tar") as packed:
+        return packed.getnames(), list(map(str, errors))
+
+
+@pytest.fixture
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The guide's chapter with a drawn figure, one that builds on it, and an independent one; named through a link."""
+    folder = save_chapter(tmp_path)
+    (folder / "figures/acme.svg").rename(folder / "figures/acme.svg.j2")
+    (folder / "figures/shapes.j2").touch()
+    (folder / "51_sums.md").write_text(WITHOUT_LAB, encoding="utf-8")
+    (folder / "52_more.md").write_text('---\ntitle: {en: More}\nbuilds_on: ["50"]\n---\n# More', encoding="utf-8")
+    (tmp_path / "current").symlink_to(folder)
+    monkeypatch.setenv("WORKSHOP_CHAPTERS", str(tmp_path / "current"))
+    return tmp_path / "current"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["50_acme.md", "50_acme.py", "figures", "figures/acme.svg.j2", "figures/shapes.j2"])
+def test_chapter_with_a_file_outside_the_folder_is_left_out(folder: Path, tmp_path: Path, name: str) -> None:
+    (folder / name).symlink_to((folder / name).rename(tmp_path / "private"))
+    names, errors = pack(tmp_path)
+    assert names == ["51_sums.md"]
+    assert errors[0].startswith(f"{folder}/{name}") and f"{tmp_path}/private" in errors[0]
+    assert errors[1].startswith(f"{folder}/52_more.md:1: builds_on names 50")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "use"),
+    [
+        ("50_acme.md", '{% include "figures/part.txt" %}'),
+        ("figures/acme.svg.j2", '{% include "part.txt" %}'),
+        ("50_acme.py", 'import pathlib; (pathlib.Path(__file__).parent / "figures/part.txt").read_text()'),
+    ],
+)
+def test_chapter_that_needs_an_unpacked_file_is_left_out(folder: Path, tmp_path: Path, name: str, use: str) -> None:
+    (folder / "figures/part.txt").touch()
+    with (folder / name).open("a", encoding="utf-8") as file:
+        file.write(f"{use}\n")
+    assert usable_own_chapters()[1] == []
+    names, errors = pack(tmp_path)
+    assert names == ["51_sums.md"]
+    assert errors[0].startswith(f"{folder}/50_acme.") and "part.txt" in errors[0]
+    assert os.environ["WORKSHOP_CHAPTERS"] == str(folder)
