@@ -14,6 +14,7 @@ from labhelpers.common.yaml_text import YamlLimitError, YamlMistakeError, load_p
 from labhelpers.course.authoring.catalogue import read_own_chapters, select_chapters
 from labhelpers.course.authoring.errors import InvalidSourcesError, SourceError
 from labhelpers.course.authoring.own_chapters import is_own
+from labhelpers.course.authoring.parameters import parameters_of
 from labhelpers.course.authoring.source import Chapter
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
@@ -40,6 +41,7 @@ def _usable(chapters: Iterable[Chapter], errors: list[SourceError]) -> tuple[lis
     for chapter in chapters:
         try:
             if is_own(chapter.path):
+                parameters_of(chapter)
                 _require_questions(chapter)
                 _require_checks(chapter)
         except SourceError as error:

@@ -19,12 +19,12 @@ from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.course.authoring.errors import SourceError
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.course.authoring.own_chapters import is_own
+from labhelpers.course.authoring.parameters import parameters_of
 from labhelpers.course.authoring.provenance import has_tag
 from labhelpers.course.authoring.source import FILE_NAME, Chapter
 from labhelpers.course.authoring.updates import version_of
 from labhelpers.course.validation import select_usable
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
-from labhelpers.trainer.batch.parameters import parameters_of
 from labhelpers.trainer.titles import read_question
 
 State = Literal["unexecuted", "stopped", "executed"]
@@ -87,13 +87,8 @@ class Translation:
         """The run's parameters that differ from the chapter's own values, such as ``ttl = 60``."""
         values = self.notebook.metadata.get("papermill", {}).get("parameters", {})
         defaults = parameters_of(self.chapter) if values else {}
-        changed = {name: value for name, value in values.items() if defaults.get(name) not in _as_code(value)}
+        changed = {name: value for name, value in values.items() if defaults.get(name) != repr(value)}
         return ", ".join(f"{name} = {value}" for name, value in changed.items())
-
-
-def _as_code(value: object) -> tuple[str, str]:
-    """Return a value as one writes it in Python, with either kind of quotes."""
-    return repr(value), repr(value).replace("'", '"')
 
 
 @dataclass(frozen=True, slots=True)

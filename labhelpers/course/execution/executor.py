@@ -18,6 +18,7 @@ from typing import Any
 
 from click import unstyle
 
+from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, tr
 from labhelpers.course.execution.kernels import batch_kernel_manager, environment
 from labhelpers.course.execution.results import CellRecord, ChapterRecord, Outcome
@@ -133,9 +134,9 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
 
     for attempt in range(1, KERNEL_START_TRIES + 1):
         try:
-            papermill.execute_notebook(
-                source,
-                output,
+            notebook = papermill.execute_notebook(
+                _literal(source),
+                _literal(output),
                 parameters=parameters,
                 engine_name=papermill_engine.NAME,
                 progress_bar=False,
@@ -153,7 +154,15 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
             if progress.started_count or attempt == KERNEL_START_TRIES:
                 raise
         else:
+            if any(cell.metadata.papermill.exception for cell in notebook.cells):
+                # Papermill stops at an exit with status 0 too, but takes it for a success.
+                raise LabError(tr("SystemExit ended the chapter early. Remove the call of sys.exit from this cell."))
             return
+
+
+def _literal(path: Path) -> str:
+    """Escape a path for papermill, which formats it with the parameters."""
+    return str(path).replace("{", "{{").replace("}", "}}")
 
 
 @contextmanager
@@ -236,7 +245,7 @@ def _cell_records(notebook: Any, failure: BaseException | None) -> Iterator[Cell
             errors = [output for output in cell.outputs if output.output_type == "error"]
             if isinstance(failure, KeyboardInterrupt):
                 outcome = "interrupted"
-            elif errors:
+            elif errors and not isinstance(failure, LabError):
                 reason = _reason(errors)
             else:
                 reason = _usage_error(cell.outputs) or reason

@@ -1,4 +1,4 @@
-"""A papermill engine that saves the notebook at most every few seconds.
+"""A papermill engine that saves the notebook at most every few seconds, and its reader of a cell's parameters.
 
 The default engine writes the whole notebook before and after each cell, even prose. With charts, that takes seconds.
 """
@@ -8,6 +8,10 @@ from __future__ import annotations
 from typing import Any
 
 from papermill.engines import NBClientEngine, NotebookExecutionManager, papermill_engines
+from papermill.models import Parameter
+from papermill.translators import PythonTranslator, papermill_translators
+
+from labhelpers.course.authoring.parameters import assignments
 
 NAME = "workshop"
 SAVE_EVERY_SECONDS = 10.0
@@ -35,4 +39,14 @@ class PapermillEngine(NBClientEngine):
             nb_man.save = save
 
 
+class Translator(PythonTranslator):
+    """Papermill's own skips a line with a second ``=``, and then warns of an unknown parameter."""
+
+    @classmethod
+    def inspect(cls, parameters_cell: Any) -> list[Parameter]:
+        """Return the parameters that a cell declares."""
+        return [Parameter(name, "None", code, "") for name, code in assignments(parameters_cell["source"]).items()]
+
+
 papermill_engines.register(NAME, PapermillEngine)
+papermill_translators.register("python", Translator)

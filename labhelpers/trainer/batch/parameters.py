@@ -8,21 +8,13 @@ from typing import Any
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
+from labhelpers.course.authoring.parameters import parameters_of
 from labhelpers.course.authoring.source import Chapter
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.recording.parameters import Lease, ordinary_client
 
 MOST_TTL_SECONDS = 60
 """The chapters wait at most 90 s, and after the lease's end ``loop_wait`` and a promotion may follow."""
-
-
-def parameters_of(chapter: Chapter) -> dict[str, str]:
-    """Return the parameters that a chapter declares, each with its default as Python code."""
-    from papermill.translators import PythonTranslator
-
-    cell = next((cell for cell in chapter.cells if "parameters" in cell.metadata.get("tags", ())), None)
-    parameters = PythonTranslator.inspect({"source": cell.text}) if cell else []
-    return {parameter.name: parameter.default for parameter in parameters}
 
 
 def require_known(combinations: Sequence[Mapping[str, Any]], chapters: Iterable[Chapter]) -> None:

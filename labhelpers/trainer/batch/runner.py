@@ -22,12 +22,13 @@ from labhelpers.common.i18n import Language, tr
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.catalogue import ChapterFile
 from labhelpers.course.authoring.generator import notebook_json
+from labhelpers.course.authoring.parameters import parameters_of
 from labhelpers.course.authoring.source import Chapter
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.execution.executor import CellStarted, execute_notebook, one_sentence
 from labhelpers.course.execution.kernels import sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
-from labhelpers.trainer.batch.parameters import parameters_of, require_known
+from labhelpers.trainer.batch.parameters import require_known
 from labhelpers.trainer.batch.versions import packages, versions
 
 

@@ -191,6 +191,37 @@ def test_a_dead_kernel_is_a_failure_with_its_cell(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.parametrize("cells", [("import sys; sys.exit()", "print(2)"), ("raise SystemExit(0)\nprint(2)",)])
+def test_chapter_that_ends_early_fails_and_leaves_no_checkpoint(tmp_path: Path, cells: tuple[str, ...]) -> None:
+    add_chapter(tmp_path, "00_first", "print(1)", *cells)
+    checkpoints = NoCheckpoints()
+    checkpoints.remember = lambda *_: pytest.fail("a checkpoint was made")
+    [chapter] = run(tmp_path, tmp_path / "out", checkpoints=checkpoints).chapters
+    assert (chapter.outcome, chapter.failed_cell.index) == ("failed", 2)
+    assert "SystemExit" in chapter.reason and cells[0] in (tmp_path / "out" / chapter.log).read_text(encoding="utf-8")
+
+
+def test_equals_signs_and_braces_are_text(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    parameters = """
+        :tags: [parameters]
+
+        %config InteractiveShell.colors = "nocolor"
+        timeouts = "connect_timeout=2"
+        count: int = 1  # 0 = none
+        options = dict(
+            size=3,
+        )
+        low, high = 1, 2
+    """
+    add_chapter(tmp_path, "00_first", parameters, "print(timeouts, count, options, high)")
+    values = {"timeouts": "a=1 b={count}", "count": 2, "options": {"size": 4}, "high": 5}
+    [chapter] = run(tmp_path, tmp_path / "{a} {count} }", parameters=values).chapters
+    cells = nbformat.read(tmp_path / "{a} {count} }" / "00_first.ipynb", as_version=4).cells
+    assert [output.text for cell in cells for output in cell.get("outputs", ())] == ["a=1 b={count} 2 {'size': 4} 5\n"]
+    assert chapter.outcome == "passed"
+    assert [record.message for record in caplog.records if record.levelname == "WARNING"] == []
+
+
 def test_slow_kernel_shutdown_prints_nothing(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """On a busy machine it has answered the last request, but not left it, when it is asked to end."""
     slow = """

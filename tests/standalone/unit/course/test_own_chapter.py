@@ -89,6 +89,7 @@ def test_another_folder_withdraws_the_notebook_but_a_forgotten_variable_does_not
         ("50_acme.md", "%task task.acme-timing", "%task task.acme-timng", "Did you mean 'task.acme-timing'?"),
         ("50_acme.md", "%chapter 50", "%chapter 07", "this is chapter 50"),
         ("50_acme.md", "The leader freezes.", "The leader freezes:", "quotes around a text that has a colon"),
+        ("50_acme.md", "loop_wait = 5", "loop_wait = 5 s", "the parameters can't be read"),
         ("50_acme.py", "import Lab\n", "import Lap\n", "ImportError"),
         ("50_acme.py", "-> None:", "-> None", "SyntaxError"),
         ("50_acme.py", 'ChapterSpec(\n    "50"', 'ChapterSpec(\n    "51"', 'must define CHAPTER = ChapterSpec("50"'),
