@@ -48,10 +48,13 @@ def moment(text: str, language: Language) -> str:
     """Format a date and time to the minute.
 
     Args:
-        text: The time in ISO 8601.
+        text: The time in ISO 8601. Any other text, as in a file that was edited by hand, is returned as it is.
 
     Returns:
         For example ``2026-11-24 03:04 CET``; in French ``24/11/2026 03:04 CET``. The zone is this machine's.
     """
-    timestamp = datetime.datetime.fromisoformat(text).astimezone()
+    try:
+        timestamp = datetime.datetime.fromisoformat(text).astimezone()
+    except (ValueError, OverflowError):
+        return text
     return timestamp.strftime("%d/%m/%Y %H:%M %Z" if language == "fr" else "%Y-%m-%d %H:%M %Z")

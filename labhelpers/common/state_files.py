@@ -164,6 +164,13 @@ def _decode(content: str, kind: type[T]) -> T:
     return msgspec.json.decode(content, type=kind)
 
 
+def valid_time(at: datetime.datetime) -> datetime.datetime:
+    """Return a stored time unchanged, or raise ``ValueError`` if it could not be shown in every time zone."""
+    if not datetime.MINYEAR < at.year < datetime.MAXYEAR:
+        raise ValueError(f"year {at.year} is out of range")
+    return at
+
+
 def set_aside(problem: StateFileDamagedError) -> StateFileDamagedError:
     """Rename a damaged file to ``NAME.damaged-TIMESTAMP``, without replacing another one.
 

@@ -64,6 +64,10 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind", tag=_ki
     chapter: str | None = None
     format: int = 1
 
+    def __post_init__(self) -> None:
+        at = self.at if self.at.tzinfo else self.at.replace(tzinfo=datetime.UTC)
+        msgspec.structs.force_setattr(self, "at", state_files.valid_time(at))
+
 
 class AnswerEntry(Entry, frozen=True):
     """A trainee's prediction, recorded once its outcome was known.
