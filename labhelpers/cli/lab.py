@@ -102,12 +102,12 @@ def ensure_up(lab: str, edition: Edition | None = None, *, as_json: bool = False
 
 
 @workshop_command(
-    tr("Remove the lab; named snapshots and the image are kept."),
+    tr("Remove the lab; named snapshots and recordings are kept."),
     tr("In a terminal, it first says what will be lost, and asks for confirmation."),
-    examples={"down": "", "down --purge": tr("remove its snapshots too")},
+    examples={"down": "", "down --purge": tr("remove its snapshots and recordings too")},
 )
 @any_lab_option
-@click.option("--purge", is_flag=True, help=tr("Remove its snapshots too, and the image once no lab is left."))
+@click.option("--purge", is_flag=True, help=tr("Remove all that is otherwise kept, and the image once no lab is left."))
 @yes_option
 def down(lab: str, purge: bool, yes: bool) -> int:
     from labhelpers.lab.lock import say_waiting
@@ -120,6 +120,8 @@ def down(lab: str, purge: bool, yes: bool) -> int:
         changed = destroy(lab, report, say_waiting, purge=purge)
     if changed:
         click.echo(tr("The lab {lab!r} is removed ({took}).", lab=lab, took=duration(report.seconds)))
+        for directory in LabPaths(lab).kept_recordings:
+            click.echo(tr("Recordings are kept in {directory}", directory=directory))
     else:
         click.echo(_no_such_lab_message(lab, purge))
     return 0
@@ -128,21 +130,25 @@ def down(lab: str, purge: bool, yes: bool) -> int:
 def _data_loss_warning(lab: str, purge: bool) -> str:
     from labhelpers.lifecycle.snapshots.records import read_snapshots
 
-    snapshots = read_snapshots(LabPaths(lab))
-    named_snapshots = [snapshot.name for snapshot in snapshots if snapshot.kind == "named"]
-    automatic_count = len(snapshots) - len(named_snapshots)
-    message = tr("All data on the nodes of the lab {lab!r} will be lost", lab=lab)
-    if automatic_count:
-        automatic = plural(
-            "{count} snapshot that the workshop made", "{count} snapshots that the workshop made", automatic_count
+    paths = LabPaths(lab)
+    snapshots = read_snapshots(paths)
+    names = [snapshot.name for snapshot in snapshots if snapshot.kind == "named"]
+    lost = [
+        tr("all data on the nodes"),
+        tr("the progress log, with the answers to predictions, and the place in the course"),
+        tr("the reports of on-call shifts, and the lab's logs"),
+    ]
+    if count := len(snapshots) - len(names):
+        lost.append(
+            plural("{count} snapshot that the workshop made", "{count} snapshots that the workshop made", count)
         )
-        message += tr(", and {automatic}", automatic=automatic)
-    if not named_snapshots:
-        return f"{message}."
-    names = ", ".join(named_snapshots)
+    kept = [tr("your own snapshots: {listed}", listed=", ".join(names))] if names else []
+    if count := sum(len(list(folder.glob("*.jsonl"))) for folder in (paths.recordings, *paths.kept_recordings)):
+        kept.append(plural("{count} recording", "{count} recordings", count))
     if purge:
-        return message + tr(". Your own snapshots will be deleted too: {listed}.", listed=names)
-    return message + tr(". Your own snapshots stay: {listed}.", listed=names)
+        lost, kept = [*lost, *kept, tr("the nodes' image, if no other lab is left")], []
+    sections = {tr("Removing the lab {lab!r} deletes:", lab=lab): lost, tr("It keeps:"): kept}
+    return "\n".join("\n  - ".join([heading, *items]) for heading, items in sections.items() if items)
 
 
 def _no_such_lab_message(lab: str, purge: bool) -> str:

@@ -138,6 +138,11 @@ class LabPaths:
         return self.root / "recordings"
 
     @property
+    def kept_recordings(self) -> list[Path]:
+        """The directories in which ``workshop down`` has kept the recordings of earlier labs, the oldest first."""
+        return sorted(self.root.glob("recordings-*"))
+
+    @property
     def log(self) -> Path:
         """The directory of the lab's log files."""
         return self.root / "log"

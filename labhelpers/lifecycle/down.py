@@ -27,11 +27,11 @@ mountpoint -q "$1" || rmdir "$1"  # a container's volume stays
 def destroy(
     lab: str, report: ProgressCallback = no_progress, waiting: Callable[[], None] = lambda: None, *, purge: bool = False
 ) -> bool:
-    """Remove a lab, except for its named snapshots.
+    """Remove a lab, except for its named snapshots and its recordings.
 
     Args:
         waiting: Called once if another command holds the lab's lock.
-        purge: Also remove the snapshots, and the image if no other lab is left.
+        purge: Also remove the snapshots and the recordings, and the image if no other lab is left.
 
     Returns:
         False if there was no such lab.

@@ -13,7 +13,7 @@ from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.topology import load_topology
 
-LabState = Literal["running", "partly running", "stopped", "not built", "only snapshots"]
+LabState = Literal["running", "partly running", "stopped", "not built", "only snapshots", "only recordings"]
 SIZE_TIMEOUT_SECONDS = 120.0
 
 
@@ -23,8 +23,8 @@ class LabOnMachine:
 
     Attributes:
         name: The lab's name.
-        state: The state of its nodes; ``not built`` if its build has not finished, and ``only snapshots`` if just its
-            snapshots are left.
+        state: The state of its nodes; ``not built`` if its build has not finished. A removed lab has
+            ``only snapshots``, with or without recordings, or ``only recordings``.
         size_bytes: The size of its nodes and snapshots, without the image that all labs share.
     """
 
@@ -41,6 +41,7 @@ class LabOnMachine:
             "stopped": tr("stopped"),
             "not built": tr("not completely built"),
             "only snapshots": tr("removed, its snapshots are kept"),
+            "only recordings": tr("removed, its recordings are kept"),
         }[self.state]
 
 
@@ -68,7 +69,9 @@ def _state(name: str) -> LabState:
     paths = LabPaths(name)
     if paths.exists:
         return state_of(Containers(load_topology(name)).states())
-    return "only snapshots" if paths.snapshots.exists() and not paths.nodes.exists() else "not built"
+    if paths.nodes.exists():
+        return "not built"
+    return "only snapshots" if paths.snapshots.exists() else "only recordings" if paths.kept_recordings else "not built"
 
 
 def state_of(nodes: Mapping[str, State]) -> LabState:

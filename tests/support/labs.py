@@ -14,6 +14,7 @@ from contextlib import contextmanager
 import pytest
 
 from labhelpers.common.paths import LabPaths
+from labhelpers.lab.nodes.host import as_root
 from labhelpers.lifecycle.down import destroy
 from labhelpers.lifecycle.labs import lab_names
 from labhelpers.lifecycle.snapshots import operations
@@ -86,6 +87,7 @@ def _remove(name: str) -> None:
     for snapshot_name in {snapshot.name for snapshot in read_snapshots(LabPaths(name)) if snapshot.kind == "named"}:
         operations.delete(name, snapshot_name)
     destroy(name)
+    as_root(["rm", "-rf", "--one-file-system", str(LabPaths(name).root)])  # with the recordings that were kept
     _claims.pop(name).close()
 
 

@@ -54,7 +54,8 @@ def residues(lab: str) -> list[str]:
     leftovers += [f"cgroup {path}" for path in (cgroup / topology.group for cgroup in cgroups) if path.is_dir()]
     leftovers += [f"lock {path}" for path in (paths.lock, paths.lock.with_name(f".{lab}.playbook")) if path.exists()]
     if paths.root.exists():
-        leftovers += [f"file {path}" for path in paths.root.iterdir() if path != paths.snapshots]
+        kept = (paths.snapshots, *paths.kept_recordings)
+        leftovers += [f"file {path}" for path in paths.root.iterdir() if path not in kept]
     return leftovers
 
 

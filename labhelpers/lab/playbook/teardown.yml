@@ -1,4 +1,4 @@
-# Destroys the lab and all that belongs to it; the image and the named snapshots stay: sudo ansible-playbook -i inventory.yml teardown.yml
+# Destroys the lab and all that belongs to it; the image, the named snapshots and the recordings stay: sudo ansible-playbook -i inventory.yml teardown.yml
 - name: Destroy the lab
   hosts: localhost
   connection: local

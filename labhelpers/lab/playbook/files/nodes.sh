@@ -215,7 +215,11 @@ forget() {
   rm -f "$playbook_lock"
   [ -d "$lab_dir" ] || return 0
   rm -f "$lab_dir"/{"snapshots/$(generation).json",lab.json,current} # these first, in case it is interrupted
-  find "$lab_dir" -mindepth 1 -maxdepth 1 ! -name snapshots -exec rm -rf --one-file-system {} +
+  if compgen -G "$lab_dir/recordings/*.jsonl" >/dev/null; then # renamed, so that the next lab does not recall them
+    rm -f "$lab_dir"/recordings/{.lock,moved.json}
+    mv -T "$lab_dir/recordings" "$lab_dir/recordings-$(date +%Y%m%d-%H%M%S)"
+  fi
+  find "$lab_dir" -mindepth 1 -maxdepth 1 ! -name snapshots ! -name 'recordings-*' -exec rm -rf --one-file-system {} +
   if [ -d "$lab_dir/snapshots" ]; then
     printf '{"lab_dir": "%s"}' "$lab_dir" | PYTHONPATH="$here/../../../.." PYTHONDONTWRITEBYTECODE=1 "${PYTHON:-python3}" -P -s -m labhelpers.lifecycle.snapshots.disks named >/dev/null
     rm -f "$lab_dir/.disks.lock" # created by that module

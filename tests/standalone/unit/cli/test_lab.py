@@ -121,12 +121,15 @@ def paths(state: Path) -> LabPaths:
 
 
 def test_down_says_what_is_lost_and_what_stays(paths: LabPaths) -> None:
-    message = lab_commands._data_loss_warning(paths.lab, purge=False)
-    assert "2 snapshots that the workshop made" in message
-    assert message.endswith("Your own snapshots stay: mine.")
-    assert lab_commands._data_loss_warning(paths.lab, purge=True).endswith(
-        "Your own snapshots will be deleted too: mine."
-    )
+    for name in ("recordings/a.jsonl", "recordings/a.audit.json", "recordings-20270105-120000/b.jsonl"):
+        state_files.write_text(paths.root / name, "{}")
+    lost, _, kept = lab_commands._data_loss_warning(paths.lab, purge=False).partition("It keeps:")
+    all_lost = lab_commands._data_loss_warning(paths.lab, purge=True)
+    for part in ("data on the nodes", "2 snapshots that the workshop made", "progress log", "on-call shifts"):
+        assert part in lost and part in all_lost and part not in kept
+    for part in ("snapshots: mine", "2 recordings"):
+        assert part in kept and part in all_lost and part not in lost
+    assert "keeps" not in all_lost
 
 
 def test_down_asks_for_confirmation_and_changes_nothing_if_declined(paths: LabPaths) -> None:
@@ -205,7 +208,12 @@ def test_lab_state_is_derived_from_node_states() -> None:
 
 @pytest.mark.parametrize(
     ("folders", "expected"),
-    [(["jupyter"], "not built"), (["nodes", "snapshots"], "not built"), (["jupyter", "snapshots"], "only snapshots")],
+    [
+        (["jupyter"], "not built"),
+        (["nodes", "snapshots"], "not built"),
+        (["jupyter", "snapshots"], "only snapshots"),
+        (["recordings-20270105-120000"], "only recordings"),
+    ],
 )
 def test_interrupted_build_is_not_listed_as_a_removed_lab(
     folders: list[str], expected: str, state: Path, monkeypatch: pytest.MonkeyPatch

@@ -168,6 +168,19 @@ def test_removing_a_lab_keeps_only_named_snapshots(tmp_path: Path, kind: str, le
     assert ([path.name for path in lab.iterdir()] if lab.exists() else []) == left
 
 
+def test_removing_a_lab_keeps_its_recordings_apart_from_the_next_labs(tmp_path: Path) -> None:
+    lab = tmp_path / "labs" / "test-gone"
+    environ = {**os.environ, "STATE": str(tmp_path), "LAB": "test-gone", "PYTHON": sys.executable}
+    recording = ["frozen-20270105-125041.audit.json", "frozen-20270105-125041.jsonl"]
+    for names in (recording, []):  # the second lab of this name records nothing
+        (lab / "recordings").mkdir(parents=True)
+        for name in (*names, ".lock", "moved.json"):
+            (lab / "recordings" / name).write_text(name)
+        subprocess.run([str(PLAYBOOK / "files" / "nodes.sh"), "forget"], env=environ, check=True, timeout=60)
+        [kept] = lab.iterdir()
+        assert kept.name != "recordings" and sorted(path.read_text() for path in kept.iterdir()) == recording
+
+
 def test_progress_names_the_nodes_by_their_state() -> None:
     assert by_state({"e1": "running", "pg-1": "absent", "e2": "running"}) == "running e1 e2, absent pg-1"
 
