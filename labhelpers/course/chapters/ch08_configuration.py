@@ -10,13 +10,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni.config import read_yaml
+from labhelpers.course.chapters.ch04_patroni.config import read_yaml, unparsable
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, postgres_cell, probe
 from labhelpers.course.toolkit.conditions import expect_not_misplaced
-from labhelpers.course.toolkit.probes import failing_nodes, script_outputs
+from labhelpers.course.toolkit.probes import failing_nodes, file_text, script_outputs
 from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.lab import Lab
@@ -38,6 +38,8 @@ def applied(lab: Lab) -> Findings:
         "patroni": f"cat {lab.topology.patroni_config}",
     }
     facts = yield from probe(lab, lab.topology.postgres, **probes)
+    for node, fact in facts.items():
+        yield from unparsable(node, lab.topology.patroni_config, fact.require("patroni"))
     documents = {node: read_yaml(fact["patroni"])[0] for node, fact in facts.items()}
     storage_findings = list(_not_stored(lab, lab.patroni.config(), documents))
     yield from storage_findings
@@ -247,10 +249,9 @@ def _expect_dynamic_work_mem(lab: Lab) -> None:
         raise NotDoneError(_stored_clause("work_mem", stored_value, "8MB"))
     if failing_nodes(lab, "postgres", f'holds "{_NO_ROLE_SETTING}"'):
         raise NotDoneError(tr("a role or a database has its own work_mem, which overrides the dynamic configuration"))
-    files = script_outputs(lab, "postgres", "cat $patroni_config")
     system_settings = script_outputs(lab, "postgres", f'sql "{_SYSTEM_SETTING}"')
     for node, value in script_outputs(lab, "postgres", "sql 'show work_mem'").items():
-        document, error = read_yaml(files[node])
+        document, error = read_yaml(file_text(lab, node, "$patroni_config"))
         if error:
             raise NotDoneError(
                 tr("Patroni cannot read its configuration file on {node}: {error}", node=node, error=error)

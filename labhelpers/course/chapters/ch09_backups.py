@@ -5,7 +5,6 @@ It checks that pgBackRest is configured, every node can archive WAL, and a full 
 
 from __future__ import annotations
 
-import configparser
 import re
 import shlex
 from collections.abc import Mapping
@@ -112,16 +111,6 @@ def config(lab: Lab) -> Findings:
             yield from _config_findings(lab, node, path, fact)
 
 
-def read_ini(text: str) -> dict[str, dict[str, str]]:
-    """Return the options of each section of an INI file, such as pgBackRest's; nothing if it cannot be parsed."""
-    parser = configparser.ConfigParser(delimiters=("=",), comment_prefixes=("#", ";"), interpolation=None, strict=False)
-    try:
-        parser.read_string(text)
-    except configparser.Error:
-        return {}
-    return {name: dict(parser[name]) for name in parser.sections()}
-
-
 def _config_cell(lab: Lab, node: str, path: str) -> str:
     """Return a cell that writes the node's whole pgBackRest configuration, as the chapter does."""
     datadir = lab.topology.data_directory
@@ -157,7 +146,7 @@ def _config_findings(lab: Lab, node: str, file: str, fact: Facts) -> Findings:
         )
         return
     path, host, user = (_current_value(fact.require(name)) for name in ("pg_path", "repo_host", "repo_user"))
-    if not path and STANZA not in read_ini(fact["file"]):
+    if not path and f"[{STANZA}]" not in map(str.strip, fact.require("file").splitlines()):
         yield Finding(
             "stanza-section",
             node,

@@ -11,14 +11,14 @@ from typing import Any
 from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
-from labhelpers.course.chapters.ch04_patroni.config import read_yaml
+from labhelpers.course.chapters.ch04_patroni.config import read_yaml, unparsable
 from labhelpers.course.chapters.ch09_backups import TAKE_BACKUP, expect_valid_call, read_stanza, stores_archiving
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.misplaced import misplacement
-from labhelpers.course.toolkit.probes import failing_nodes, run_script, script_output
+from labhelpers.course.toolkit.probes import failing_nodes, file_text, run_script, script_output
 from labhelpers.course.toolkit.tasks import END, NotDoneError, problem_of, task
 from labhelpers.lab.clients.pgbackrest import STANZA
 from labhelpers.lab.diagnosis.node_reports import log_path
@@ -184,10 +184,10 @@ def method(lab: Lab) -> Findings:
     """
     path, nodes = lab.topology.patroni_config, lab.topology.postgres
     facts = yield from probe(lab, nodes, config=f"cat {path}")
-    findings = {
-        node: _method_finding(lab, node, path, read_yaml(fact.require("config"))) for node, fact in facts.items()
-    }
-    if findings and None not in findings.values():
+    findings = {node: _method_finding(lab, node, path, fact.require("config")) for node, fact in facts.items()}
+    if unread := [finding for finding in findings.values() if finding and finding.key == "config-yaml"]:
+        yield from unread
+    elif findings and None not in findings.values():
         finding = findings.get(nodes[-1]) or next(iter(findings.values()))
         if finding is not None:
             yield finding
@@ -210,22 +210,11 @@ def method(lab: Lab) -> Findings:
         )
 
 
-def _method_finding(lab: Lab, node: str, path: str, parse_result: tuple[dict[str, Any] | None, str]) -> Finding | None:
+def _method_finding(lab: Lab, node: str, path: str, text: str) -> Finding | None:
     """Return a finding unless the node's first replica creation method, whatever its name, restores the backup."""
-    document, yaml_error = parse_result
+    document, _ = read_yaml(text)
     if document is None:
-        remedy = tr("Generate the file again with pg_createconfig_patroni, then add the replica creation method to it.")
-        version, unit = lab.topology.postgres_version, lab.topology.patroni_unit
-        command = on_cell(node, f"rm {path}\npg_createconfig_patroni {version} main\nsystemctl reload {unit}")
-        return Finding(
-            "config-yaml",
-            node,
-            observed=tr("not YAML: {why}", why=yaml_error),
-            expected=path,
-            hint=tr("Count the spaces at the start of the line."),
-            remedy=remedy,
-            command=command,
-        )
+        return next(unparsable(node, path, text))
     key, observed = judge_methods(document.get("postgresql"))
     if key == "method-missing":
         return Finding(
@@ -385,7 +374,7 @@ def late_orders_saved(lab: Lab) -> None:
 def restored(lab: Lab) -> None:
     if failing_nodes(lab, "pg-1", "[ -e $data_dir/global/pg_control ]"):  # pgBackRest restores this file last
         raise NotDoneError(tr("the data directory of pg-1 is incomplete: no restore has finished"))
-    text = script_output(lab, "pg-1", "cat $data_dir/postgresql.auto.conf")
+    text = file_text(lab, "pg-1", "$data_dir/postgresql.auto.conf")
     settings = dict(re.findall(r"(?m)^recovery_target_(\w+) *= *'?([^'\n]*)", text))
     if not (target := quoted(settings.get("time", ""))):
         raise NotDoneError(tr("pg-1 has not been restored with a time as its recovery target"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Mapping
 
@@ -13,7 +14,7 @@ from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, run_sql
 from labhelpers.course.toolkit.check_helpers import ReadFailedError
 from labhelpers.course.toolkit.misplaced import misplacement
-from labhelpers.course.toolkit.probes import failing_nodes, script_output
+from labhelpers.course.toolkit.probes import failing_nodes, file_text, script_output
 from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import END, NotDoneError, task
 from labhelpers.lab.clients.etcd import patroni_key
@@ -128,7 +129,7 @@ def shop_open(lab: Lab) -> None:
         raise NotDoneError(tr("the shop is down"))
     for name in ("postgresql.conf", "pg_hba.conf"):
         copies = (f"/root/shop-configuration/{name}", f"/etc/postgresql/$version/shop/{name}")
-        original, current = (script_output(lab, "pg-1", f"sed 's/#.*//' {path}").split() for path in copies)
+        original, current = (re.sub("#.*", "", file_text(lab, "pg-1", path)).split() for path in copies)
         if current != original:
             raise NotDoneError(tr("the shop is running, but its {file} differs from the original", file=name))
     if failing_nodes(lab, "pg-1", "PGPORT=5433 admits app app"):

@@ -16,7 +16,7 @@ from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_ce
 from labhelpers.course.toolkit.conditions import expect_leader, expect_streaming
 from labhelpers.course.toolkit.logins import expect_password, expect_valid_rules
 from labhelpers.course.toolkit.misplaced import misplacement
-from labhelpers.course.toolkit.probes import failing_nodes, rest_api, script_output, script_outputs
+from labhelpers.course.toolkit.probes import failing_nodes, file_text, rest_api, script_output, script_outputs
 from labhelpers.course.toolkit.tasks import END, NotDoneError, problem_of, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.allowlist import flattened, section
@@ -115,8 +115,8 @@ def site_rules(lab: Lab) -> None:
         if problem := problem_of(expect_password, lab, role, options, clients=_PARIS, servers=f"pg-1 {_LYON}"):
             raise NotDoneError(misplacement(config, "postgresql.pg_hba") or problem)
     rules = str(section(config, "postgresql").get("pg_hba"))
-    for rule in script_output(lab, _LYON, "grep ^host $config_dir/pg_hba.conf").splitlines():
-        if repr(rule)[1:-1] not in rules:
+    for rule in file_text(lab, _LYON, "$config_dir/pg_hba.conf").splitlines():
+        if rule.startswith("host") and repr(rule)[1:-1] not in rules:
             raise NotDoneError(tr("“{rule}” is in pg_hba.conf, but not in Lyon's dynamic configuration", rule=rule))
     _expect_no_site_slot(lab, _LYON)
     expect_streaming(lab, _LYON)

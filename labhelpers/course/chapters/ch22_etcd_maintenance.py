@@ -15,7 +15,7 @@ from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableF
 from labhelpers.course.toolkit.check_helpers import on_cell
 from labhelpers.course.toolkit.conditions import expect_replication
 from labhelpers.course.toolkit.misplaced import misplacement
-from labhelpers.course.toolkit.probes import failing_nodes, not_restarted, rest_api, script_outputs
+from labhelpers.course.toolkit.probes import failing_nodes, file_text, not_restarted, rest_api
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.diagnosis.divergence import leader_history
 from labhelpers.lab.lab import Lab
@@ -164,8 +164,8 @@ def dcs_secured(lab: Lab) -> None:
     if failing_nodes(lab, "e1", "! etcdctl --command-timeout 1s get /"):
         raise NotDoneError(tr("etcd accepts clients without a password"))
     # Neither program reports who is logged in. Patroni keeps the user that its file named when it started.
-    for node, text in script_outputs(lab, "postgres", "cat $patroni_config").items():
-        document, error = read_yaml(text)
+    for node in lab.topology.postgres:
+        document, error = read_yaml(file_text(lab, node, "$patroni_config"))
         if error:
             raise NotDoneError(tr("Patroni's file on {node} is not valid YAML: {error}", node=node, error=error))
         settings = section(document, "etcd3")

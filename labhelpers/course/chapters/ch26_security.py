@@ -61,11 +61,12 @@ def certificates(lab: Lab) -> Findings:
     facts = yield from probe(
         lab,
         lab.topology.postgres,
+        ssl=lab.topology.fill(f"{TOOLS}sql 'show ssl'"),
         presented=f"{_HANDSHAKE} | {_FINGERPRINT}",
         stored=lab.topology.fill(f'{TOOLS}cd {DATA} && {_FINGERPRINT} -in "$(sql "show ssl_cert_file")"'),
     )
     for node, fact in facts.items():
-        if fact.ok("presented") and fact["presented"] != fact.require("stored"):
+        if fact.require("ssl") == "on" and fact["presented"] != fact.require("stored"):
             cell = on_cell(node, lab.topology.fill("grep -i -B 1 'SSL configuration' $log_file"))
             yield Finding(
                 "old-certificate",

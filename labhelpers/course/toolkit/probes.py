@@ -51,6 +51,14 @@ def script_output(lab: Lab, node: str, script: str) -> str:
     return run_script(lab, node, script)[0].stdout.strip()
 
 
+def file_text(lab: Lab, node: str, path: str) -> str:
+    """Return a file's text, without surrounding white space. Unlike ``script_output``, it fails if ``cat`` does."""
+    [result] = run_script(lab, node, f"cat {path}")
+    if result.failed:
+        raise ReadFailedError(node, failure_reason(result))
+    return result.stdout.strip()
+
+
 def failing_nodes(lab: Lab, nodes: str, script: str) -> str:
     """Return the nodes on which a script fails, for a message: "pg-2, pg-3". Empty if it succeeds on all."""
     return ", ".join(result.node for result in run_script(lab, nodes, script) if result.failed)

@@ -37,11 +37,12 @@ class SqlError(LabError):
 
     Attributes:
         node: The node that ran it.
+        message: PostgreSQL's message, without the node's name.
         sqlstate: The SQLSTATE code, or None if the error has none.
     """
 
     def __init__(self, node: str, message: str, sqlstate: str | None) -> None:
-        self.node, self.sqlstate = node, sqlstate
+        self.node, self.message, self.sqlstate = node, message, sqlstate
         super().__init__(tr("{node}: {message}", node=node, message=message))
 
 

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from labhelpers.common.errors import PatroniUnreachableError, PostgresUnreachableError, quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.course.chapters.ch04_patroni.config import read_yaml
+from labhelpers.course.chapters.ch04_patroni.config import read_yaml, unparsable
 from labhelpers.course.toolkit import Finding, Findings, check, check_helpers
 from labhelpers.course.toolkit.check_helpers import Facts, all_running, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
@@ -299,6 +299,9 @@ def _rules_added_by_hand(lab: Lab) -> Findings:
     )
     for node, fact in facts.items():
         local, dynamic = (read_yaml(fact.require(name, unless="No such file"))[0] for name in ("local", "dynamic"))
+        if local is None and fact["local"]:
+            yield from unparsable(node, topology.patroni_config, fact["local"])
+            continue
         rules = section(local, "postgresql").get("pg_hba") or section(dynamic, "postgresql").get("pg_hba")
         if not isinstance(rules, list):
             continue  # Patroni leaves the file alone

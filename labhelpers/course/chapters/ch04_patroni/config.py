@@ -12,6 +12,8 @@ from typing import Any
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.yaml_text import YamlMistakeError, load_documents
+from labhelpers.course.toolkit import Finding
+from labhelpers.course.toolkit.check_helpers import on_cell
 from labhelpers.simulation.allowlist import section
 
 CLIENT_PORT = "2379"
@@ -43,6 +45,20 @@ def read_yaml(text: str) -> tuple[dict[str, Any] | None, str]:
     if not documents or not isinstance(documents[0], dict):
         return None, tr("it needs lines of the form “key: value”")
     return documents[0], ""
+
+
+def unparsable(node: str, path: str, text: str) -> Iterator[Finding]:
+    """Yield a finding if a node's file is not a YAML mapping, so that a check can conclude nothing from it."""
+    if error := read_yaml(text)[1]:
+        yield Finding(
+            "config-yaml",
+            node,
+            observed=tr("{path} cannot be read: {reason}", path=path, reason=error),
+            expected=tr("a valid configuration"),
+            hint=tr("A running Patroni keeps the configuration that it has loaded. What happens at its next start?"),
+            remedy=tr("Correct it in {file}.", file=path),
+            command=on_cell(node, f"cat -nT {path}"),
+        )
 
 
 def dcs_faults(

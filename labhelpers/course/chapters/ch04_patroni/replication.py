@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters.ch04_patroni.config import unparsable
 from labhelpers.course.chapters.ch04_patroni.login import Login, login_probes, read_login, unescaped
 from labhelpers.course.toolkit import Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe, run_probes
@@ -33,6 +34,11 @@ def replication_role(lab: Lab) -> Findings:
         if len(facts) == len(lab.topology.postgres):  # otherwise the primary may be a node that did not answer
             yield _no_primary(lab, facts)
         return
+    for node, fact in facts.items():
+        text = fact.require("config", unless="No such file")  # the chapter creates the role before the file
+        if text and (findings := list(unparsable(node, lab.topology.patroni_config, text))):
+            yield from findings
+            return
     roles = dict(line.split("|", 1) for line in facts[primary]["roles"].splitlines()[1:] if "|" in line)
     logins = {node: read_login(fact, lab.topology) for node, fact in facts.items()}
     login = logins[primary].role or "replicator"

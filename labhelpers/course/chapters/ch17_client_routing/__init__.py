@@ -7,20 +7,28 @@ The check of the routing reads HAProxy's statistics page, so it does not depend 
 
 from __future__ import annotations
 
+import configparser
 import re
 from collections.abc import Collection
 from string import ascii_lowercase
 
-from labhelpers.common.errors import failure_reason
+from labhelpers.common.errors import failure_reason, quoted
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
-from labhelpers.course.chapters.ch09_backups import read_ini
 from labhelpers.course.chapters.shared_tasks import FREEZE_HINT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script, change_file
-from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, leader_or_first, on_cell, postgres_cell, probe
+from labhelpers.course.toolkit.check_helpers import (
+    PROBE_SECONDS,
+    Facts,
+    ReadFailedError,
+    leader_or_first,
+    on_cell,
+    postgres_cell,
+    probe,
+)
 from labhelpers.course.toolkit.conditions import expect_frozen
 from labhelpers.course.toolkit.probes import script_output
 from labhelpers.course.toolkit.questions import LookupTask, question
@@ -33,7 +41,9 @@ PGBOUNCER = "/etc/pgbouncer/pgbouncer.ini"
 STATUS = "curl -sf 'http://127.0.0.1:7000/;csv' | cut -d, -f1,2,18"
 TAKES_CONNECTIONS = ("UP", "no check")
 """The states in which a server receives connections. A server without a health check always receives them."""
-_THROUGH_POOLER = "timeout 10 psql -Xw -h $(hostname) -p 6432 -U app -d app -Atc 'select pg_is_in_recovery()'"
+QUERY_SECONDS = 10
+_THROUGH_POOLER = f"""timeout {QUERY_SECONDS} psql -Xw -h $(hostname) -p 6432 -U app -d app -At \\
+  -c "select pg_is_in_recovery(), current_setting('transaction_read_only')" """
 QUICK_SECONDS = 2.0
 SHORTEST_INTERVAL_SECONDS = 0.1
 DEFAULT_CHECK_OPTIONS = {"inter": "2s", "rise": "2"}
@@ -91,25 +101,27 @@ def haproxy(lab: Lab) -> Findings:
                 )
 
 
-@check("17.pooler", title=LazyText("PgBouncer goes through HAProxy"))
+@check("17.pooler", title=LazyText("PgBouncer goes through HAProxy, and accepts writes"))
 def pooler(lab: Lab) -> Findings:
-    """Check that a query through PgBouncer reaches the leader, and that its file names no PostgreSQL node."""
+    """Check that a query through PgBouncer could write on the leader, and that its file names no PostgreSQL node."""
     facts = yield from probe(lab, lab.topology.backup, file=f"cat {PGBOUNCER}")
     for node, fact in facts.items():
         environment = {"PGPASSWORD": lab.secret("app")}
         query = lab.nodes[node].try_run(_THROUGH_POOLER, env=environment, timeout=PROBE_SECONDS)
         if query.failed:
+            no_answer = tr("no answer within {seconds} s", seconds=QUERY_SECONDS)  # PgBouncer waits for a server
+            reason = no_answer if query.exited == 124 else failure_reason(query)
             yield Finding(
                 "pooler-stopped",
                 node,
-                observed=tr("a query through PgBouncer fails: {reason}", reason=failure_reason(query)),
+                observed=tr("a query through PgBouncer fails: {reason}", reason=reason),
                 expected=tr("{service} answers", service="PgBouncer"),
-                hint=tr("What does its log say?"),
-                remedy=tr("Correct its file, then start it."),
+                hint=tr("Does PgBouncer run, and does HAProxy route to the leader? What does PgBouncer's log say?"),
+                remedy=tr("Repair HAProxy first, if its check fails. Then correct PgBouncer's file, and restart it."),
                 command=on_cell(node, "tail /var/log/postgresql/pgbouncer.log\nsystemctl restart pgbouncer"),
             )
             continue
-        target = read_ini(fact["file"]).get("databases", {}).get("app", "")
+        target = _pool_target(fact)
         hosts = [host for name in lab.topology.postgres for host in (name, lab.topology.node(name).address)]
         if any(re.search(rf"host=\S*{re.escape(host)}\b", target) for host in hosts):
             command = on_cell(
@@ -124,7 +136,7 @@ def pooler(lab: Lab) -> Findings:
                 remedy=tr("PgBouncer connects to one address only, which should be HAProxy's."),
                 command=command,
             )
-        elif query.stdout.strip() == "t":
+        elif query.stdout.startswith("t|"):
             hint = tr("Has PgBouncer read its file since it was changed, and does HAProxy route only to the leader?")
             yield Finding(
                 "pooler-on-replica",
@@ -135,6 +147,30 @@ def pooler(lab: Lab) -> Findings:
                 remedy=tr("Restart PgBouncer, so that it reads its file and opens new server connections."),
                 command=on_cell(node, "systemctl restart pgbouncer"),
             )
+        elif query.stdout.strip() == "f|on":
+            remedy = tr(
+                "A client's SET stays on the pooled connection: restart PgBouncer, and use SET LOCAL. If that does not "
+                "help, default_transaction_read_only is set for the role, the database or the server."
+            )
+            yield Finding(
+                "pooler-read-only",
+                node,
+                observed=tr("a transaction through PgBouncer reaches the leader, but is read-only"),
+                expected="transaction_read_only = off",
+                hint=tr("What can a client leave behind on a server connection that the pool gives to the next one?"),
+                remedy=remedy,
+                command=on_cell(node, "systemctl restart pgbouncer"),
+            )
+
+
+def _pool_target(fact: Facts) -> str:
+    """Return the connection string that PgBouncer's file has for the database ``app``, or else for any database."""
+    parser = configparser.ConfigParser(delimiters=("=",), interpolation=None, strict=False)
+    try:  # an indented line would continue the previous one
+        parser.read_file(map(str.strip, fact.require("file").splitlines()), PGBOUNCER)
+    except configparser.Error as error:
+        raise ReadFailedError(fact.node, quoted(re.sub(r"\s+", " ", str(error)))) from error
+    return parser.get("databases", "app", fallback=parser.get("databases", "*", fallback=""))
 
 
 @check("17.quick", title=LazyText("HAProxy notices a new leader within two seconds"))
@@ -246,7 +282,7 @@ def orders(lab: Lab) -> Findings:
         yield Finding(
             "orders-missing",
             leader,
-            observed=error.args[0],
+            observed=error.message,
             expected=tr("the chapter's table orders"),
             hint=tr("Which cell creates it?"),
             remedy=tr("Run the cell that orders a lamp twice."),

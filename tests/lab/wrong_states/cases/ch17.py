@@ -6,6 +6,9 @@ from labhelpers.course.chapters import ch17_client_routing, shared_faults
 from tests.lab.wrong_states.case import Case, edited, faulty, on, psql, right, wrong
 from tests.support.instance import UNIT
 
+_LEAVE_READ_ONLY = """PGPASSWORD=$(cut -d'"' -f4 /etc/pgbouncer/userlist.txt) \\
+  psql -Xw -h localhost -p 6432 app app -c 'set default_transaction_read_only = on'"""
+
 CASES: tuple[Case, ...] = (
     wrong("HAProxy is stopped", "17.haproxy", "haproxy-silent", "backup",
           on("backup", "systemctl stop haproxy", "systemctl start haproxy")),
@@ -21,6 +24,8 @@ CASES: tuple[Case, ...] = (
     wrong("PgBouncer's file is corrected, but not loaded", "17.pooler", "pooler-on-replica", "backup",
           faulty(ch17_client_routing.POOLER_BYPASSES_HAPROXY, node="pg-2"),
           edited(ch17_client_routing.PGBOUNCER, "backup", "sed -i 's/pg-2 port=5432/127.0.0.1 port=5001/' $f")),
+    wrong("a client has left a read-only setting in the pool", "17.pooler", "pooler-read-only", "backup",
+          on("backup", _LEAVE_READ_ONLY, "systemctl restart pgbouncer")),
     wrong("HAProxy takes its time", "17.quick", "slow-checks", "backup",
           edited(ch17_client_routing.HAPROXY, "backup", "sed -i 's/inter 1s/inter 5s/' $f")),
     wrong("the table of orders is not there", "17.orders", "orders-missing", None,

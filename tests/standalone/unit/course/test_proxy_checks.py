@@ -50,6 +50,26 @@ def test_pgbouncer_that_bypasses_haproxy_or_is_stopped_is_reported() -> None:
     assert keys(told(file=(0, POOL.format(host="pg-2"))), "17.pooler") == ["pooler-bypasses"]
 
 
+@pytest.mark.parametrize(
+    ("file", "observed"),
+    [
+        ((1, ""), "exit status 1"),
+        ((0, POOL.format(host="pg-1") + "pool_size 5\n"), "line 6"),
+        ((0, POOL.format(host="pg-1").replace("app =", "* =")), "host=pg-1"),
+    ],
+)
+def test_pooler_check_does_not_pass_a_target_that_it_has_not_read(file, observed):
+    [finding] = run_check(told(file=file), "17.pooler").findings
+    assert observed in finding.observed
+
+
+@pytest.mark.parametrize(("row", "key"), [("t|on", "pooler-on-replica"), ("f|on", "pooler-read-only")])
+def test_pooler_check_tells_why_writes_would_be_refused(row, key):
+    file = {"file": POOL.format(host="127.0.0.1")}
+    scripted = lab(lambda name, command: (0, row, "") if "psql" in command else probed(command, file))
+    assert keys(scripted, "17.pooler") == [key]
+
+
 def test_pooler_check_fails_if_no_query_passes() -> None:
     refusing_lab = lab(lambda name, command: (2, "", "refused") if "psql" in command else probed(command, {}))
     assert keys(refusing_lab, "17.pooler") == ["pooler-stopped"]

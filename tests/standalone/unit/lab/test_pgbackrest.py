@@ -6,7 +6,6 @@ import json
 
 import pytest
 
-from labhelpers.course.chapters.ch09_backups import read_ini
 from labhelpers.course.chapters.ch10_point_in_time_recovery import restored_onto
 from labhelpers.lab.clients.pgbackrest import BackupInfoUnreadableError, parse_info
 
@@ -49,12 +48,6 @@ def test_stanza_without_backup_has_none() -> None:
 def test_invalid_pgbackrest_output_gives_a_clear_error(text: str) -> None:
     with pytest.raises(BackupInfoUnreadableError, match="backup"):
         parse_info(text)
-
-
-def test_configuration_is_read_as_pgbackrest_reads_it() -> None:
-    sections = read_ini("# a comment\n[main]\npg1-path = /data # no comment\n[global]\nrepo1-host=backup\n")
-    assert sections["global"] == {"repo1-host": "backup"} and set(sections) == {"main", "global"}
-    assert read_ini("no section") == {}
 
 
 @pytest.mark.parametrize(
