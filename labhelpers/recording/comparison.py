@@ -230,10 +230,12 @@ def _wait(outage: Outage) -> str:
         return tr("damaged recording")
     if not outage.is_over:
         return f"> {seconds(outage.bounds[0])}" if outage.exit_status is None else exit_words(outage.exit_status)
-    if not outage.wrote_before:
+    if not outage.was_observed:
         return UNKNOWN
     waited = (outage.waited_words if _is_noticed(outage) else None) or NOTHING
     is_program = (outage.client or "").startswith(PROGRAM)
+    if outage.recovered is False:
+        return tr("{waited}, not recovered", waited=waited)
     return tr("{waited}, until undone", waited=waited) if is_program and outage.resumed_after_undo else waited
 
 

@@ -11,7 +11,9 @@ experiment.results(frozen, crashed)  # the same as numbers
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Iterable
+from contextlib import closing, suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from markupsafe import Markup
@@ -27,17 +29,19 @@ from labhelpers.incidents.prediction import predictor
 from labhelpers.incidents.prediction.query import parts_of
 from labhelpers.recording import charts
 from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.pauses import LONGEST_BASELINE_SECONDS, baseline_of, with_pace
+from labhelpers.recording.analysis.recovery import seconds_for_rate
 from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
-from labhelpers.recording.analysis.wording import Outage, exit_sentence, stderr_sentence
+from labhelpers.recording.analysis.wording import Outage, exit_sentence, log_sentences
 from labhelpers.recording.archive import PastSession, load_session
-from labhelpers.recording.collectors.program import Program
+from labhelpers.recording.collectors.program import Program, ProgramClient
 from labhelpers.recording.collectors.workload_launcher import RATE, ClientSpec
 from labhelpers.recording.comparison import compare, writers
 from labhelpers.recording.impact import Cost, await_commit, cost_of
 from labhelpers.recording.parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
-from labhelpers.recording.records import FIRST_COMMITS, Mark, client_label
+from labhelpers.recording.records import FIRST_COMMITS, ClientInfo, Mark, client_label
 from labhelpers.recording.session import Session, latest_session
-from labhelpers.recording.storage import Recording, latest_file
+from labhelpers.recording.storage import Recording, RecordingWriter, latest_file
 from labhelpers.recording.tables import results
 from labhelpers.simulation.model import Fault, FaultKind
 from labhelpers.simulation.patroni_versions import patroni_version
@@ -53,6 +57,8 @@ FREEZE_TIMEOUT_SECONDS = 10.0
 WRITES_TIMEOUT_SECONDS = 90.0
 UNDISTURBED_SECONDS = 20.0
 """A client that still writes this long after the fault was not disturbed by it (``loop_wait`` plus a margin)."""
+RECOVERY_SECONDS = 20.0
+"""A program that has resumed gets this long to recover."""
 
 
 _ordinary = ordinary_client()
@@ -92,7 +98,8 @@ def start(
     """Start a recording, show its chart, and wait until its clients commit.
 
     One client is always started. It connects through libpq to whichever node accepts writes. Inject an incident only
-    after this function returns, because a client that has never committed cannot measure an outage.
+    after this function returns, because a client that has never committed cannot measure an outage. A program is then
+    observed for about six seconds, or until it has made several batches, to learn its pace.
 
     Args:
         lab: The lab to record. A lab has one recording at a time: an earlier one of this process is stopped.
@@ -108,7 +115,7 @@ def start(
         BusyError: Another process is recording this lab.
         UnknownNodeError: A client names a node that does not exist.
         WaitTimeoutError: A client has not made ten commits after 60 seconds. The message quotes its last error.
-        LabError: A program has exited before that, its query ``stored`` fails, or that lacks a key that it printed.
+        LabError: A program has exited or prints other keys than UUIDs, or its query ``stored`` fails or lacks a key.
     """
     specs = [_ordinary] + ([ClientSpec(pinned_to=pinned_to, rate=PINNED_CLIENT_RATE)] if pinned_to else [])
     specs += [ClientSpec(pinned_to=node, rate=RATE) for node in waiting_at]
@@ -120,6 +127,7 @@ def start(
         _wait_for_first_commits(session, waiting_at)
         for program in session.programs:
             program.check_keys(list(session.recording.commits[program.name]))
+        _observe_programs(session)
     except BaseException:
         session.programs.clear()  # their audit would repeat the error
         session.stop()
@@ -135,26 +143,64 @@ def _wait_for_first_commits(session: Session, waiting_at: Collection[str]) -> No
         return [name for name in names if len(recording.commits.get(name, ())) < FIRST_COMMITS]
 
     def have_all_committed() -> bool:
-        session.check()
-        for end in session.recording.program_ends.values():
-            if end.status is not None:
-                advice = tr("A program must keep committing until the recording ends: correct it, and start again.")
-                raise LabError(f"{exit_sentence(end)} {advice}")
+        _check_programs(session)
         return not clients_behind()
 
     def last_errors() -> str:
         behind = clients_behind()
-        for program in session.programs:  # its standard error is recorded when it ends
+        for program in session.programs:  # its log is recorded when it ends
             program.stop()
         recording = session.recording
         errors = {attempt.client: attempt.error for attempt in recording.attempts if attempt.error}
-        for name, end in recording.program_ends.items():
-            printed = tr("lines printed: {count}.", count=len(recording.commits.get(name, ())))
-            errors[name] = f"{printed} {stderr_sentence(end.stderr)}" if end.stderr.strip() else printed
+        errors |= {program.name: _printed(program, recording) for program in session.programs}
         return "; ".join(f"{client_label(name)}: {errors[name]}" for name in behind if name in errors)
 
     goal = tr("{count} commits from every client", count=FIRST_COMMITS)
     wait_until(have_all_committed, goal=goal, timeout=FIRST_COMMITS_TIMEOUT_SECONDS, last_state=last_errors)
+
+
+def _check_programs(session: Session) -> None:
+    """Raise ``LabError`` if a program has ended before the first incident."""
+    session.check()
+    recording = session.recording
+    for program in session.programs:
+        if (end := recording.program_ends.get(program.name)) is None:
+            continue
+        if end.status is None:  # the relay has stopped it, because of its keys
+            raise LabError(tr("{node}: {message}", node=client_label(end.client), message=_printed(program, recording)))
+        advice = tr("A program must keep committing until the recording ends: correct it, and start again.")
+        raise LabError(f"{exit_sentence(end)} {advice}")
+
+
+def _printed(program: ProgramClient, recording: Recording) -> str:
+    """Describe the output of a program that has ended with too few commits."""
+    count, end = len(recording.commits.get(program.name, ())), recording.program_ends.get(program.name)
+    advice = [program.keys_advice()] if not count and end and end.log_lines else []
+    return " ".join([tr("commits printed: {count}.", count=count), *(log_sentences(end) if end else ()), *advice])
+
+
+def _observe_programs(session: Session) -> None:
+    """Wait until each program's pace is known, and record it for the chart."""
+    paces: dict[str, ClientInfo] = {}
+
+    def is_known(name: str) -> bool:
+        recording = session.recording
+        baseline = baseline_of(recording, name, recording.end - MARK_DELAY_SECONDS)
+        paces[name] = replace(with_pace(recording.client_named(name), baseline), at=recording.end)
+        # A pause that has not recurred yet may be the first between two batches.
+        return baseline.seconds > seconds_for_rate(
+            replace(paces[name], usual_pause=baseline.longest_silence(baseline.times))
+        )
+
+    def are_known() -> bool:
+        _check_programs(session)
+        return all(is_known(program.name) for program in session.programs)
+
+    with suppress(WaitTimeoutError):  # the rates of so slow a program are unknown, and its outage is still measured
+        wait_until(are_known, goal="the programs' pace", timeout=LONGEST_BASELINE_SECONDS, every=0.5)
+    with closing(RecordingWriter(session.path)) as writer:
+        for pace in paces.values():
+            writer.write(pace)
 
 
 @activity(LazyText("Looking for the freeze in the recording"))
@@ -190,44 +236,67 @@ def _is_freeze(mark: Mark) -> bool:
 
 
 def wait_for_writes(
-    session: Session, timeout: float = WRITES_TIMEOUT_SECONDS, *, client: str | None = None
+    session: Session, timeout: float = WRITES_TIMEOUT_SECONDS, *, client: str | Collection[str] | None = None
 ) -> Outage | None:
     """Wait until a client commits again, or has kept committing for 20 seconds after the fault.
 
     If an outage is predicted, a client that keeps committing is watched for as long as the prediction reaches. A client
     that is pinned to the new leader must have committed too.
 
-    A program that hangs or exits is a result, and no error: this function prints what happened, and returns. With a
-    program, it also waits for the built-in client, so that both have a result.
+    A program that has resumed is then observed until it has recovered, which takes at least 8 seconds, or for 20
+    seconds; longer if it commits in batches. One that hangs, exits or does not recover is a result, and no error: this
+    function prints what happened, and returns. With a program, it also waits for the built-in client.
 
     Args:
         session: The running recording. It goes on after a timeout.
-        timeout: Seconds to wait.
-        client: The client's name, as in ``results``; by default the built-in client that can write to any node.
+        timeout: Seconds to wait until the clients commit again.
+        client: The client's name, as in ``results``, or a list of names; by default the built-in client that can write
+            to any node.
 
     Returns:
-        The client's outage after the latest fault. Its ``is_over`` is false for a program that has not resumed.
+        The client's outage after the latest fault; of several, the longest. Its ``is_over`` is false for a program that
+        has not resumed.
 
     Raises:
         WaitTimeoutError: There was no fault, or a built-in client's writes did not resume in time.
         UsageError: The recording has no such client.
     """
-    is_program = client is not None and session.recording.client_named(client).is_program
+    names: list[str | None] = [client] if isinstance(client, str) else [*(client or [None])]
+    programs = [name for name in names if name is not None and session.recording.client_named(name).is_program]
 
-    def have_resumed() -> bool:
+    def are_all(condition: Callable[[Recording, str | None], bool], clients: Iterable[str | None]) -> bool:
         session.check()
         recording = session.recording
-        return _is_settled(recording, client) and (not is_program or _is_settled(recording, None))
+        return all(condition(recording, name) for name in clients)
 
+    awaited = [*names, None] if programs else names
     try:
-        wait_until(have_resumed, goal=tr("a commit after the fault"), timeout=timeout, every=0.5)
+        wait_until(
+            lambda: are_all(_is_settled, awaited), goal=tr("a commit after the fault"), timeout=timeout, every=0.5
+        )
     except WaitTimeoutError:
-        if not is_program or measure_outage(session.recording) is None:
+        built_in = [name for name in names if name not in programs]
+        if not programs or measure_outage(session.recording) is None or not are_all(_is_settled, built_in):
             raise
-    outage = session.outage(client=client)
-    if is_program and outage is not None and not outage.is_over:
-        print(outage.sentence())
-    return outage
+    with suppress(WaitTimeoutError):  # then `recovered` is unknown
+        longest = 2 * LONGEST_BASELINE_SECONDS
+        wait_until(lambda: are_all(_is_judged, programs), goal="the programs' recovery", timeout=longest, every=0.5)
+    outages = {name: outage for name in names if (outage := session.outage(client=name))}
+    for name, outage in outages.items():
+        if name in programs and (not outage.is_over or outage.recovered is False or outage.is_contradicted):
+            print(outage.sentence())
+    return max(outages.values(), key=lambda outage: (not outage.is_over, outage.bounds[0]), default=None)
+
+
+def _is_judged(recording: Recording, client: str | None) -> bool:
+    """Return whether observing a program for longer would tell no more about its recovery."""
+    outage = measure_outage(recording, client=client)
+    if outage is None or outage.recovery.rate_before is None or outage.recovered:
+        return True
+    if not outage.is_over or outage.fault_until is not None or outage.program_end is not None:
+        return True
+    watched_seconds = outage.observed_until - (outage.first_commit_at or outage.fault_at)
+    return outage.recovered is False and watched_seconds > RECOVERY_SECONDS
 
 
 def _is_settled(recording: Recording, client: str | None) -> bool:

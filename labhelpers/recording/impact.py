@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -12,10 +11,10 @@ from labhelpers.common.activity import activity
 from labhelpers.common.i18n import LazyText, duration, plural, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.analysis.audit import lost_commits
-from labhelpers.recording.analysis.outage import least_gap_seconds
+from labhelpers.recording.analysis.pauses import least_gap_seconds, pauses_between
 from labhelpers.recording.collectors.workload_launcher import RATE
 from labhelpers.recording.records import Attempt
-from labhelpers.recording.stalls import Stall, running_seconds
+from labhelpers.recording.stalls import Stall
 
 if TYPE_CHECKING:
     from labhelpers.recording.session import Session
@@ -73,9 +72,7 @@ def pauses(attempts: Sequence[Attempt], until: float, stalls: Sequence[Stall] = 
     commit_times = [attempt.finished for attempt in attempts if attempt.outcome == "acknowledged"]
     commits = sorted(at for at in commit_times if at <= until)
     moments = [min((attempt.at for attempt in attempts), default=until), *commits, until]
-    long_pauses = [pause for pause in itertools.pairwise(moments) if pause[1] - pause[0] >= LEAST_SECONDS]
-    durations = {pause[0]: running_seconds(stalls, *pause) for pause in long_pauses}
-    return {begin: seconds for begin, seconds in durations.items() if seconds >= LEAST_SECONDS}
+    return {moments[position]: seconds for position, seconds in pauses_between(moments, LEAST_SECONDS, stalls)}
 
 
 def pauses_of(session: Session, until: float) -> dict[float, float]:

@@ -286,8 +286,9 @@ class ClientInfo:
         at: The time at which the client was started, in monotonic seconds.
         client: The client's name.
         pinned_to: The only node that it connects to; None for libpq with all hosts, read-write.
-        rate: The target commits a second, or those of a program's first commits; None for as many as possible.
+        rate: The target commits a second, or a program's measured ones; None for as many as possible.
         namespace: The network namespace in which it runs, if any.
+        usual_pause: The seconds for which a program pauses by itself, as between batches.
     """
 
     kind: ClassVar[str] = "client"
@@ -296,6 +297,7 @@ class ClientInfo:
     pinned_to: str | None = None
     rate: float | None = None
     namespace: str | None = None
+    usual_pause: float | None = None
 
     @property
     def is_program(self) -> bool:
@@ -330,7 +332,11 @@ class ProgramEnd:
         at: The time of its exit, in monotonic seconds.
         client: The client's name.
         status: Its exit status, negative for a signal; None if it ran until the recording ended.
-        stderr: The end of its standard error.
+        stderr: The end of its standard error, without the lines that were commits.
+        stdout: The same of its standard output.
+        log_lines: The number of lines that were no commits, on both.
+        error: The last line that names an error, unless the log went on for some time without one.
+        error_at: The time of that line, in monotonic seconds.
     """
 
     kind: ClassVar[str] = "program-end"
@@ -338,6 +344,10 @@ class ProgramEnd:
     client: str
     status: int | None = None
     stderr: str = ""
+    stdout: str = ""
+    log_lines: int | None = None
+    error: str | None = None
+    error_at: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -378,7 +388,9 @@ class Attempt:
         timeline: The timeline on which the commit was acknowledged.
         error: The error message, in one line.
         sqlstate: The error's SQLSTATE.
-        key: The line that a user's program printed. Its start is unknown, so ``at`` equals ``finished``.
+        key: The key that a user's program printed. Its start is unknown, so ``at`` equals ``finished``. A key in a
+            mixed line has the outcome ``unknown`` and the number 0.
+        worker: The program's worker that committed it.
     """
 
     kind: ClassVar[str] = "attempt"
@@ -393,6 +405,7 @@ class Attempt:
     error: str | None = None
     sqlstate: str | None = None
     key: str | None = None
+    worker: str | None = None
 
     @property
     def seconds(self) -> float:

@@ -346,7 +346,7 @@ class Session:
         accounts, uncounted = [], {}
         for client in self.programs:
             try:
-                accounts.append(client.account(list(self.recording.commits.get(client.name, ())), leader))
+                accounts.append(client.account(self.recording, leader))
             except LabError as error:
                 uncounted[client.name] = str(error)
                 if self._uncounted.get(client.name) != str(error):

@@ -34,17 +34,30 @@ RESULTS: Columns = {
     "client": ("string", "A program's `name`; `multi-host` for the built-in client, or `pinned to pg-1`."),
     "seconds": ("Float64", f"The time of the incident's latest fault, {SECONDS}."),
     "resumed": ("boolean", "Whether the client committed again, or never had to wait."),
-    "resumed_after_undo": ("boolean", "Whether it committed again only when the incident was undone."),
+    "resumed_after_undo": ("boolean", "Whether it was waiting when the incident was undone, and committed again then."),
+    "recovered": (
+        "boolean",
+        "Whether `rate_after` is at least three quarters of `rate_before`, and each earlier `worker` commits again. "
+        "False if it did not resume, or crashed. NA if the time before or after was too short to tell.",
+    ),
+    "rate_before": ("Float64", "Its commits a second before the recording's first incident, after its warm-up."),
+    "rate_after": (
+        "Float64",
+        "Its commits a second in the second half of the time from the outage's end to the undo, or else to the next "
+        "incident or the recording's end. A rate needs 4 s, and four of a program's usual pauses.",
+    ),
     "outage_seconds": (
         "Float64",
-        "The client's longest time between two commits; 0 if that was below 0.3 s, or below three commits at its "
-        "rate. NA if it did not resume, or if the recording itself was stalled for over a tenth of that time.",
+        "The client's longest time between two commits; 0 if that was below 0.3 s, three commits at its rate, or two "
+        "of a program's usual pauses. NA if it did not resume, if the recording itself was stalled for over a tenth of "
+        "that time, or if a program reported commits while no node was a primary.",
     ),
     "waited_seconds": ("Float64", "The least that the client waited: also if it hangs, but not if it exited."),
     "lost_commits": (
         "Int64",
         "Its acknowledged commits that the leader lacks because of this incident. NA if they were not counted.",
     ),
+    "duplicate_keys": ("Int64", "A program's keys that `stored` returns more than once, in the whole recording."),
     "latency_ms": (
         "Float64",
         "The median duration of its commits before the incident, since the previous one. NA for a program.",
@@ -52,7 +65,9 @@ RESULTS: Columns = {
     "old_leader": ("string", "The holder of the leader key before the incident."),
     "new_leader": ("string", "The member that acquired the key next, or else the old leader."),
     "exit_status": ("Int64", "That of a program that exited by itself; negative for a signal."),
-    "stderr": ("string", "The last 2,000 bytes of a program's standard error, once it has ended."),
+    "stderr": ("string", "The last 2,000 characters of a program's log on standard error, once it has ended."),
+    "stdout": ("string", "The same on standard output."),
+    "log_lines": ("Int64", "The number of its lines that were no commits, on both, once it has ended."),
     "damaged": ("bool", "Whether the recording's file is damaged. Figures that depend on the damage are NA."),
     "ttl": ("Float64", "Patroni's setting when the recording began, as are the following columns."),
     "loop_wait": ("Float64", ""),
@@ -68,11 +83,13 @@ COMMITS: Columns = {
     "seconds": ("float64", f"The end of the attempt, {SECONDS}."),
     "client": ("string", "As in `results`."),
     "sequence": ("int64", "The commit's number, from 1. A refused commit is tried again under the same number."),
-    "key": ("string", "The line that a program printed."),
+    "key": ("string", "The key that a program printed."),
+    "worker": ("string", "The group `worker` of a program's pattern."),
     "outcome": (
         "string",
         "`acknowledged`; `refused`: certainly not committed; `unknown`: sent and not answered; `cancelled`: the wait "
-        "for the synchronous standby was cancelled. A program has only acknowledged commits.",
+        "for the synchronous standby was cancelled. A program has acknowledged commits, and `unknown` with the "
+        "number 0 for a key in a mixed line.",
     ),
     "lost": ("boolean", "Whether an acknowledged commit is missing on the leader; NA for any other attempt."),
     "latency_ms": ("Float64", "The duration of the attempt. NA for a program."),
@@ -152,10 +169,12 @@ def _result_rows(session: Recorded) -> Iterator[dict[str, Any]]:
     recording = session.recording
     zero, names = zero_of(recording), recording.client_names
     common = {"recording": session.name, "damaged": bool(recording.damage), **_settings_fields(session.settings)}
+    duplicates = {account.client: account.duplicates for account in session.accounts}
     for incident in results_of(recording, session.accounts):
         fields = common | _incident_fields(incident, zero)
         for result in incident.clients:
-            yield fields | {"client": names[result.client.client]} | _client_fields(result)
+            client = result.client.client
+            yield fields | {"client": names[client], "duplicate_keys": duplicates.get(client)} | _client_fields(result)
         if not incident.clients:
             yield fields
 
@@ -190,8 +209,11 @@ def _client_fields(result: ClientResult) -> dict[str, Any]:
     return {
         "lost_commits": result.lost,
         "latency_ms": None if latency is None else _rounded(1000 * latency),
-        "exit_status": end.status if end else None,
-        "stderr": end.stderr if end else None,
+        **(
+            {"exit_status": end.status, "stderr": end.stderr, "stdout": end.stdout, "log_lines": end.log_lines}
+            if end
+            else {}
+        ),
         **(_outage_fields(result.outage) if result.outage and result.outage.was_observed else {}),
     }
 
@@ -201,6 +223,9 @@ def _outage_fields(outage: Outage) -> dict[str, Any]:
     return {
         "resumed": outage.is_over,
         "resumed_after_undo": outage.resumed_after_undo,
+        "recovered": outage.recovered,
+        "rate_before": _rounded(outage.recovery.rate_before),
+        "rate_after": _rounded(outage.recovery.rate_after),
         "outage_seconds": _rounded(outage.waited_seconds),
         "waited_seconds": None if has_given_up else _rounded(outage.bounds[0]),
     }
@@ -217,6 +242,7 @@ def commits(recording: Recording, accounts: Sequence[Account]) -> pd.DataFrame:
             "client": names[attempt.client],
             "sequence": attempt.sequence,
             "key": attempt.key,
+            "worker": attempt.worker,
             "outcome": attempt.outcome,
             "lost": attempt.sequence in lost[attempt.client]
             if attempt.outcome == "acknowledged" and attempt.sequence <= audited.get(attempt.client, -1)

@@ -43,6 +43,7 @@ class Account:
         cancelled_present: The number of commits whose wait for the standby was cancelled and that are in the table.
         cancelled_absent: The number of such commits that are not in the table.
         lost_were_read: The number of lost rows that had been read before.
+        duplicates: The number of a program's keys that are stored more than once.
     """
 
     client: str
@@ -58,6 +59,7 @@ class Account:
     cancelled_present: int = 0
     cancelled_absent: int = 0
     lost_were_read: int = 0
+    duplicates: int | None = None
 
     @property
     def unknown(self) -> int:
@@ -65,7 +67,7 @@ class Account:
         return self.unknown_present + self.unknown_absent
 
     def sentence(self) -> str:
-        """Return the client's lost commits as one translated sentence, which stays true for an archived audit."""
+        """Return the lost and duplicate commits as a translated text, which stays true for an archived audit."""
         total = number(self.acknowledged)
         text = tr("no commit lost, out of {total} acknowledged", total=total)
         if self.lost:
@@ -77,7 +79,18 @@ class Account:
                 nodes=", ".join(self.lost_acknowledged_by).replace("?", tr("an unidentified node")),
                 leader=self.counted_on,
             )
-        return tr("Client {client}: {audit}.", client=client_label(self.client), audit=text)
+        sentence = tr("Client {client}: {audit}.", client=client_label(self.client), audit=text)
+        return " ".join([sentence, *duplicates_sentences(self.duplicates or 0)])
+
+
+def duplicates_sentences(count: int) -> list[str]:
+    """Give the number of keys that are stored more than once, if there are any."""
+    sentence = plural(
+        "{count} key is stored more than once: a retry has written it twice.",
+        "{count} keys are stored more than once: retries have written them twice.",
+        count,
+    )
+    return [sentence] if count else []
 
 
 def lost_commits(accounts: Collection[Account]) -> int | None:

@@ -11,17 +11,18 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
-from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, MARK_DELAY_SECONDS
+from labhelpers.recording.analysis.contradictions import impossible_commit
+from labhelpers.recording.analysis.pauses import baseline_of, least_gap_seconds, pauses_between, with_pace
+from labhelpers.recording.analysis.recovery import measure_recovery
+from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, MARK_DELAY_SECONDS, Recovery
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent, ProgramEnd
-from labhelpers.recording.stalls import Stall, notable, running_seconds, stalls_between
+from labhelpers.recording.stalls import Stall, notable, stalls_between
 from labhelpers.recording.storage import AT, FINISHED, Recording, between
 from labhelpers.simulation.prediction import Prediction
 
-MIN_MISSED_COMMITS = 3
-"""A delayed client misses one or two commits; more is an outage."""
 MAX_ACTION_SECONDS = 10.0
 """An incident's action follows its entry in the journal within this time, even on a slow machine."""
 AFTERMATH_SECONDS = 10.0
@@ -43,18 +44,6 @@ class Gap:
     after: Attempt | None
 
 
-def least_gap_seconds(rate: float | None) -> float:
-    """Return the shortest pause between commits that counts as an outage.
-
-    Args:
-        rate: The client's commits a second; None if it commits as fast as possible.
-
-    Returns:
-        The pause, in seconds.
-    """
-    return max(LEAST_GAP_SECONDS, MIN_MISSED_COMMITS / rate if rate else 0.0)
-
-
 def longest_gap(
     attempts: Sequence[Attempt],
     client: ClientInfo,
@@ -69,7 +58,7 @@ def longest_gap(
 
     Args:
         attempts: The client's attempts, sorted by the time at which they finished.
-        client: The client, whose rate determines the shortest pause that counts.
+        client: The client, whose pace determines the shortest pause that counts.
         begin: The pause must end after this time, in monotonic seconds.
         end: The pause must start before this time, in monotonic seconds.
         latest_begin: The pause must not start after this time, in monotonic seconds.
@@ -78,19 +67,18 @@ def longest_gap(
     Returns:
         The longest pause; None if the client never paused.
     """
-    least = least_gap_seconds(client.rate)
-    acknowledged = [attempt for attempt in attempts if attempt.outcome == "acknowledged"]
-    best: tuple[float, Gap] | None = None
-    for before, after in zip(acknowledged, [*acknowledged[1:], None], strict=False):
-        until = after.finished if after else end
-        if until <= begin or before.finished > min(end - least, latest_begin) or until - before.finished < least:
-            continue
-        length = running_seconds(stalls, before.finished, until)
-        if length >= least and (best is None or length > best[0]):
-            best = length, Gap(client.client, before, after)
-    if best is None:
+    least = least_gap_seconds(client.rate, client.usual_pause)
+    commits = [attempt for attempt in attempts if attempt.outcome == "acknowledged"]
+    moments = [*(commit.finished for commit in commits), end]
+    pauses = {
+        position: seconds
+        for position, seconds in pauses_between(moments, least, stalls)
+        if moments[position + 1] > begin and moments[position] <= min(end - least, latest_begin)
+    }
+    if not pauses:
         return None
-    gap = best[1]
+    longest = max(pauses, key=pauses.__getitem__)
+    gap = Gap(client.client, commits[longest], commits[longest + 1] if longest + 1 < len(commits) else None)
     stalls_in_attempt = stalls_between(stalls, gap.before.at, gap.before.finished)
     return replace(gap, before=replace(gap.before, finished=stalls_in_attempt[0].begin)) if stalls_in_attempt else gap
 
@@ -127,7 +115,7 @@ def measure_outage(
     if window is None:
         return None
     leadership = _leadership(recording, window)
-    writes = _writes(recording, info, window, leadership) if info else _Writes(window.end)
+    writes = _writes_and_recovery(recording, info, window, leadership) if info else _Writes(window.end)
     last, first = (writes.gap.before, writes.gap.after) if writes.gap else (None, None)
     fault_at, fault_source = _first_effect(window, leadership, last)
     return Outage(
@@ -152,6 +140,9 @@ def measure_outage(
         fault=fault,
         program_end=writes.program_end,
         is_damaged=writes.is_damaged,
+        is_contradicted=writes.is_contradicted,
+        least_gap_seconds=writes.least_gap_seconds,
+        recovery=writes.recovery,
     )
 
 
@@ -324,6 +315,33 @@ class _Writes:
     stalls: tuple[Stall, ...] = ()
     program_end: ProgramEnd | None = None
     is_damaged: bool = False
+    is_contradicted: bool = False
+    least_gap_seconds: float = LEAST_GAP_SECONDS
+    recovery: Recovery = field(default_factory=Recovery)
+
+
+def _writes_and_recovery(recording: Recording, client: ClientInfo, window: _Window, leadership: _Leadership) -> _Writes:
+    """Measure a client against its pace before the recording's first fault, which no earlier incident has slowed."""
+    first_fault_at = next((fault.begun_at for fault in recording.faults if fault.at >= recording.begin), window.end)
+    baseline = baseline_of(recording, client.client, min(window.begin, first_fault_at - MARK_DELAY_SECONDS))
+    client = with_pace(client, baseline)
+    writes = _writes(recording, client, window, leadership)
+    if not writes.wrote_before or writes.is_damaged:
+        return writes
+    if client.is_program and impossible_commit(recording, client.client, window.begin, writes.until):
+        return _Writes(writes.until, True, program_end=writes.program_end, is_contradicted=True)
+    end = writes.until if window.fault_until is None else min(writes.until, window.fault_until - MARK_DELAY_SECONDS)
+    exited = writes.program_end
+    has_crashed = exited is not None and bool(exited.status) and exited.at <= end
+    if exited is not None and exited.status == 0:  # it has finished its work
+        end = min(end, exited.at)
+    begin = window.fault_at if writes.gap is None else writes.gap.after.finished if writes.gap.after else end
+    recovery = measure_recovery(recording, client, baseline, begin, end)
+    return replace(
+        writes,
+        least_gap_seconds=least_gap_seconds(client.rate, client.usual_pause),
+        recovery=replace(recovery, is_complete=False) if has_crashed else recovery,
+    )
 
 
 def _writes(recording: Recording, client: ClientInfo, window: _Window, leadership: _Leadership) -> _Writes:

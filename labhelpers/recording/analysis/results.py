@@ -14,11 +14,12 @@ from operator import itemgetter
 from statistics import median
 
 from labhelpers.recording.analysis.audit import Account
+from labhelpers.recording.analysis.contradictions import impossible_commit
 from labhelpers.recording.analysis.invariants import dual_periods
 from labhelpers.recording.analysis.outage import last_holder, measure_outage
 from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.records import SWITCHOVER, Attempt, ClientInfo, Mark, ProgramEnd
+from labhelpers.recording.records import PROGRAM, SWITCHOVER, Attempt, ClientInfo, Mark, ProgramEnd
 from labhelpers.recording.storage import AT, FINISHED, Recording, between
 
 
@@ -78,6 +79,7 @@ def results_of(recording: Recording, accounts: Sequence[Account] = ()) -> list[I
     Returns:
         The incidents in time order. A recording without a marked incident has one result too.
     """
+    accounts = credible(recording, accounts)
     stages = list(stages_of(recording))
     starts = [faults[-1].begun_at - MARK_DELAY_SECONDS if faults else recording.begin for faults in stages]
     blame = _Blame(recording, accounts, starts)
@@ -104,6 +106,13 @@ def results_of(recording: Recording, accounts: Sequence[Account] = ()) -> list[I
         )
         calm_since = calm[1]
     return results
+
+
+def credible(recording: Recording, accounts: Sequence[Account]) -> list[Account]:
+    """Leave out the audit of a program whose commits the nodes contradict. An earlier release may have stored one."""
+    programs = (account.client for account in accounts if account.client.startswith(PROGRAM))
+    contradicted = {name for name in programs if impossible_commit(recording, name, recording.begin, recording.end)}
+    return [account for account in accounts if account.client not in contradicted]
 
 
 def result_of(results: Sequence[IncidentResult], outage: Outage | None) -> IncidentResult:

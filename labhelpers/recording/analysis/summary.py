@@ -9,7 +9,7 @@ from labhelpers.common.i18n import seconds as format_seconds
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE, title_of
 from labhelpers.lab import progress
-from labhelpers.recording.analysis.results import lost_elsewhere, result_of, results_of
+from labhelpers.recording.analysis.results import credible, lost_elsewhere, result_of, results_of
 from labhelpers.recording.analysis.wording import Outage, exit_sentence, lost_elsewhere_sentences
 from labhelpers.recording.records import PROGRAM, SWITCHOVER, Mark, client_label
 
@@ -54,7 +54,10 @@ def summary_sentences(session: EndedSession) -> list[str]:
             sentences.append(program.outage.sentence())
         elif program.program_end is not None and program.program_end.status is not None:
             sentences.append(exit_sentence(program.program_end))
-    sentences += [account.sentence() for account in session.accounts]
+    for other in latest.clients:
+        if other.outage and not other.client.is_program and other.client is not recording.main_client:
+            sentences += other.outage.recovery_sentences()
+    sentences += [account.sentence() for account in credible(recording, session.accounts)]
     sentences += lost_elsewhere_sentences(lost_elsewhere(results, latest))
     if no_commit_sentence := without_commit(recording):
         sentences.append(no_commit_sentence)

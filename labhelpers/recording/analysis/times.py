@@ -6,7 +6,7 @@ such a stall, only a lower and an upper bound are known.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal
 
 from labhelpers.common.i18n import tr
@@ -54,6 +54,23 @@ class Phase:
 
 
 @dataclass(frozen=True, slots=True)
+class Recovery:
+    """How a client that commits again compares with itself before the first incident. None means unknown.
+
+    Attributes:
+        rate_before: Its commits a second before.
+        rate_after: Its commits a second after the outage.
+        is_complete: Whether it is back to three quarters of its rate, with all its workers.
+        idle_workers: The workers that committed before, and no longer do.
+    """
+
+    rate_before: float | None = None
+    rate_after: float | None = None
+    is_complete: bool | None = None
+    idle_workers: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class OutageTimes:
     """The events after one fault. Times are monotonic seconds; None means not observed, or not yet.
 
@@ -79,6 +96,9 @@ class OutageTimes:
         fault: The fault's mark; None if it has none.
         program_end: The end of a user's program, if the client is one and it ended before the next incident.
         is_damaged: Whether records are missing, without which the client's times are unknown.
+        is_contradicted: Whether a program reported commits while no node was a primary, so that its times are unknown.
+        least_gap_seconds: The shortest pause of this client that counts as an outage.
+        recovery: The client's rates and workers, before the fault and after its wait.
     """
 
     fault_at: float
@@ -102,11 +122,14 @@ class OutageTimes:
     fault: Mark | None = None
     program_end: ProgramEnd | None = None
     is_damaged: bool = False
+    is_contradicted: bool = False
+    least_gap_seconds: float = LEAST_GAP_SECONDS
+    recovery: Recovery = field(default_factory=Recovery)
 
     @property
     def was_observed(self) -> bool:
         """True if the records show what the fault did to the client."""
-        return self.wrote_before and not self.is_damaged
+        return self.wrote_before and not self.is_damaged and not self.is_contradicted
 
     @property
     def interrupted(self) -> bool:
@@ -125,10 +148,24 @@ class OutageTimes:
 
     @property
     def resumed_after_undo(self) -> bool:
-        """True if the client's wait lasted until the fault was undone."""
+        """True if the client was waiting when the fault was undone, and resumed then."""
+        if self.last_commit_at is None or self.first_commit_at is None or self.fault_until is None:
+            return False
+        was_waiting = self.fault_until - self.last_commit_at >= self.least_gap_seconds
+        return was_waiting and not self._resumed_before_undo
+
+    @property
+    def _resumed_before_undo(self) -> bool:
         if self.first_commit_at is None or self.fault_until is None:
             return False
-        return self.first_commit_at > self.fault_until - MARK_DELAY_SECONDS
+        return self.first_commit_at <= self.fault_until - MARK_DELAY_SECONDS
+
+    @property
+    def recovered(self) -> bool | None:
+        """True if the client is back to its rate, with all its workers; None if it was not observed long enough."""
+        if not self.is_over:
+            return False if self.is_measured else None
+        return self.recovery.is_complete
 
     @property
     def exit_status(self) -> int | None:
@@ -186,7 +223,7 @@ class OutageTimes:
         prediction = self.prediction
         if prediction is None or not prediction.has_interval or self.fault_until is None:
             return False
-        if self.first_commit_at is not None and not self.resumed_after_undo:
+        if self._resumed_before_undo:
             return False
         awaits_failover = prediction.another_leader and not self.failed_over
         due_seconds = prediction.high_seconds if awaits_failover else prediction.low_seconds

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labhelpers.common.i18n import LazyText, plural, tr
+from labhelpers.common.i18n import LazyText, decimal, plural, tr
 from labhelpers.common.i18n import seconds as format_seconds
 from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, OutageTimes
 from labhelpers.recording.records import PROGRAM, ProgramEnd, client_label
@@ -18,6 +18,9 @@ _MEASURED_EVENTS = {
 SUM_TOLERANCE_SECONDS = 0.2
 """Phases that exceed the client's wait by less than this look like a difference of rounding."""
 QUOTED_LINES, QUOTED_CHARACTERS = 4, 400
+NAMED_WORKERS = 5
+RECONNECTING_SECONDS = 5.0
+"""An error so long after a program has resumed shows that it keeps failing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +32,10 @@ class Outage(OutageTimes):
         if self.is_damaged:
             return tr("The recording is damaged here, so the outage is unknown.")
         if self.client is not None and self.client.startswith(PROGRAM):
-            return " ".join([self.client_sentence(), *self._stderr()])
+            return " ".join([self.client_sentence(), *self.recovery_sentences(), *self._resolution(), *self._log()])
+        return " ".join([self._built_in_sentence(), *self.recovery_sentences()])
+
+    def _built_in_sentence(self) -> str:
         if not self.wrote_before:
             return tr("No client had written before the fault, so the outage was not measured.")
         if self.undisturbed:
@@ -74,7 +80,9 @@ class Outage(OutageTimes):
     def client_sentence(self) -> str:
         """Return a translated sentence that names the client, and says only what happened to it."""
         waited = self._bounds_text()
-        if not self.was_observed:
+        if self.is_contradicted:
+            text = tr("its outage is unknown, because {reason}", reason=contradiction_words())
+        elif not self.was_observed:
             text = tr("its outage was not measured")
         elif self.undisturbed:
             text = tr("writes did not stop")
@@ -90,12 +98,30 @@ class Outage(OutageTimes):
             text += tr("; ") + exit_words(self.exit_status)
         return tr("Client {client}: {audit}.", client=client_label(self.client or ""), audit=text)
 
-    def _stderr(self) -> list[str]:
-        """Quote the standard error of a program that hung or exited."""
-        end = self.program_end
-        if end is None or not end.stderr.strip() or (self.is_over and not self.resumed_after_undo and not end.status):
+    def recovery_sentences(self) -> list[str]:
+        """Say, with its rate or its workers, if a client has resumed but not recovered."""
+        recovery = self.recovery
+        if recovery.is_complete is not False or recovery.rate_before is None or recovery.rate_after is None:
             return []
-        return [stderr_sentence(end.stderr)]
+        after, before = decimal(recovery.rate_after), decimal(recovery.rate_before)
+        text = tr("{after} commits a second, {before} before", after=after, before=before)
+        if idle := recovery.idle_workers:
+            names = ", ".join([*idle[:NAMED_WORKERS], "…"] if idle[NAMED_WORKERS:] else idle)
+            text += tr("; ") + tr("no commit from {workers}", workers=names)
+        return [tr("Client {client} did not recover: {rates}.", client=client_label(self.client or ""), rates=text)]
+
+    def _resolution(self) -> list[str]:
+        least = format_seconds(self.least_gap_seconds)
+        return [tr("At its pace, a pause below {least} cannot be seen.", least=least)] if self.was_observed else []
+
+    def _log(self) -> list[str]:
+        """Quote the log of a program that hung, exited or keeps failing."""
+        if (end := self.program_end) is None:
+            return []
+        resumed_at = self.first_commit_at or self.fault_at
+        keeps_failing = end.error_at is not None and end.error_at > resumed_at + RECONNECTING_SECONDS
+        has_problem = not self.is_over or self.resumed_after_undo or self.recovered is False or self.is_contradicted
+        return log_sentences(end) if has_problem or keeps_failing or end.status else []
 
     @property
     def waited_words(self) -> str | None:
@@ -152,9 +178,14 @@ def exit_words(status: int) -> str:
 
 
 def exit_sentence(end: ProgramEnd) -> str:
-    """Say that a program has exited by itself, with the end of its standard error."""
+    """Say that a program has exited by itself, with its error."""
     sentence = tr("Client {client}: {audit}.", client=client_label(end.client), audit=exit_words(end.status or 0))
-    return f"{sentence} {stderr_sentence(end.stderr)}" if end.stderr.strip() else sentence
+    return " ".join([sentence, *log_sentences(end)])
+
+
+def contradiction_words() -> str:
+    """Give the reason for which a program's figures are unknown if the nodes contradict them."""
+    return tr("it reported commits while every node was off, frozen or in recovery")
 
 
 def lost_elsewhere_sentences(count: int) -> list[str]:
@@ -163,10 +194,21 @@ def lost_elsewhere_sentences(count: int) -> list[str]:
     return [sentence] if count else []
 
 
-def stderr_sentence(stderr: str) -> str:
-    """Quote the last lines of a program's standard error, in one line."""
-    lines = [line.strip() for line in stderr.splitlines() if line.strip()]
-    return tr("Its standard error ends with “{lines}”.", lines=" ⏎ ".join(lines[-QUOTED_LINES:])[-QUOTED_CHARACTERS:])
+def log_sentences(end: ProgramEnd) -> list[str]:
+    """Quote a program's last error, or else the last lines of each of its outputs."""
+    if end.error:
+        return [tr("Its last error: “{line}”.", line=end.error)]
+    sentences = []
+    if end.stderr.strip():
+        sentences.append(tr("Its standard error ends with “{lines}”.", lines=_last_lines(end.stderr)))
+    if end.stdout.strip():
+        sentences.append(tr("Its standard output ends with “{lines}”.", lines=_last_lines(end.stdout)))
+    return sentences
+
+
+def _last_lines(text: str) -> str:
+    lines = [line.strip() for line in text.splitlines() if line.strip()]
+    return " ⏎ ".join(lines[-QUOTED_LINES:])[-QUOTED_CHARACTERS:]
 
 
 def _time_verdict(prediction: Prediction, measured: float) -> str:

@@ -98,6 +98,7 @@ def final_headline(
     details = [*_prediction(chart_data, fault), *_split_brain(chart_data, since, until)]
     if result is not None:
         findings += _other_clients(result, outage)
+        findings += [text for other in result.clients if other.outage for text in other.outage.recovery_sentences()]
         findings += _losses(chart_data, result, results)
     return Headline(tuple(findings) or (tr("Nothing was recorded."),), tuple(details))
 
@@ -219,7 +220,7 @@ def _final_writes(
 ) -> str | None:
     if chart_data.main_client is None:
         return None
-    if outage is not None and not outage.wrote_before:
+    if outage is not None and not outage.was_observed:
         return tr("The outage was not measured") + "."
     if any(pause.what == "waiting" for pause in chart_data.pauses) if outage is None else not outage.is_over:
         return tr("Writes had not resumed.")

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labhelpers.recording.analysis.outage import least_gap_seconds
+from labhelpers.recording.analysis.pauses import least_gap_seconds, pauses_between
 from labhelpers.recording.analysis.wording import exit_words
 from labhelpers.recording.charts.lanes import LIMIT, Stretch
 from labhelpers.recording.records import Attempt, ClientInfo, ProgramEnd
-from labhelpers.recording.stalls import Stall, notable, parts_outside, running_seconds
+from labhelpers.recording.stalls import Stall, notable, parts_outside
 
 WAITING_SECONDS = 1.0
 """A client counts as waiting only after this time, because its latest attempts may not have been read yet."""
@@ -24,16 +24,19 @@ class ClientStrip:
     """
 
     def __init__(self, info: ClientInfo) -> None:
-        self.describe(info)
         self.ended_at: float | None = None
         self.exit: ProgramEnd | None = None
         self._began_at: float | None = None
         self._commits: list[Stretch] = []
+        self.describe(info)
 
     def describe(self, info: ClientInfo) -> None:
-        """Record the client's settings. A program's rate is known only after its first commits."""
+        """Record the client's settings. A program's pace is known only later, and closes its ordinary pauses so far."""
         self.info = info
-        self._least_gap_seconds = least_gap_seconds(info.rate)
+        self._least_gap_seconds = least_gap_seconds(info.rate, info.usual_pause)
+        earlier, self._commits = self._commits, []
+        for stretch in earlier:
+            self._append(stretch)
 
     def attempted(self, attempt: Attempt, *, is_lost: bool = False) -> None:
         """Record the client's next attempt.
@@ -46,10 +49,14 @@ class ClientStrip:
             self._began_at = attempt.finished if is_acknowledged else attempt.at
         if not is_acknowledged:
             return
-        stretch = Stretch(attempt.finished, attempt.finished, "lost" if is_lost else "writing", note=attempt.node or "")
+        state = "lost" if is_lost else "writing"
+        self._append(Stretch(attempt.finished, attempt.finished, state, note=attempt.node or ""))
+
+    def _append(self, stretch: Stretch) -> None:
         if self._commits and stretch.begin - (last := self._commits[-1]).end < self._least_gap_seconds:
-            last.end = max(last.end, stretch.begin)
-            if (last.what, last.note) == (stretch.what, stretch.note):
+            is_same = (last.what, last.note) == (stretch.what, stretch.note)
+            last.end = max(last.end, stretch.end if is_same else stretch.begin)
+            if is_same:
                 return
         self._commits.append(stretch)
         if len(self._commits) > LIMIT:
@@ -81,7 +88,7 @@ class ClientStrip:
 
 
 def _pauses(stalls: Sequence[Stall], begin: float, end: float, least_seconds: float) -> list[Stretch]:
-    if running_seconds(stalls, begin, end) < least_seconds:
+    if not any(pauses_between((begin, end), least_seconds, stalls)):
         return []
     parts = parts_outside(notable(stalls), begin, end)
     return [Stretch(since, until, "interrupted") for since, until in parts if until - since >= least_seconds]

@@ -3,34 +3,40 @@
 from __future__ import annotations
 
 import os
+import re
 import time
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass, field
+from dataclasses import KW_ONLY, dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labhelpers.common.environment import for_python, python_argv
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.lab.clients.postgres import CLIENT_DATABASE, CLIENT_ROLE, SqlError
-from labhelpers.recording.analysis.audit import Account, account_for
+from labhelpers.lab.clients.postgres import CLIENT_DATABASE, CLIENT_ROLE, Postgres, SqlError
+from labhelpers.recording.analysis.audit import Account, account_for, duplicates_sentences
+from labhelpers.recording.analysis.contradictions import impossible_commit
+from labhelpers.recording.analysis.wording import contradiction_words
 from labhelpers.recording.collectors.relay import RelaySettings
 from labhelpers.recording.collectors.workload import UNDEFINED_TABLE
 from labhelpers.recording.collectors.workload_launcher import ClientProcess
 from labhelpers.recording.records import PROGRAM, Attempt, ClientInfo
+from labhelpers.recording.storage import Recording
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 LONGEST_NAME = 30
 """Characters. A chart has the name in its margin."""
-PLAIN_OUTPUT = {"TERM": "dumb", "NO_COLOR": "1"}
-"""On a terminal, some programs would colour their keys."""
+PLAIN_OUTPUT = {"TERM": "dumb", "NO_COLOR": "1", "FORCE_COLOR": None, "CLICOLOR_FORCE": None}
+"""On a terminal, some programs would colour their keys. ipykernel sets the last two, which override the others."""
+EXAMPLE_PATTERN = r'r"order (?P<key>\S+) saved"'
 
 
 @dataclass(frozen=True, slots=True)
 class Program:
-    """A program of your own, as a client of a recording. It prints one line for each confirmed commit: its key.
+    """A program of your own, as a client of a recording. It prints the key of each confirmed commit.
 
     It runs on the host, in the current directory, as you and without a shell. libpq's variables (``PGHOST``,
     ``PGPORT``, ``PGUSER``, ``PGPASSWORD``, ``PGDATABASE``, ``PGTARGETSESSIONATTRS``) lead it to whichever member
@@ -39,12 +45,16 @@ class Program:
     Attributes:
         argv: The command and its arguments.
         name: Its name in the chart and in the tables, of at most 30 characters.
-        stored: A query with one column, which lists the keys that the database has. It runs on the leader as the role
-            ``app``, in the program's ``PGDATABASE``. Without it, the lost commits are unknown.
-        env: Variables to add to its environment, or to override.
+        stored: A query with one column, which lists the keys that the database has. It runs on the leader, with the
+            program's ``PGUSER``, ``PGPASSWORD`` and ``PGDATABASE``. Without it, the lost commits are unknown.
+        env: Variables to add to its environment, or to override; None removes one. With ``PGHOST`` among them,
+            ``PGTARGETSESSIONATTRS`` is not set.
+        pattern: A regular expression that finds a commit in a line of standard output or standard error. Its group
+            ``key`` is the key, and its optional group ``worker`` the stable name of a thread or connection. By default,
+            only a line of standard output with nothing but UUIDs counts. Other lines are the program's log.
 
     Raises:
-        UsageError: ``argv`` is not a list of words, or ``name`` is empty or too long.
+        UsageError: ``argv`` is not a list of words, ``name`` is empty or too long, or ``pattern`` has no group ``key``.
     """
 
     argv: Sequence[str | os.PathLike[str]]
@@ -52,6 +62,7 @@ class Program:
     name: str = "program"
     stored: str | None = None
     env: Mapping[str, object] = field(default_factory=dict, repr=False)
+    pattern: str | None = None
 
     def __post_init__(self) -> None:
         if isinstance(self.argv, str | bytes) or not isinstance(self.argv, Sequence) or not self.argv:
@@ -69,6 +80,21 @@ class Program:
                 name=name,
             )
             raise UsageError(message)
+        if self.pattern is not None and not _has_key_group(self.pattern):
+            message = tr(
+                "A program's pattern must be the text of a regular expression with a group key, such as {example}, "
+                "unlike {pattern!r}.",
+                example=EXAMPLE_PATTERN,
+                pattern=self.pattern,
+            )
+            raise UsageError(message)
+
+
+def _has_key_group(pattern: object) -> bool:
+    try:
+        return isinstance(pattern, str) and "key" in re.compile(pattern).groupindex
+    except re.error:
+        return False
 
 
 class UnknownLossError(LabError):
@@ -79,7 +105,11 @@ class UnknownLossError(LabError):
 
 
 class ProgramClient(ClientProcess):
-    """The handle of a running ``Program``."""
+    """The handle of a running ``Program``.
+
+    Attributes:
+        postgres: The client that runs ``stored``, with the program's password.
+    """
 
     def __init__(self, lab: Lab, program: Program) -> None:
         super().__init__(PROGRAM + program.name)
@@ -93,12 +123,14 @@ class ProgramClient(ClientProcess):
             "PGUSER": CLIENT_ROLE,
             "PGPASSWORD": lab.secret(CLIENT_ROLE),
             "PGDATABASE": CLIENT_DATABASE,
-            "PGTARGETSESSIONATTRS": "read-write",
+            # Through a proxy, it would reject a demoted leader on behalf of a program that does not do so itself.
+            "PGTARGETSESSIONATTRS": None if "PGHOST" in program.env else "read-write",
         }
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
         variables = {**inherited, **PLAIN_OUTPUT, **libpq, **program.env}
-        environment = {name: str(value) for name, value in variables.items()}
-        self._settings = RelaySettings(self.name, [str(word) for word in program.argv], environment)
+        environment = {name: str(value) for name, value in variables.items() if value is not None}
+        self._settings = RelaySettings(self.name, [str(word) for word in program.argv], environment, program.pattern)
+        self.postgres = Postgres(topology, lambda _: environment.get("PGPASSWORD") or lab.secret(CLIENT_ROLE))
 
     def info(self) -> ClientInfo:
         """Return the record that describes this client, stamped with the current time."""
@@ -130,20 +162,54 @@ class ProgramClient(ClientProcess):
             if missing := next((commit for commit in commits if commit.key not in stored), None):
                 raise self._mismatch(missing, stored)
 
-    def account(self, commits: Sequence[Attempt], leader: str) -> Account | None:
+    def keys_advice(self) -> str:
+        """Say which lines count as commits, for a program that has printed none."""
+        if self.program.pattern is not None:
+            return tr("Only a line that matches its pattern counts as a commit.")
+        return tr(
+            "Only a line of nothing but UUIDs counts as a commit. For other keys, give a pattern: {whole} for a key "
+            "alone on its line, or one such as {example}.",
+            whole=r'r"^(?P<key>\S+)$"',
+            example=EXAMPLE_PATTERN,
+        )
+
+    def account(self, recording: Recording, leader: str) -> Account | None:
         """Audit the program's commits against the keys on a node; None if it has no query for them.
 
         Raises:
-            LabError: The query fails, or the keys do not identify the commits.
+            LabError: The query fails, or the program's lines do not identify its commits.
         """
+        attempts = list(recording.attempts)
+        commits = list(recording.commits.get(self.name, ()))
         if self.program.stored is None or not commits:
             return None
-        self._check_unique(commits)
+        if impossible_commit(recording, self.name, recording.begin, recording.end):
+            raise UnknownLossError(self.program.name, contradiction_words() + ".")
         stored = self._stored_keys(leader)
+        foreign = {attempt.key for attempt in attempts if attempt.client != self.name}  # programs may share a table
+        repeated = (key for key, count in stored.items() if count > 1)
+        duplicates = sum(key not in self._stored_before and key not in foreign for key in repeated)
         present = {commit.sequence for commit in commits if commit.key in stored}
+        try:
+            self._check_unique(commits)
+            self._check_unmixed(attempts, stored)
+        except UnknownLossError as error:
+            raise LabError(" ".join([str(error), *duplicates_sentences(duplicates)])) from error
         if not present:
             raise self._mismatch(commits[0], stored)
-        return account_for(self.name, commits, {leader: {self.name: present}}, leader)
+        account = account_for(self.name, commits, {leader: {self.name: present}}, leader)
+        return replace(account, duplicates=duplicates)
+
+    def _check_unmixed(self, attempts: Sequence[Attempt], stored: Collection[str]) -> None:
+        """Refuse a missing key from a mixed line: it is a lost commit, or one that failed."""
+        for attempt in attempts:
+            if attempt.client == self.name and attempt.outcome == "unknown" and attempt.key not in stored:
+                reason = tr(
+                    "its threads mixed their lines, so the missing key {key!r} may be a commit or not. Write each "
+                    "line with one call, newline included.",
+                    key=attempt.key,
+                )
+                raise UnknownLossError(self.program.name, reason)
 
     def _check_unique(self, commits: Sequence[Attempt]) -> None:
         """Refuse a key whose row may be that of another commit: after a failover, a sequence gives lost keys again."""
@@ -159,25 +225,26 @@ class ProgramClient(ClientProcess):
                 raise UnknownLossError(self.program.name, reason)
             printed.add(commit.key)
 
-    def _stored_keys(self, node: str, *, may_lack_table: bool = False) -> set[str]:
-        query, database = self.program.stored or "", self._settings.environment["PGDATABASE"]
+    def _stored_keys(self, node: str, *, may_lack_table: bool = False) -> Counter[str]:
+        variable = self._settings.environment.get
+        user, database = variable("PGUSER", CLIENT_ROLE), variable("PGDATABASE", CLIENT_DATABASE)
         try:
-            columns, rows = self._lab.postgres.query(node, query, dbname=database)
+            columns, rows = self.postgres.query(node, self.program.stored or "", user=user, dbname=database)
         except SqlError as error:
             if may_lack_table and error.sqlstate == UNDEFINED_TABLE:  # the program may create it
-                return set()
+                return Counter()
             reason = tr("its query failed. Correct the argument stored. {error}", error=error)
             raise UnknownLossError(self.program.name, reason) from error
         if len(columns) != 1:
             reason = tr("its query returns {count} columns. Select only the key.", count=len(columns))
             raise UnknownLossError(self.program.name, reason)
-        return {str(key).strip() for (key,) in rows}
+        return Counter(str(key).strip() for (key,) in rows)
 
     def _mismatch(self, commit: Attempt, stored: Collection[str]) -> UnknownLossError:
         example = next((key for key in stored if key not in self._stored_before), None)
         reason = tr(
             "it printed {key!r}, which its query does not return (a new key there: {example}). Print each key after "
-            "its commit, as the query spells it, and everything else to standard error.",
+            "its commit, as the query spells it.",
             key=commit.key,
             example=tr("none") if example is None else repr(example),
         )

@@ -1,4 +1,4 @@
-"""The process that runs a user's program, and records each line that it prints as an acknowledged commit.
+"""The process that runs a user's program, and records the commits that it prints.
 
 Like ``workload.py``, it reads its settings from its standard input, writes records to its standard output, and ends
 when its standard input is closed. It first ends the program and all its descendants, so none outlives a killed kernel.
@@ -19,14 +19,13 @@ import time
 import tty
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
-from labhelpers.recording.records import FIRST_COMMITS, Attempt, ClientInfo, ProgramEnd, Record, to_json
+from labhelpers.recording.collectors.output import Output
+from labhelpers.recording.records import ProgramEnd, Record, to_json
 from labhelpers.recording.stalls import BEAT_SECONDS, Heartbeat
 
-KEY_BYTES = 1000
-STDERR_BYTES = 2000
 MOST_COMMITS = 2_000_000
 """The notebook's kernel keeps every commit in memory, at about 400 bytes each."""
 GRACE_SECONDS = 1.0
@@ -39,11 +38,12 @@ PR_SET_CHILD_SUBREAPER = 36
 
 @dataclass(frozen=True, slots=True)
 class RelaySettings:
-    """The client's name in the records, and the program's command line and whole environment."""
+    """The client's name in the records, and the program's command line, whole environment and pattern."""
 
     client: str
     argv: list[str]
     environment: dict[str, str]
+    pattern: str | None
 
     def to_line(self) -> str:
         """Return the settings as one line of JSON, with its newline."""
@@ -64,9 +64,7 @@ class Relay:
         self._stdout, self._terminal = os.openpty()
         tty.setraw(self._terminal)
         self._stderr, self._stderr_end = os.pipe()
-        self._unfinished_line = self._stderr_tail = b""
-        self._count = 0
-        self._first_commit_at = 0.0
+        self._output = Output(settings.client, settings.pattern)
         self._is_stopping = False
 
     def run(self) -> None:
@@ -90,21 +88,27 @@ class Relay:
         self._heartbeat.flush()
 
     def _follow(self, process: subprocess.Popen[bytes]) -> None:
+        output = self._output
         try:
             while (
-                not self._is_stopping and self._count < MOST_COMMITS and _reap(process) and process.returncode is None
+                not (self._is_stopping or output.has_other_keys)
+                and output.commit_count < MOST_COMMITS
+                and _reap(process)
+                and process.returncode is None
             ):
                 self._poll(BEAT_SECONDS)
-            ended_at, was_stopped = time.monotonic(), self._is_stopping and process.returncode is None
+            ended_at = time.monotonic()
+            was_stopped = (self._is_stopping or output.has_other_keys) and process.returncode is None
         finally:  # also if the recording's disk is full
             self._end(process)
         deadline = time.monotonic() + GRACE_SECONDS
         while self._poll(0) and time.monotonic() < deadline:
             pass
-        stderr = self._stderr_tail.decode(errors="replace")
-        if self._count >= MOST_COMMITS:
-            stderr += f"\nThe recording stopped this program after {MOST_COMMITS:,} commits."
-        emit(ProgramEnd(ended_at, self._settings.client, None if was_stopped else process.returncode, stderr))
+        end = output.end(ended_at, None if was_stopped else process.returncode)
+        if output.commit_count >= MOST_COMMITS:
+            reason = f"The recording stopped this program after {MOST_COMMITS:,} commits."
+            end = replace(end, stderr=f"{end.stderr}\n{reason}", error=reason)
+        emit(end)
 
     def _end(self, process: subprocess.Popen[bytes]) -> None:
         with suppress(ProcessLookupError, PermissionError):
@@ -122,27 +126,14 @@ class Relay:
         """Wait up to ``timeout`` seconds for output, and record it. Return whether there was any."""
         inputs = [self._stdout, self._stderr, *([] if self._is_stopping else [0])]
         ready, _, _ = select.select(inputs, [], [], timeout)
-        if self._stdout in ready:
-            emit(*self._records(os.read(self._stdout, 1 << 16), time.monotonic()))
-        if self._stderr in ready:
-            self._stderr_tail = (self._stderr_tail + os.read(self._stderr, 1 << 16))[-STDERR_BYTES:]
+        for source, stream in ((self._stdout, self._output.stdout), (self._stderr, self._output.stderr)):
+            if source in ready:
+                text = os.read(source, 1 << 16)
+                emit(*self._output.attempts(stream, text, time.monotonic(), is_ending=self._is_stopping))
         if 0 in ready and not os.read(0, 4096):
             self._is_stopping = True
         self._heartbeat.beat()
         return bool(ready)
-
-    def _records(self, output: bytes, at: float) -> Iterator[Record]:
-        """Yield a commit for each whole line that is not blank, and the program's rate once its first ones tell it."""
-        *lines, unfinished_line = (self._unfinished_line + output).split(b"\n")
-        self._unfinished_line = unfinished_line[:KEY_BYTES]
-        client = self._settings.client
-        for key in filter(None, (line[:KEY_BYTES].decode(errors="replace").strip() for line in lines)):
-            self._count += 1
-            if self._count == 1:
-                self._first_commit_at = at
-            elif self._count == FIRST_COMMITS and at > self._first_commit_at:
-                yield ClientInfo(at, client, rate=(FIRST_COMMITS - 1) / (at - self._first_commit_at))
-            yield Attempt(at, at, client, self._count, 1, "acknowledged", key=key)
 
 
 def _reap(process: subprocess.Popen[bytes]) -> bool:

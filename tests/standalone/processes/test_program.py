@@ -17,7 +17,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.recording.collectors.program import Program, ProgramClient
-from labhelpers.recording.records import Attempt, ProgramEnd
+from labhelpers.recording.records import Attempt, ProgramEnd, Record
 from labhelpers.recording.storage import Follower, Recording
 
 FAMILY = """
@@ -27,6 +27,7 @@ daemon = subprocess.Popen(["sleep", "600"], start_new_session=True)
 print(os.getpid(), daemon.pid, sep="\\n")
 time.sleep(600)
 """
+ANY_LINE = "(?P<key>.+)"
 
 
 def scripted_lab(*answers: Any) -> Any:
@@ -49,7 +50,9 @@ def scripted_lab(*answers: Any) -> Any:
 @contextmanager
 def running(folder: Path, argv: Any, lab: Any = None, **options: Any) -> Iterator[ProgramClient]:
     """Start a program, and yield its handle."""
-    client = ProgramClient(lab or scripted_lab(), Program(argv, name="shop", **options))
+    lab = lab or scripted_lab()
+    client = ProgramClient(lab, Program(argv, name="shop", **{"pattern": ANY_LINE, **options}))
+    client.postgres = lab.postgres
     try:
         client.start(folder / "log")
         yield client
@@ -94,21 +97,37 @@ def test_flood_of_lines_is_recorded_whole(tmp_path: Path) -> None:
     assert not recorded(tmp_path).damage
 
 
-def test_environment_leads_to_the_members_without_timeouts_and_can_be_overridden(
+def environment_of(folder: Path, **env: Any) -> dict[str, str]:
+    with running(folder, ["env"], env=env, pattern="^(?P<key>(PG|.*COLOR).*)"):
+        wait_for_end(folder)
+    return dict(line.split("=", 1) for line in wait_for_keys(folder, 0) if not line.startswith("LS_"))
+
+
+def test_environment_leads_to_the_members_without_timeouts_or_colours_and_can_be_overridden(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("PGCONNECT_TIMEOUT", "5")
-    with running(tmp_path, ["env"], env={"PGPORT": 5000}):
-        wait_for_end(tmp_path)
+    monkeypatch.delenv("COLORTERM", raising=False)
+    for name in ("PGCONNECT_TIMEOUT", "FORCE_COLOR", "CLICOLOR_FORCE"):
+        monkeypatch.setenv(name, "1")
     topology = load_topology("test-unit")
-    assert dict(line.split("=") for line in wait_for_keys(tmp_path, 0) if line.startswith("PG")) == {
+    assert environment_of(tmp_path, PGPORT=5000, PGDATABASE=None) == {
         "PGHOST": ",".join(topology.node(member).address for member in topology.postgres),
         "PGPORT": "5000",
         "PGUSER": "app",
         "PGPASSWORD": "secret",
-        "PGDATABASE": "app",
         "PGTARGETSESSIONATTRS": "read-write",
+        "NO_COLOR": "1",
     }
+
+
+def test_program_with_its_own_host_is_not_told_to_avoid_a_standby(tmp_path: Path) -> None:
+    assert "PGTARGETSESSIONATTRS" not in environment_of(tmp_path, PGHOST="proxy")
+
+
+def test_program_with_other_keys_than_uuids_is_stopped_at_once(tmp_path: Path) -> None:
+    with running(tmp_path, ["sh", "-c", "seq 20; exec sleep 600"], pattern=None):
+        end = wait_for_end(tmp_path)
+    assert (end.status, wait_for_keys(tmp_path, 0)) == (None, []) and end.stdout.startswith("1\n2\n")
 
 
 @pytest.mark.parametrize(
@@ -116,7 +135,7 @@ def test_environment_leads_to_the_members_without_timeouts_and_can_be_overridden
     [(python("raise SystemExit('x' * 9000 + 'no route')"), 1, "no route"), (["./absent"], 127, "./absent")],
 )
 def test_exit_is_recorded_with_the_end_of_standard_error(tmp_path: Path, argv: Any, status: int, stderr: str) -> None:
-    with running(tmp_path, argv) as client:
+    with running(tmp_path, argv, pattern=None) as client:
         end = wait_for_end(tmp_path)
         client.check()
     assert end.status == status and stderr in end.stderr and len(end.stderr) <= 2000
@@ -141,10 +160,23 @@ def test_program_and_its_children_end_if_the_kernel_is_killed(tmp_path: Path) ->
     wait_until(lambda: are_gone(pids), goal="the end of the program and its child", timeout=30)
 
 
-def audit(folder: Path, printed: Sequence[str], before: Any, after: Any) -> Any:
+def audit(folder: Path, printed: Sequence[str], before: Any, after: Any, *others: Record) -> Any:
     commits = [Attempt(0, 0, "program:shop", n, 1, "acknowledged", key=key) for n, key in enumerate(printed, 1)]
     with running(folder, ["true"], scripted_lab(before, after), stored="select key from baskets") as client:
-        return client.account(commits, "pg-1")
+        return client.account(Recording([*commits, *others]), "pg-1")
+
+
+def test_keys_that_this_program_stored_twice_are_reported(tmp_path: Path) -> None:
+    foreign = Attempt(0, 0, "program:other", 1, 1, "acknowledged", key="x")
+    account = audit(tmp_path, "ab", "oo", "ooaaabccxx", foreign)
+    assert (account.duplicates, account.lost) == (2, ()) and "2 keys are stored more than once" in account.sentence()
+
+
+def test_loss_is_unknown_only_if_a_key_of_a_mixed_line_is_missing(tmp_path: Path) -> None:
+    mixed = Attempt(0, 0, "program:shop", 0, 1, "unknown", key="m")
+    assert audit(tmp_path, "ab", "", "am", mixed).lost == (2,)
+    with pytest.raises(LabError, match="mixed their lines, so the missing key 'm'"):
+        audit(tmp_path, "ab", "", "a", mixed)
 
 
 def test_printed_key_that_is_not_stored_is_lost(tmp_path: Path) -> None:
@@ -173,3 +205,9 @@ def test_keys_that_prove_nothing_give_a_reason_and_no_loss(
 def test_command_line_or_name_that_cannot_work_is_refused(argv: Any, name: Any) -> None:
     with pytest.raises(UsageError):
         Program(argv, name=name)
+
+
+@pytest.mark.parametrize("pattern", ["order (.+) saved", "(?P<key>", 7])
+def test_pattern_without_a_key_is_refused(pattern: Any) -> None:
+    with pytest.raises(UsageError, match="group key"):
+        Program(["true"], pattern=pattern)

@@ -9,7 +9,8 @@ import pytest
 
 from labhelpers.common.errors import UsageError
 from labhelpers.incidents.prediction import Prediction
-from labhelpers.recording.analysis.outage import last_holder, least_gap_seconds, longest_gap, measure_outage
+from labhelpers.recording.analysis.outage import last_holder, longest_gap, measure_outage
+from labhelpers.recording.analysis.pauses import least_gap_seconds
 from labhelpers.recording.analysis.times import Phase
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import (
@@ -260,7 +261,7 @@ def test_failover_is_assembled_from_the_client_the_watch_and_the_history_file() 
         NodeEvent(37.5, "pg-2", "leads", 4, "patroni api"),
         NodeEvent(38, "pg-2", "promoted", 4, "history file"),
     )
-    assert outage == replace(FAILOVER, fault_until=45, fault=replace(FAULT, until=45))
+    assert outage == replace(FAILOVER, fault_until=45, fault=replace(FAULT, until=45), least_gap_seconds=3)
 
 
 def test_promotion_is_the_new_leaders_first_after_the_key_expired() -> None:

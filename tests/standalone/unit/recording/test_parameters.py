@@ -12,7 +12,7 @@ from labhelpers.common.errors import UsageError
 from labhelpers.course.authoring.catalogue import chapter_files
 from labhelpers.incidents.prediction import Timing
 from labhelpers.recording import experiment
-from labhelpers.recording.analysis.outage import MIN_MISSED_COMMITS
+from labhelpers.recording.analysis.pauses import MIN_MISSED_COMMITS
 from labhelpers.recording.parameters import LEAST_RATE, Lease, ordinary_client, set_lease
 
 

@@ -1,0 +1,67 @@
+"""Judges whether a client that commits again has recovered: by its rate, and by each of its workers.
+
+The time from the outage's end to the undo is judged, because the undo frees hung workers. Only its second half gives
+the rate: in the first, late workers reconnect and the others catch up.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from labhelpers.recording.analysis.pauses import MIN_USUAL_PAUSES, Period, least_gap_seconds, pauses_between
+from labhelpers.recording.analysis.times import Recovery
+from labhelpers.recording.records import ClientInfo
+from labhelpers.recording.stalls import running_seconds
+from labhelpers.recording.storage import Recording
+
+RECOVERED_SHARE = 0.75
+LEAST_RATE_SECONDS = 4.0
+
+
+def seconds_for_rate(client: ClientInfo) -> float:
+    """Return the shortest period that gives a client's rate. It spans several commits, or several batches."""
+    return max(LEAST_RATE_SECONDS, 2 * least_gap_seconds(client.rate, client.usual_pause))
+
+
+def measure_recovery(recording: Recording, client: ClientInfo, baseline: Period, begin: float, end: float) -> Recovery:
+    """Compare a client's commits from ``begin`` to ``end``, in monotonic seconds, with its baseline."""
+    before = _rate(recording, client, baseline)
+    if not before:
+        return Recovery()
+    after = _rate(recording, client, Period(recording, client.client, (begin + end) / 2, end))
+    if after is None:
+        return Recovery(before)
+    workers = dict(_workers(baseline, Period(recording, client.client, begin, end)))
+    idle = tuple(sorted(name for name, is_back in workers.items() if is_back is False))
+    if idle or after < RECOVERED_SHARE * before:
+        return Recovery(before, after, False, idle)
+    return Recovery(before, after, None if None in workers.values() else True)
+
+
+def _rate(recording: Recording, client: ClientInfo, period: Period) -> float | None:
+    """Return the commits a second, counted over whole batches if there are any; None if that is unknown."""
+    if period.seconds < seconds_for_rate(client) or recording.is_damaged(period.begin, period.end):
+        return None
+    times, pause = period.times, client.usual_pause
+    if pause and period.longest_silence(times) < least_gap_seconds(client.rate, pause):
+        ends = [position for position, _ in pauses_between([*times, period.end], pause / 2, period.stalls)]
+        seconds = running_seconds(period.stalls, times[ends[0]], times[ends[-1]]) if ends else 0.0
+        if seconds > period.seconds / 3:
+            return (ends[-1] - ends[0]) / seconds
+    return len(times) / period.seconds
+
+
+def _workers(baseline: Period, after: Period) -> Iterator[tuple[str, bool | None]]:
+    """Yield each worker of the baseline, and whether it commits again; None if it is too early for its own pace."""
+    earlier = defaultdict(list)
+    for commit in baseline.commits:
+        if commit.worker is not None:
+            earlier[commit.worker].append(commit.finished)
+    latest = {commit.worker: commit.finished for commit in after.commits}
+    for name, times in earlier.items():
+        patience = max(MIN_USUAL_PAUSES * baseline.longest_silence(times), after.seconds / 2)
+        if running_seconds(after.stalls, latest.get(name, after.begin), after.end) > patience:
+            yield name, False
+        else:
+            yield name, True if name in latest else None

@@ -1,0 +1,139 @@
+"""Divides the lines that a user's program prints into its commits and its log.
+
+Threads that write a line in pieces, as Python's unbuffered ``print`` does, can mix their lines. A key may then hide in
+a log line, and a log line's key may stand alone. Where that shows, the key is recorded with the outcome ``unknown``.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from labhelpers.recording.records import FIRST_COMMITS, Attempt, ProgramEnd
+
+LINE_BYTES = 1 << 16
+KEY_CHARACTERS = 1000
+TAIL_CHARACTERS = 2000
+ERROR_CHARACTERS = 400
+CURRENT_ERROR_SECONDS = 5.0
+"""An error is out of date once the log has gone on for this long without another one."""
+
+_UUID = r"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"
+_KEY = re.compile(f"(?P<key>{_UUID})")
+_ONLY_KEYS = re.compile(rf"\s*(?:{_UUID}\s*)+")
+_QUOTED_KEY = re.compile(rf"""(?<![^\s=(\[{{<'"`:,/#_-])({_UUID})(?![^\s)\]}}>'"`:,.;/\\])""")
+"""A key that is set off from the text around it, as in a message. Any other was written by another thread."""
+_WORD = re.compile(r"[\w.:-]*\d[\w.:-]*")
+_COLOUR = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+_ERROR = re.compile(r'(Error|Exception)\b|\b(ERROR|FATAL|cannot|could not|failed|refused)\b|\b(error|panic)[:"]')
+
+
+class Stream:
+    """Standard output or standard error.
+
+    Attributes:
+        tail: The end of its log lines.
+        at_edge: The keys that are in doubt if an empty line follows: that is the newline of a line that was mixed in.
+        was_mixed: Whether its last line was visibly mixed, so that the next one may be the rest of it.
+    """
+
+    def __init__(self) -> None:
+        self.tail = ""
+        self.at_edge: list[str] = []
+        self.was_mixed = False
+        self._unfinished = b""
+
+    def lines(self, output: bytes) -> list[str]:
+        """Return the lines that this output completes, without colours."""
+        *lines, unfinished = (self._unfinished + output).split(b"\n")
+        self._unfinished = unfinished[:LINE_BYTES]
+        return [_text(line[:LINE_BYTES]) for line in lines]
+
+    def last_characters(self) -> str:
+        """Return the end of the log, with an unfinished line."""
+        return (self.tail + _text(self._unfinished))[-TAIL_CHARACTERS:]
+
+
+def _text(line: bytes) -> str:
+    return _COLOUR.sub("", line.decode(errors="replace")).removesuffix("\r")
+
+
+class Output:
+    """What one program has printed.
+
+    Args:
+        client: The client's name in the records.
+        pattern: The program's ``pattern``.
+    """
+
+    def __init__(self, client: str, pattern: str | None) -> None:
+        self.stdout, self.stderr = Stream(), Stream()
+        self.commit_count = 0
+        self._client = client
+        self._pattern = None if pattern is None else re.compile(pattern)
+        self._log_count = 0
+        self._words: set[str] = set()
+        self._error: tuple[str, float] | None = None
+
+    @property
+    def has_other_keys(self) -> bool:
+        """Whether the program, which has no pattern, evidently prints keys that are not UUIDs."""
+        return not self.commit_count and len(self._words) >= FIRST_COMMITS
+
+    def attempts(self, stream: Stream, output: bytes, at: float, *, is_ending: bool = False) -> Iterator[Attempt]:
+        """Yield the commits in the next part of a stream, and keep the rest as the log.
+
+        Args:
+            is_ending: Whether the program is being stopped, so that its errors are not those of the incident.
+        """
+        for line in stream.lines(output):
+            matches = self._matches(stream, line)
+            for match in matches:
+                self.commit_count += 1
+                key, worker = match["key"].strip()[:KEY_CHARACTERS], match.groupdict().get("worker")
+                yield Attempt(at, at, self._client, self.commit_count, 1, "acknowledged", key=key, worker=worker)
+            for key in self._in_doubt(stream, line, [match["key"].strip() for match in matches]):
+                yield Attempt(at, at, self._client, 0, 1, "unknown", key=key[:KEY_CHARACTERS])
+            if not matches and line.strip():
+                self._log(stream, line)
+                if not (is_ending or line[0].isspace()):  # every language indents the frames of a stack trace
+                    self._note_error(line, at)
+
+    def _matches(self, stream: Stream, line: str) -> list[re.Match[str]]:
+        if self._pattern is not None:
+            return [match for match in self._pattern.finditer(line) if (match["key"] or "").strip()]
+        return list(_KEY.finditer(line)) if stream is self.stdout and _ONLY_KEYS.fullmatch(line) else []
+
+    def _in_doubt(self, stream: Stream, line: str, keys: list[str]) -> list[str]:
+        """Return the keys of which this line shows that they may be commits or not."""
+        if not line.strip():
+            doubtful, stream.at_edge = stream.at_edge, []
+        elif self._pattern is not None:
+            doubtful, stream.at_edge = [], keys
+        elif keys:
+            doubtful, stream.at_edge = keys if stream.was_mixed else [], []
+        else:
+            found = _KEY.findall(line) if stream is self.stdout else []
+            quoted = _QUOTED_KEY.findall(line) if found else []
+            doubtful = [key for key in found if key not in quoted]
+            stream.at_edge = [key for key in quoted if line.startswith(key) or line.endswith(key)]
+        stream.was_mixed = bool(doubtful) and not keys and bool(line.strip())
+        return doubtful
+
+    def _log(self, stream: Stream, line: str) -> None:
+        self._log_count += 1
+        stream.tail = f"{stream.tail}{line}\n"[-TAIL_CHARACTERS:]
+        if self._pattern is None and stream is self.stdout and not self.commit_count and _WORD.fullmatch(line):
+            self._words.add(line)
+
+    def _note_error(self, line: str, at: float) -> None:
+        if _ERROR.search(line):
+            self._error = line[:ERROR_CHARACTERS], at
+        elif self._error is not None and at - self._error[1] > CURRENT_ERROR_SECONDS:
+            self._error = None
+
+    def end(self, at: float, status: int | None) -> ProgramEnd:
+        """Return the record of the program's end."""
+        error, error_at = self._error or (None, None)
+        stderr, stdout = self.stderr.last_characters(), self.stdout.last_characters()
+        return ProgramEnd(at, self._client, status, stderr, stdout, self._log_count, error, error_at)
