@@ -53,6 +53,12 @@ ERRORS = """\
 
 Every error that a user can cause is a `LabError`. Its message says what failed and what to do next.
 [`incidents`](incidents.md) and [`simulation`](simulation.md) define further subclasses."""
+HAPROXY = """\
+`from labhelpers.chapter_tools import client_routing`
+
+This gives any lab with a cluster the proxies of chapter 17, in about 15 seconds. It overwrites their configuration
+files. On the node `backup`, port 5000 then leads to the leader and port 5002 to the replicas. Port 5001 leads to the
+leader too, and closes the sessions of a node that fails its health check. PgBouncer listens on port 6432."""
 TABLES = {
     "experiment.results(*sessions)": tables.RESULTS,
     "session.commits()": tables.COMMITS,
@@ -120,6 +126,9 @@ def _methods(classes: dict[str, type]) -> dict[str, Any]:
 
 def _recording_sections() -> list[str]:
     paragraphs = [
+        "## HAProxy",
+        HAPROXY,
+        _table({"client_routing.set_up": resolve_name("labhelpers.chapter_tools:client_routing.set_up")}),
         "## Sessions",
         "`start` returns a session. One from `recall` has only `outage`, `commits` and `members`.",
         _table(_methods({"session": resolve_name("labhelpers:experiment.Session")})),

@@ -292,6 +292,12 @@ def kind_of(name: str) -> IncidentSpec:
     Raises:
         UsageError: There is no such incident. The message lists the existing ones.
     """
+    if name == "switchover":
+        message = tr(
+            "A switchover is a planned operation, not an incident. Run patronictl switchover on a PostgreSQL node, or "
+            'in a recording: session.mark("switchover"), then lab.patroni.switchover("pg-2").'
+        )
+        raise UsageError(message)
     if name not in CATALOGUE:
         message = tr(
             "There is no incident {name!r}. The incidents are: {listed}.", name=name, listed=", ".join(CATALOGUE)

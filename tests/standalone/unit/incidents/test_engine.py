@@ -388,6 +388,8 @@ def test_unknown_incident_error_lists_the_valid_names() -> None:
         from labhelpers.incidents.catalogue import kind_of
 
         kind_of("primary-frosen")
+    with pytest.raises(UsageError, match=r"not an incident.*lab\.patroni\.switchover\("):
+        kind_of("switchover")
     assert caught.value.exit_code == 2
 
 
