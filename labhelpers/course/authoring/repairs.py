@@ -15,16 +15,18 @@ from typing import Any
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.common.state_files import write_text
-from labhelpers.course.authoring.provenance import CHECKSUM, has_tag
+from labhelpers.course.authoring.provenance import CHECKSUM, has_tag, has_work
 from labhelpers.course.authoring.user_files import DELIVERED, has_link, keep
 
 Json = dict[str, Any]
 """A notebook or a cell in nbformat's structure, with each cell's text in one string."""
 
-REPLACED = LazyText(
-    "**This file was no longer a notebook, so the chapter begins anew.** What it held, including what you had typed, "
-    "is in [{name}]({name})."
-)
+CHECKPOINTS = ".ipynb_checkpoints"
+"""The subfolder in which Jupyter keeps one earlier version of each notebook."""
+REPLACED = LazyText("**This file was no longer a notebook, so the chapter begins anew.**")
+REMAINS_KEPT = LazyText("What was left of it is in [{name}]({name}).")
+WAS_EMPTY = LazyText("It was empty.")
+CHECKPOINT_KEPT = LazyText("An earlier version, with what you had done until then, is in [{name}]({name}).")
 
 
 def delivered_claim(own: Path, name: Path) -> Json | None:
@@ -34,7 +36,7 @@ def delivered_claim(own: Path, name: Path) -> Json | None:
 
 
 def replace_unreadable(own: Path, name: Path) -> bool:
-    """Keep a chapter's file as text, and put a new copy that says so in its place. Return False for any other file.
+    """Replace a chapter's file with a new copy, which says where the old work is. Return False for any other file.
 
     Args:
         own: The user's folder.
@@ -42,11 +44,26 @@ def replace_unreadable(own: Path, name: Path) -> bool:
     """
     if has_link(own, name) or not (notebook := _delivered(own, name)):
         return False
-    copy = keep(own / name, own, name.with_name(f"{name.stem}-damaged.txt"))
-    note = REPLACED.translate(notebook["metadata"]["workshop"]["language"], name=copy.name)
+    language = notebook["metadata"]["workshop"]["language"]
+    sentences = [REPLACED.translate(language)]
+    if _has_content(own / name):
+        copy = keep(own / name, own, name.with_name(f"{name.stem}-damaged.txt"))
+        sentences.append(REMAINS_KEPT.translate(language, name=copy.name))
+    else:
+        sentences.append(WAS_EMPTY.translate(language))
+    checkpoint = name.parent / CHECKPOINTS / f"{name.stem}-checkpoint.ipynb"  # a later save replaces it
+    if not has_link(own, checkpoint) and _has_content(own / checkpoint) and has_work(own / checkpoint):
+        copy = keep(own / checkpoint, own, name.with_stem(f"{name.stem}-earlier"))
+        sentences.append(CHECKPOINT_KEPT.translate(language, name=copy.name))
+    note = " ".join(sentences)
     notebook["cells"].insert(0, {"id": str(uuid.uuid4()), "cell_type": "markdown", "metadata": {}, "source": note})
     write_text(own / name, json.dumps(notebook, indent=1))
     return True
+
+
+def _has_content(path: Path) -> bool:
+    """Return whether a file has more than blanks, or the zeros that a power cut leaves."""
+    return path.is_file() and bool(path.read_bytes().strip(b"\0 \t\r\n"))
 
 
 def _delivered(own: Path, name: Path) -> Json:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -86,15 +87,29 @@ def test_other_notebook_under_a_chapters_name_stays_as_it_is(own: Path) -> None:
     assert opened(own, json.dumps(notebook).encode()) == notebook
 
 
-@pytest.mark.parametrize(
-    "content", [b"", b"\0" * 99, b"\xff", b"[]", b"<<<<<<< HEAD\n{}", TEXT[:5000].encode()], ids=len
-)
+@pytest.mark.parametrize("content", [b"\xff", b"[]", b"<<<<<<< HEAD\n{}", TEXT[:5000].encode()], ids=len)
 def test_file_that_is_no_notebook_is_kept_and_replaced(own: Path, content: bytes) -> None:
     (own / "fr/05_switchover-damaged.txt").write_text("an earlier one")
     note, *cells = opened(own, content).cells
     assert [cell.id for cell in cells] == [cell["id"] for cell in json.loads(TEXT)["cells"]]
     assert "(05_switchover-damaged-2.txt)" in note.source
     assert (own / "fr/05_switchover-damaged-2.txt").read_bytes() == content
+
+
+@pytest.mark.parametrize("content", [b"", b"\0" * 99, b"\n", TEXT[:50].encode()], ids=len)
+@pytest.mark.parametrize("checkpoint", [None, "", TEXT, json.dumps(begun())], ids=["none", "empty", "new", "begun"])
+def test_note_links_to_each_file_that_has_something_and_to_no_other(
+    own: Path, content: bytes, checkpoint: str | None
+) -> None:
+    if checkpoint is not None:
+        (own / "fr/.ipynb_checkpoints").mkdir()
+        (own / "fr/.ipynb_checkpoints/05_switchover-checkpoint.ipynb").write_text(checkpoint, encoding="utf-8")
+    links = re.findall(r"\]\((.*?)\)", opened(own, content).cells[0].source)
+    wanted = [content] if b"{" in content else []
+    if checkpoint and "my answer" in checkpoint:
+        wanted.append(checkpoint.encode())
+    assert [(own / "fr" / link).read_bytes() for link in links] == wanted
+    assert {path.name for path in own.glob("fr/05_switchover-*")} == set(links)
 
 
 def test_users_own_unreadable_file_is_left_alone(own: Path) -> None:
