@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Callable
 from typing import Any
 
@@ -32,6 +33,8 @@ def serve(
     Raises:
         SystemExit: JupyterLab could not start, and has logged why.
     """
+    # The course repeats some of ServerApp's settings for LabApp on purpose (settings.py).
+    logging.getLogger("LabApp").addFilter(lambda record: "moved from LabApp to ServerApp" not in record.getMessage())
     application = LabApp.initialize_server(argv=arguments)
     application.web_app.settings.update(settings or {})
     application.io_loop.add_callback(on_started)

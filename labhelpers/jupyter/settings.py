@@ -19,6 +19,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import ensure_text
 from labhelpers.course.authoring.catalogue import ChapterFile
 from labhelpers.course.authoring.kernelspecs import KERNELS
+from labhelpers.course.authoring.repairs import CHECKPOINTS
 from labhelpers.lab.nodes.topology import load_topology
 
 LABEXTENSIONS = Path(__file__).with_name("labextensions")
@@ -31,8 +32,16 @@ def course_arguments(notebooks: Path, workspaces: Path) -> list[str]:
     Args:
         notebooks: The folder with the subfolders ``en`` and ``fr``.
     """
+    start = {"root_dir": notebooks, "preferred_dir": notebooks, "file_to_run": ""}
     options = {
-        "ServerApp.root_dir": notebooks,
+        # The user's own configuration may name other folders. The most derived class wins, and notebook_shim copies
+        # LabApp's settings over ServerApp's.
+        **{f"{app}.{key}": value for app in ("ServerApp", "LabApp") for key, value in start.items()},
+        "CourseContentsManager.root_dir": notebooks,
+        "CourseContentsManager.preferred_dir": "",
+        "AsyncMappingKernelManager.root_dir": notebooks,
+        "AsyncFileCheckpoints.root_dir": notebooks,
+        "AsyncFileCheckpoints.checkpoint_dir": CHECKPOINTS,
         # With jupytext, a notebook's metadata could name other files to read its cells from, and to overwrite.
         "ServerApp.jpserver_extensions": {"labhelpers.jupyter.server_extension": True, "jupyterlab_jupytext": False},
         "ServerApp.contents_manager_class": "labhelpers.jupyter.contents.CourseContentsManager",

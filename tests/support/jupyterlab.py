@@ -141,7 +141,7 @@ def _serving(directory: Path, arguments: list[str], variables: dict[str, str]) -
         shutil.copytree(clone_root() / part, course / part, ignore=shutil.ignore_patterns("__pycache__", "mine"))
     deliver(course / "notebooks", course / "notebooks/mine")
     configuration = directory / "configuration"
-    configuration.mkdir()
+    configuration.mkdir(exist_ok=True)
     (configuration / "jupyter_lab_config.json").write_text(json.dumps({"LabApp": {"expose_app_in_browser": True}}))
     port, token = free_port(), secrets.token_hex(8)
     environment = {
