@@ -6,20 +6,23 @@ https://jupyter-server.readthedocs.io/en/latest/developers/contents.html
 from __future__ import annotations
 
 import asyncio
+import json
 from pathlib import Path
 from typing import Any
 
 import nbformat
+from jupyter_server.base.handlers import APIHandler
 from jupyter_server.services.contents.largefilemanager import AsyncLargeFileManager
 from nbformat.sign import NotebookNotary
 from nbformat.validator import iter_validate
-from tornado.web import HTTPError
+from tornado.web import HTTPError, authenticated
 from traitlets import default
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.state_files import StateFileTooNewError, require_format
 from labhelpers.course.authoring.repairs import Json, delivered_claim, repaired, replace_unreadable
 from labhelpers.course.authoring.updates import updated
+from labhelpers.jupyter.copies import COPY, SEEN, keep_version, typed_texts
 from labhelpers.jupyter.reference import find_reference
 
 COLLAPSED = "jp-MarkdownHeadingCollapsed"
@@ -44,13 +47,35 @@ class CourseContentsManager(AsyncLargeFileManager):
     **Invariant.** The widgets and folding that are withheld from the browser stay in the file, and no save signs them.
     """
 
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        # Jupyter writes a file in place, so another tab's request would meanwhile find it empty.
+        self._writing = asyncio.Lock()
+
     @default("notary")
     def _notary_default(self) -> NotebookNotary:
         return TextNotary(parent=self)
 
+    async def save(self, model: Any, path: str = "") -> Any:
+        """Save a file. If a page replaces text that it has never seen, keep that version, and name the copy."""
+        file = Path(self._get_os_path(path.strip("/")))
+        async with self._writing:
+            if SEEN not in model or not file.is_file():
+                return await super().save(model, path)
+            seen, new = (typed_texts(json.dumps(model.get(key)).encode()) for key in (SEEN, "content"))
+            copy = keep_version(file, file.read_bytes(), seen | new)
+            return await super().save(model, path) | {COPY: copy}
+
+    async def keep_page_version(self, content: bytes, path: str) -> str | None:
+        """Before a page reloads a file, keep the page's version if it has other text, and return the copy's name."""
+        file = Path(self._get_os_path(path.strip("/")))
+        async with self._writing:
+            return keep_version(file, content, typed_texts(file.read_bytes())) if file.is_file() else None
+
     async def _read_notebook(self, os_path: str, *arguments: Any, **options: Any) -> Any:
         try:
-            return await super()._read_notebook(os_path, *arguments, **options)
+            async with self._writing:
+                return await super()._read_notebook(os_path, *arguments, **options)
         except HTTPError as error:
             name = Path(os_path).relative_to(self.root_dir)
             if error.status_code != 400 or not await asyncio.to_thread(replace_unreadable, Path(self.root_dir), name):
@@ -68,6 +93,11 @@ class CourseContentsManager(AsyncLargeFileManager):
             if chapter["metadata"].get("workshop") and chapter["nbformat_minor"] == reference["nbformat_minor"]:
                 nb.update(nbformat.from_dict(updated(chapter, reference)))
         self.notary.mark_cells(nb, is_trusted)
+        # A signature says nothing about the folding that a repair adds by a cell's ID.
+        course_ids = [original["id"] for original in reference["cells"]] if reference else []
+        for cell in nb.cells:
+            if (not is_trusted or cell.get("id") in course_ids) and _hides_foreign_text(cell, reference):
+                del cell.metadata.jupyter["source_hidden"]
         if is_trusted:
             return
         _drop_prototypes(nb)
@@ -78,8 +108,6 @@ class CourseContentsManager(AsyncLargeFileManager):
                 # JupyterLab also renders `update_display_data`, which the notary takes for harmless and signs.
                 cell.outputs = [output for output in cell.outputs if output.get("output_type") in OUTPUT_TYPES]
             cell.metadata.pop(COLLAPSED, None)
-            if _hides_foreign_text(cell, reference):
-                del cell.metadata.jupyter["source_hidden"]
 
     def check_and_sign(self, nb: Any, path: str = "", **options: Any) -> None:
         """Before a notebook is written, put back what was withheld from it. Only otherwise may it be signed."""
@@ -93,6 +121,16 @@ class CourseContentsManager(AsyncLargeFileManager):
     async def trust_notebook(self, path: str) -> None:
         """Sign a file as it is, with what was withheld (``trust.js``)."""
         self.notary.sign(await self._read_notebook(self._get_os_path(path.strip("/"))))
+
+
+class CopyHandler(APIHandler):
+    """The handler of ``/workshop/copy?path=en/07_failover.ipynb``."""
+
+    @authenticated
+    async def post(self) -> None:
+        """Take the version of a notebook that a page is about to discard, and answer with the name of its ``copy``."""
+        manager: Any = self.contents_manager
+        self.finish({"copy": await manager.keep_page_version(self.request.body, self.get_argument("path"))})
 
 
 def _refuse_later_format(notebook: Any, path: str) -> None:

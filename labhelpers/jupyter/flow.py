@@ -73,6 +73,8 @@ TEXTS = {
         "that you typed, and your own cells, stay."
     ),
     "labReplaced": LazyText("The lab was reset or replaced since this chapter began. Its next steps may mislead you."),
+    "versionKept": LazyText("A version of this notebook was replaced. What you had typed in it is kept in:"),
+    "close": LazyText("Close"),
     "protectedCell": LazyText("The course's cells are protected against this action."),
     "strayTyping": LazyText("To type, first click in a command, or open the terminal and click in it."),
 }

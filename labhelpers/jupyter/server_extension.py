@@ -1,7 +1,8 @@
 """A Jupyter server extension that serves the course's ``/workshop`` URLs and keeps unedited chapters unchanged.
 
 ``/workshop`` leads to the first chapter in the language that the browser asks for, unless ``workshop start
---language`` chose one. The other URLs are those of ``learning_paths``, ``no_lab``, ``preparation`` and ``reference``.
+--language`` chose one. The other URLs are those of ``contents``, ``learning_paths``, ``no_lab``, ``preparation`` and
+``reference``.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.authoring.catalogue import chapter_files
 from labhelpers.course.authoring.generator import LANGUAGE_INFO
 from labhelpers.jupyter import flow
+from labhelpers.jupyter.contents import CopyHandler
 from labhelpers.jupyter.learning_paths import BookmarkHandler
 from labhelpers.jupyter.no_lab import MISSING_REQUIREMENT, ExampleHandler, NoLabHandler
 from labhelpers.jupyter.preparation import PreparationHandler
@@ -124,6 +126,7 @@ def _load_jupyter_server_extension(server: Any) -> None:
     handlers = {
         "": FirstPageHandler,
         "/bookmark": BookmarkHandler,
+        "/copy": CopyHandler,
         "/example": ExampleHandler,
         "/lab-state": LabStateHandler,
         "/no-lab": NoLabHandler,

@@ -10,8 +10,9 @@ from tests.support.jupyterlab import NOTEBOOK, JupyterLab, await_in_page, open_n
 SLOW_SAVE = """() => {
     const {content} = NOTEBOOK, {contents} = window.jupyterapp.serviceManager;
     const cell = content.widgets[0].model.sharedModel;
+    const {save} = contents;
     contents.save = async (...request) => {
-        delete contents.save;
+        contents.save = save;
         const reply = await contents.save(...request);
         cell.setSource('changed during the save');
         await new Promise(resolve => setTimeout(resolve, 8000));

@@ -95,3 +95,19 @@ def test_notebooks_that_nbformat_signs_alike_get_different_signatures(manager: C
     assert isinstance(manager.notary, TextNotary)
     assert len({NotebookNotary.compute_signature(manager.notary, notebook) for notebook in notebooks}) == 1
     assert len({manager.notary.compute_signature(notebook) for notebook in notebooks}) == 2
+
+
+@pytest.mark.parametrize("is_folded_in_file", [False, True])
+def test_signed_chapter_folds_only_the_cells_that_the_course_wrote(
+    manager: CourseContentsManager, is_folded_in_file: bool
+) -> None:
+    chapter = nbformat.reads(reference_notebook("01", "en"), as_version=4)
+    forged, *genuine = (cell for cell in chapter.cells if "source_hidden" in cell.metadata.get("jupyter", {}))
+    forged.source += "\nharm()"
+    if not is_folded_in_file:
+        del forged.metadata["jupyter"]  # the repair puts it back
+    own = nbformat.v4.new_code_cell("mine()", metadata={"jupyter": {"source_hidden": True}})
+    chapter.cells.append(own)
+    save(manager, chapter)
+    folded = [cell.id for cell in opened(manager).cells if "source_hidden" in cell.metadata.get("jupyter", {})]
+    assert folded == [cell.id for cell in (*genuine, own)]

@@ -7,6 +7,7 @@
   const EXECUTOR_FILE = "automatic_cells.js";
   const PLUGIN_FILES = [
     EXECUTOR_FILE,
+    "copies.js",
     "export.js",
     "highlighting.js",
     "learning_paths.js",
