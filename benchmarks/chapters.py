@@ -17,8 +17,8 @@ from collections.abc import Iterator
 from labhelpers import experiment, open_lab
 from labhelpers.recording.analysis.audit import lost_commits
 from labhelpers.recording.analysis.invariants import dual_acknowledgement
+from labhelpers.recording.analysis.writable import RECENT_COMMIT_SECONDS
 from labhelpers.recording.archive import PastSession
-from labhelpers.recording.comparison import RECENT_COMMIT_SECONDS
 from labhelpers.recording.records import ORDINARY_CLIENT
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.settings import Settings
@@ -108,8 +108,8 @@ def main() -> int:
     table.writerow(COLUMNS)
     for name in SCENARIOS:
         session = experiment.recall(lab, name)
-        if session is None:
-            sys.exit(f"The lab {lab.name} has no recording {name}. Run its chapter first.")
+        if session is None or not session.accounts:
+            sys.exit(f"The lab {lab.name} has no finished recording {name}. Run its chapter first.")
         table.writerows(rows(session))
     return 0
 

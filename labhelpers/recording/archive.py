@@ -5,16 +5,19 @@ The audits cannot be repeated: the table against which the commits were counted 
 
 from __future__ import annotations
 
+import sys
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labhelpers.common import state_files
+from labhelpers.common.i18n import tr
 from labhelpers.recording import tables
 from labhelpers.recording.analysis.audit import Account, lost_commits
 from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.results import credible
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.records import Mark
+from labhelpers.recording.records import ClientEnd, Mark
 from labhelpers.recording.storage import Damage, Recording, report_damage
 from labhelpers.simulation.settings import Settings
 
@@ -37,13 +40,13 @@ class PastSession:
     Attributes:
         name: The recording's name.
         recording: Its records.
-        settings: Patroni's settings when it began.
-        accounts: The last commit audit of each client.
+        settings: Patroni's settings when it began; None without the audit's file.
+        accounts: The last commit audit of each client; empty if the commits were never counted.
     """
 
     name: str
     recording: Recording
-    settings: Settings
+    settings: Settings | None
     accounts: list[Account]
 
     @property
@@ -69,16 +72,32 @@ def save_audit(path: Path, settings: Settings, accounts: list[Account]) -> None:
     state_files.write(path.with_suffix(SUFFIX), _AuditFile(replace(settings, written={}), accounts))
 
 
-def load_session(path: Path, name: str) -> PastSession | None:
-    """Read the recording at ``path`` with its audits; None if its commits were never counted."""
-    audit = state_files.try_read(path.with_suffix(SUFFIX), _AuditFile)
-    if audit is None:
-        return None
+def load_session(path: Path, name: str | None = None) -> PastSession:
+    """Read the recording at ``path`` with its audits. If its commits were never counted, say so on stderr."""
     recording = Recording.load(path)
-    is_cut_off = any(
-        len(recording.commits.get(account.client, ())) < account.acknowledged for account in audit.accounts
-    )
+    assert recording.header is not None
+    audit_path = path.with_suffix(SUFFIX)
+    audit = state_files.try_read(audit_path, _AuditFile)
+    accounts = audit.accounts if audit else []
+    is_cut_off = any(len(recording.commits.get(account.client, ())) < account.acknowledged for account in accounts)
     if is_cut_off and not recording.damage:
         recording.add(Damage())
         report_damage(path)
-    return PastSession(name, recording, audit.settings, audit.accounts)
+    if not accounts:
+        message = tr(
+            "The lost commits of {path} are unknown: they were not counted when it ended, or {audit} is not beside it.",
+            path=path,
+            audit=audit_path.name,
+        )
+        print(message, file=sys.stderr)
+        _end_clients(recording)
+    return PastSession(
+        name or recording.header.name, recording, audit.settings if audit else None, credible(recording, accounts)
+    )
+
+
+def _end_clients(recording: Recording) -> None:
+    """End the clients of a killed recording with its sampler. They exit one by one, which would look like an outage."""
+    for client in recording.clients:
+        if client.client not in recording.client_ends and recording.samples:
+            recording.add(ClientEnd(recording.samples[-1].at, client.client))

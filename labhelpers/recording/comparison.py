@@ -13,23 +13,19 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 
 from labhelpers.common.i18n import seconds, tr
-from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.recording.analysis.invariants import dual_acknowledgement
-from labhelpers.recording.analysis.results import IncidentResult, results_of, stages_of
+from labhelpers.recording.analysis.results import IncidentResult, results_of, stages_of, total_lost
 from labhelpers.recording.analysis.summary import title_of_fault
 from labhelpers.recording.analysis.wording import Outage, exit_words
+from labhelpers.recording.analysis.writable import RECENT_COMMIT_SECONDS, first_repair, recent_commits, writers_at
 from labhelpers.recording.charts.palette import RED
-from labhelpers.recording.records import PROGRAM, SWITCHOVER, Attempt, Mark, client_label
-from labhelpers.recording.storage import FINISHED, Recording, between
-from labhelpers.recording.tables import Recorded, check_sessions
+from labhelpers.recording.records import PROGRAM, SWITCHOVER, Mark, client_label
+from labhelpers.recording.storage import Recording
+from labhelpers.recording.tables import Recorded, check_sessions, timing_of
+from labhelpers.simulation.settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.recording.session import Session
 
-PACE_SECONDS = 0.5
-"""Shorter pauses are normal at the client's rate; a column with only such pauses is left out."""
-RECENT_COMMIT_SECONDS = 2.0
-"""A node that acknowledged a commit within this time counts as writable. The slowest client makes five a second."""
 NOTHING, UNKNOWN = "—", "?"
 AND = " + "
 """The separator between the titles of simultaneous faults."""
@@ -77,7 +73,7 @@ def compare(*sessions: Recorded) -> Comparison:
     settings do not distinguish the rows. A user's program has rows of its own. ``results`` has the numbers.
 
     Args:
-        *sessions: The recordings to compare, from ``start`` or ``recall``.
+        *sessions: The recordings to compare, from ``start``, ``recall`` or ``load``.
 
     Returns:
         The table, as a pandas data frame of translated texts.
@@ -116,50 +112,16 @@ def writers(session: Session) -> tuple[str, ...]:
     """
     recording = session.recording
     *_, faults = stages_of(recording)
-    return _writers_at(recording, _first_repair(recording, faults, recording.end))
-
-
-def _first_repair(recording: Recording, faults: Sequence[Mark], latest: float) -> float:
-    """Return when one of these faults was undone or its node ran again; at the latest when the clients stopped.
-
-    Faults older than the recording are preconditions, and their repair does not count.
-    """
-    ends = [latest, *recording.client_ends.values()]
-    if faults:
-        new_faults = [fault for fault in faults if fault.at >= recording.begin] or faults[-1:]
-        nodes = {node for fault in new_faults for node in fault.nodes}
-        changes = between(recording.node_changes, faults[-1].at, latest)
-        ends += [change.at for change in changes if change.node in nodes and change.state == "running"]
-        ends += [fault.until for fault in new_faults if fault.until is not None and not _ends_by_itself(fault)]
-    return min(ends)
-
-
-def _ends_by_itself(fault: Mark) -> bool:
-    return fault.what in CATALOGUE and CATALOGUE[fault.what].can_end_by_itself
-
-
-def _recent_commits(recording: Recording, at: float) -> Iterator[Attempt]:
-    for commits in recording.commits.values():
-        yield from between(commits, at - RECENT_COMMIT_SECONDS, at, FINISHED)
-
-
-def _writers_at(recording: Recording, at: float) -> tuple[str, ...]:
-    # A thawed node may still answer a commit that it had begun before the freeze.
-    since = at - RECENT_COMMIT_SECONDS
-    commits = [commit for commit in _recent_commits(recording, at) if commit.at >= since and commit.node]
-    if commits and not dual_acknowledgement(commits) and len({commit.client for commit in commits}) == 1:
-        commits = commits[-1:]  # a client that has moved to the new leader
-    return tuple(sorted({commit.node for commit in commits if commit.node}))
+    return writers_at(recording, first_repair(recording, faults, recording.end))
 
 
 def _settings(session: Recorded) -> dict[str, str | None]:
     """Return the settings that may get a column; None if the recording does not have one."""
-    timing, header = session.settings.timing, session.recording.header
+    settings, header = session.settings, session.recording.header
+    timing = timing_of(session)
     return {
-        "ttl": f"{timing.ttl_seconds:g}",
-        "loop_wait": f"{timing.loop_wait_seconds:g}",
-        "retry_timeout": f"{timing.retry_timeout_seconds:g}",
-        **session.settings.by_name,
+        **{name: None if value is None else f"{value:g}" for name, value in timing.items()},
+        **(settings.by_name if settings else dict.fromkeys(Settings().by_name)),
         "max_slot_wal_keep_size": header.max_slot_wal_keep_size if header else None,
     }
 
@@ -178,12 +140,12 @@ def _rows(session: Recorded) -> Iterator[dict[str, Any]]:
             tr("recording"): session.name,
             **settings,
             "client": client_label(main.client) if (main := recording.main_client) else NOTHING,
-            tr("who writes"): _writers(recording, _first_repair(recording, incident.faults, next_start)),
+            tr("who writes"): _writers(recording, first_repair(recording, incident.faults, next_start)),
             **_durations(outage),
             "leader": _change(outage.old_leader, outage.new_leader) if outage else NOTHING,
             "timeline": _timeline_change(recording, outage) if outage else NOTHING,
             tr("two nodes wrote for"): _split_brain(incident),
-            tr("commits lost"): _count(incident.lost),
+            tr("commits lost"): _count(total_lost(incident.built_in)),
         }
         yield row
         for program in incident.programs:
@@ -195,7 +157,7 @@ def _rows(session: Recorded) -> Iterator[dict[str, Any]]:
 def _writers(recording: Recording, at: float) -> str:
     if recording.is_damaged(at - RECENT_COMMIT_SECONDS, at):
         return UNKNOWN
-    return ", ".join(_writers_at(recording, at)) or tr("nobody")
+    return ", ".join(writers_at(recording, at)) or tr("nobody")
 
 
 def _split_brain(incident: IncidentResult) -> str:
@@ -209,11 +171,10 @@ def _count(lost: int | None) -> str:
 def _durations(outage: Outage | None) -> dict[str, str]:
     """Return the columns of a client's wait and of its phases."""
     writing_seconds = detection_seconds = promotion_seconds = None
-    if outage is not None and outage.last_commit_at is not None and _is_noticed(outage):
-        writing_seconds = outage.last_commit_at - outage.fault_at
+    if outage is not None:
         # After the command to switch over, clients still write until the switchover begins.
-        if writing_seconds < PACE_SECONDS or (outage.fault is not None and outage.fault.what == SWITCHOVER):
-            writing_seconds = None
+        if outage.fault is None or outage.fault.what != SWITCHOVER:
+            writing_seconds = outage.writing_seconds
         phases = {phase.name: phase.seconds for phase in outage.phases}
         if "detect" in phases and "elect" in phases and (outage.failed_over or writing_seconds is None):
             detection_seconds, promotion_seconds = phases["detect"], phases["elect"] + phases.get("promote", 0.0)
@@ -232,15 +193,11 @@ def _wait(outage: Outage) -> str:
         return f"> {seconds(outage.bounds[0])}" if outage.exit_status is None else exit_words(outage.exit_status)
     if not outage.was_observed:
         return UNKNOWN
-    waited = (outage.waited_words if _is_noticed(outage) else None) or NOTHING
+    waited = outage.waited_words or NOTHING
     is_program = (outage.client or "").startswith(PROGRAM)
     if outage.recovered is False:
         return tr("{waited}, not recovered", waited=waited)
     return tr("{waited}, until undone", waited=waited) if is_program and outage.resumed_after_undo else waited
-
-
-def _is_noticed(outage: Outage) -> bool:
-    return outage.client_seconds is None or outage.client_seconds >= PACE_SECONDS
 
 
 def _titles(faults: Sequence[Mark]) -> str:
@@ -264,7 +221,7 @@ def _timeline_change(recording: Recording, outage: Outage) -> str:
     """Return the change of timeline, also if the client never waited and the outage has no old timeline."""
     before = outage.old_timeline
     if before is None and outage.new_timeline is not None:
-        recent = _recent_commits(recording, outage.fault_at)
+        recent = recent_commits(recording, outage.fault_at)
         before = max((commit.timeline for commit in recent if commit.timeline), default=None)
     return _change(before, outage.new_timeline)
 

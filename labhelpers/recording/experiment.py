@@ -10,10 +10,13 @@ experiment.results(frozen, crashed)  # the same as numbers
 
 from __future__ import annotations
 
+import os
+import sys
 import textwrap
 from collections.abc import Callable, Collection, Iterable
 from contextlib import closing, suppress
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from markupsafe import Markup
@@ -41,7 +44,7 @@ from labhelpers.recording.impact import Cost, await_commit, cost_of
 from labhelpers.recording.parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
 from labhelpers.recording.records import FIRST_COMMITS, ClientInfo, Mark, client_label
 from labhelpers.recording.session import Session, latest_session
-from labhelpers.recording.storage import Recording, RecordingWriter, latest_file
+from labhelpers.recording.storage import NoRecordingError, Recording, RecordingWriter, latest_file
 from labhelpers.recording.tables import results
 from labhelpers.simulation.model import Fault, FaultKind
 from labhelpers.simulation.patroni_versions import patroni_version
@@ -261,7 +264,7 @@ def wait_for_writes(
         WaitTimeoutError: There was no fault, or a built-in client's writes did not resume in time.
         UsageError: The recording has no such client.
     """
-    names: list[str | None] = [client] if isinstance(client, str) else [*(client or [None])]
+    names: list[str | None] = [client] if client is None or isinstance(client, str) else [*client] or [None]
     programs = [name for name in names if name is not None and session.recording.client_named(name).is_program]
 
     def are_all(condition: Callable[[Recording, str | None], bool], clients: Iterable[str | None]) -> bool:
@@ -373,14 +376,35 @@ def recall(lab: Lab, *names: str) -> PastSession | None:
         *names: Names passed to ``start``. Only the latest recording of each is considered.
 
     Returns:
-        The first of these recordings that lost commits, or else the first; None if none had its commits counted.
+        The first of these recordings that lost commits, or else the first whose commits were counted, or else the
+        first; None if there is none.
 
     Raises:
         LabError: A later release has written one of them.
     """
-    paths = {name: latest_file(lab.paths.recordings, name) for name in names}
-    sessions = [session for name, path in paths.items() if path and (session := load_session(path, name))]
-    return max(sessions, key=lambda session: session.has_lost_commits, default=None)
+    sessions = []
+    for name in names:
+        if path := latest_file(lab.paths.recordings, name):
+            try:
+                sessions.append(load_session(path, name))
+            except NoRecordingError as error:  # as after a power cut of the host
+                print(error, file=sys.stderr)
+    return max(sessions, key=lambda session: (session.has_lost_commits, bool(session.accounts)), default=None)
+
+
+def load(path: str | os.PathLike[str]) -> PastSession:
+    """Read a recording, or a copy of it, for ``results``, ``compare`` and the charts. It needs no lab.
+
+    Args:
+        path: The recording's ``.jsonl`` file. The lost commits come from the ``.audit.json`` file of the same name.
+
+    Returns:
+        The recording. Without that second file, or if its process was killed, its lost commits are unknown.
+
+    Raises:
+        LabError: The file cannot be read, is not a recording, or was written by a later release.
+    """
+    return load_session(Path(path).expanduser())
 
 
 @activity(LazyText("Simulating the incident"))
@@ -445,6 +469,7 @@ __all__ = [
     "compare",
     "explain",
     "finish",
+    "load",
     "mark_by_hand",
     "predict",
     "recall",

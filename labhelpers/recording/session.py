@@ -29,6 +29,7 @@ from labhelpers.recording import tables
 from labhelpers.recording.analysis.audit import Account, account_on
 from labhelpers.recording.analysis.invariants import Report, report
 from labhelpers.recording.analysis.outage import find_fault, measure_outage
+from labhelpers.recording.analysis.results import results_of
 from labhelpers.recording.analysis.summary import note_outage, outage_finding, summary_sentences
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.archive import save_audit
@@ -116,6 +117,7 @@ class Session:
             header = Header(*_both_clocks(), self.name, lab.name, recorded_cluster.scope, *nodes, *timings)
             self.header = replace(header, max_slot_wal_keep_size=slot_limit(settings) if settings else None)
             self._writer.write(self.header)
+            save_audit(self.path, self.settings, [])  # the settings outlive a killed kernel
             on_failure.pop_all()
         self._key_log = KeyLog(lab.paths.log)
         addresses = {client.name: client.virtual_ip for client in self.clients if client.virtual_ip}
@@ -377,7 +379,8 @@ class Session:
 
     def report(self) -> Report:
         """Return the report on this recording: the checked invariants and further observations."""
-        return report(self.recording.attempts, self.accounts, self.outage())
+        outage, recording = self.outage(), self.recording
+        return report(recording.attempts, self.accounts, outage, results_of(recording, self.accounts))
 
     def summary(self) -> str:
         """Return a translated summary of the latest incident's outage and of the commit audits."""

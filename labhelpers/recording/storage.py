@@ -102,6 +102,10 @@ class Damage:
     """A line that cannot be read. It may have held any records, and any number of them."""
 
 
+class NoRecordingError(LabError):
+    """A file cannot be read as a recording."""
+
+
 class _Format(msgspec.Struct):
     """The part of the first line that every format has."""
 
@@ -292,12 +296,15 @@ class Recording:
 
         Raises:
             StateFileTooNewError: A later release has written it.
-            LabError: The file cannot be read, or has no header.
+            NoRecordingError: The file cannot be read, or has no header.
         """
         path = Path(path)
         try:
             recording = cls(Follower(path).lines(is_whole=True))
-        except (OSError, ValueError) as error:  # no file can have such a name
+        except OSError as error:
+            message = tr("The recording {path} cannot be read: {reason}.", path=path, reason=error.strerror)
+            raise NoRecordingError(message) from error
+        except ValueError as error:  # no file can have such a name
             raise _not_a_recording(path) from error
         if recording.header is None:
             raise _not_a_recording(path)
@@ -323,6 +330,6 @@ def _insert(records: list[Any], record: Record, key: Callable[[Any], float] = AT
 
 
 def _not_a_recording(path: Path) -> LabError:
-    return LabError(
+    return NoRecordingError(
         tr("{path} is not a recording: it has no header line. Recordings are files named *.jsonl.", path=path)
     )

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, Protocol
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.recording.analysis.audit import Account
+from labhelpers.recording.analysis.episodes import zero_of
 from labhelpers.recording.analysis.results import ClientResult, IncidentResult, results_of
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.charts.axes import zero_of
 from labhelpers.recording.records import PROGRAM
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.settings import Settings
@@ -110,7 +110,7 @@ MEMBERS: Columns = {
 
 
 class Recorded(Protocol):
-    """A recording from ``start`` or ``recall``."""
+    """A recording from ``start``, ``recall`` or ``load``."""
 
     @property
     def name(self) -> str:
@@ -121,8 +121,8 @@ class Recorded(Protocol):
         """Its records."""
 
     @property
-    def settings(self) -> Settings:
-        """Patroni's settings when it began."""
+    def settings(self) -> Settings | None:
+        """Patroni's settings when it began, if they are known."""
 
     @property
     def accounts(self) -> Sequence[Account]:
@@ -136,7 +136,7 @@ def results(*sessions: Recorded) -> pd.DataFrame:
     in both. Each lost commit counts for exactly one row. A recording without an incident has a row for each client.
 
     Args:
-        *sessions: The recordings, from ``start`` or ``recall``.
+        *sessions: The recordings, from ``start``, ``recall`` or ``load``.
 
     Returns:
         A pandas data frame, whose columns the reference lists. Durations are numbers, and unknown values are NA.
@@ -156,7 +156,11 @@ def check_sessions(sessions: Sequence[object], example: str) -> None:
         if not hasattr(session, "recording"):  # such as a list, or the None of a `recall` that found nothing
             kind = "None" if session is None else type(session).__name__
             raise UsageError(
-                tr("Expected recordings from start or recall, as in {example}, not {kind}.", example=example, kind=kind)
+                tr(
+                    "Expected recordings from start, recall or load, as in {example}, not {kind}.",
+                    example=example,
+                    kind=kind,
+                )
             )
 
 
@@ -168,7 +172,8 @@ def nothing_to_compare(example: str) -> UsageError:
 def _result_rows(session: Recorded) -> Iterator[dict[str, Any]]:
     recording = session.recording
     zero, names = zero_of(recording), recording.client_names
-    common = {"recording": session.name, "damaged": bool(recording.damage), **_settings_fields(session.settings)}
+    common = {"recording": session.name, "damaged": bool(recording.damage), **timing_of(session)}
+    common |= _settings_fields(session.settings) if session.settings else {}
     duplicates = {account.client: account.duplicates for account in session.accounts}
     for incident in results_of(recording, session.accounts):
         fields = common | _incident_fields(incident, zero)
@@ -179,11 +184,14 @@ def _result_rows(session: Recorded) -> Iterator[dict[str, Any]]:
             yield fields
 
 
+def timing_of(session: Recorded) -> dict[str, float | None]:
+    """Return Patroni's three timings by their names. Without the settings, the recording's header has them."""
+    source = session.settings.timing if session.settings else session.recording.header
+    return {name: getattr(source, f"{name}_seconds", None) for name in ("ttl", "loop_wait", "retry_timeout")}
+
+
 def _settings_fields(settings: Settings) -> dict[str, Any]:
     return {
-        "ttl": settings.timing.ttl_seconds,
-        "loop_wait": settings.timing.loop_wait_seconds,
-        "retry_timeout": settings.timing.retry_timeout_seconds,
         "synchronous_mode": settings.synchronous,
         "synchronous_mode_strict": settings.strict,
         "synchronous_node_count": settings.synchronous_nodes,

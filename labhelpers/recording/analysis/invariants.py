@@ -12,12 +12,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import number, seconds, tr
-from labhelpers.recording.analysis.audit import Account, lost_commits
+from labhelpers.recording.analysis.audit import Account, duplicates_sentences, lost_commits
+from labhelpers.recording.analysis.results import IncidentResult
+from labhelpers.recording.analysis.split_brain import writers_of
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.records import Attempt
-
-PAUSE_SECONDS = 1.0
-"""A longer pause between a node's acknowledged commits starts a new period of writing."""
+from labhelpers.recording.records import PROGRAM, Attempt, client_label
 
 
 def dual_acknowledgement(attempts: Iterable[Attempt]) -> float:
@@ -26,33 +25,7 @@ def dual_acknowledgement(attempts: Iterable[Attempt]) -> float:
     Returns:
         The total overlap, in seconds.
     """
-    return sum(end - begin for begin, end in dual_periods(attempts))
-
-
-def dual_periods(attempts: Iterable[Attempt]) -> Iterator[tuple[float, float]]:
-    """Yield the start and the end of each period in which two nodes both acknowledged commits."""
-    ends: dict[str, float] = {}
-    for node, begin, end in sorted(_periods(attempts), key=lambda period: period[1]):
-        yield from ((begin, min(end, other_end)) for other_end in ends.values() if other_end > begin)
-        ends[node] = end
-
-
-def _periods(attempts: Iterable[Attempt]) -> Iterable[tuple[str, float, float]]:
-    """Yield the node, start and end of each period in which a node acknowledged commits without a pause."""
-    stamps: dict[str, list[float]] = {}
-    for attempt in attempts:
-        if attempt.outcome == "acknowledged" and attempt.node is not None:
-            stamps.setdefault(attempt.node, []).append(attempt.finished)
-
-    for node, moments in stamps.items():
-        moments.sort()
-        begin = last = moments[0]
-        for at in moments[1:]:
-            if at - last > PAUSE_SECONDS:
-                yield node, begin, last
-                begin = at
-            last = at
-        yield node, begin, last
+    return sum(split.seconds for split in writers_of(attempts).split_brains(lanes=()))
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,28 +66,54 @@ class Report:
         return "\n".join(lines)
 
 
-def report(attempts: Sequence[Attempt], accounts: Sequence[Account], outage: Outage | None) -> Report:
+def report(
+    attempts: Sequence[Attempt],
+    accounts: Sequence[Account],
+    outage: Outage | None,
+    results: Sequence[IncidentResult] = (),
+) -> Report:
     """Check the invariants of a recording and collect further observations.
 
+    An invariant that could be checked for only some clients names them, and an observation names the others.
+
     Args:
-        accounts: The commit audit of each client; empty if the commits were not counted.
+        accounts: The commit audit of each client whose commits were counted.
         outage: The measured outage, if any.
+        results: The results of all incidents.
     """
-    observations = tuple(_observations(attempts, accounts, outage))
-    return Report((*_losses(accounts), _second_writer(attempts)), observations)
+    clients = list(dict.fromkeys(attempt.client for attempt in attempts if attempt.outcome == "acknowledged"))
+    located = {attempt.client for attempt in attempts if attempt.outcome == "acknowledged" and attempt.node}
+    uncounted = [client for client in clients if client not in {account.client for account in accounts}]
+    unlocated = [client for client in clients if client not in located]
+    has_program = any(client.startswith(PROGRAM) for client in clients)
+    if uncounted or has_program:
+        judged = [_of([account.client], _losses([account])) for account in accounts]
+    else:
+        judged = [_losses(accounts)] if accounts else []
+    if located:
+        judged.append(_of([client for client in clients if client in located and unlocated], _second_writer(attempts)))
+    observations = []
+    if attempts and (uncounted or not accounts):
+        unknown = ReportLine(tr("the commits were not counted, so it is unknown whether any were lost"))
+        observations.append(_of(uncounted if accounts else [], unknown))
+    if unlocated:
+        observations.append(_of(unlocated, ReportLine(tr("it is unknown which node acknowledged the commits"))))
+    return Report(tuple(judged), (*observations, *_observations(accounts, outage), *_further_results(results)))
 
 
-def _losses(accounts: Sequence[Account]) -> Iterable[ReportLine]:
-    """Check that no acknowledged commit is lost; yield nothing if the commits were not counted."""
-    lost = lost_commits(accounts)
-    if lost is not None:
-        total = number(sum(account.acknowledged for account in accounts))
-        text = tr(
-            "no acknowledged commit is lost ({lost} lost of {acknowledged})",
-            lost=number(lost),
-            acknowledged=total,
-        )
-        yield ReportLine(text, lost == 0)
+def _of(clients: Sequence[str], line: ReportLine) -> ReportLine:
+    """Limit a statement to some clients; without any, it is about all."""
+    names = ", ".join(map(client_label, clients))
+    return ReportLine(tr("{node}: {message}", node=names, message=line.text), line.holds) if clients else line
+
+
+def _losses(accounts: Sequence[Account]) -> ReportLine:
+    """Check that no acknowledged commit is lost."""
+    lost, total = lost_commits(accounts) or 0, sum(account.acknowledged for account in accounts)
+    text = tr(
+        "no acknowledged commit is lost ({lost} lost of {acknowledged})", lost=number(lost), acknowledged=number(total)
+    )
+    return ReportLine(text, lost == 0)
 
 
 def _second_writer(attempts: Sequence[Attempt]) -> ReportLine:
@@ -126,11 +125,19 @@ def _second_writer(attempts: Sequence[Attempt]) -> ReportLine:
     return ReportLine(text, overlap == 0)
 
 
-def _observations(
-    attempts: Sequence[Attempt], accounts: Sequence[Account], outage: Outage | None
-) -> Iterable[ReportLine]:
-    if attempts and not accounts:
-        yield ReportLine(tr("the commits were not counted, so it is unknown whether any were lost"))
+def _further_results(results: Sequence[IncidentResult]) -> Iterator[ReportLine]:
+    """Yield the time with two primaries, if commits do not show all of it, and the programs' latest outages."""
+    if any(result.has_idle_primary for result in results):
+        duration = seconds(sum(result.two_primaries_seconds or 0.0 for result in results))
+        yield ReportLine(tr("two nodes were primaries for {duration}", duration=duration))
+    for program in results[-1].programs if results else ():
+        if program.outage is not None:
+            yield from map(ReportLine, [program.outage.client_sentence(), *program.outage.recovery_sentences()])
+
+
+def _observations(accounts: Sequence[Account], outage: Outage | None) -> Iterable[ReportLine]:
+    for account in accounts:
+        yield from (_of([account.client], ReportLine(text)) for text in duplicates_sentences(account.duplicates or 0))
     if read_count := sum(account.lost_were_read for account in accounts):
         yield ReportLine(tr("{read} of the lost rows had already been read by a client", read=number(read_count)))
     present = sum(account.cancelled_present for account in accounts)

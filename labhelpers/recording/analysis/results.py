@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 from operator import itemgetter
@@ -15,8 +15,8 @@ from statistics import median
 
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.contradictions import impossible_commit
-from labhelpers.recording.analysis.invariants import dual_periods
 from labhelpers.recording.analysis.outage import last_holder, measure_outage
+from labhelpers.recording.analysis.split_brain import SAMPLED_SECONDS, SplitBrain, member_lanes, writers_of
 from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import PROGRAM, SWITCHOVER, Attempt, ClientInfo, Mark, ProgramEnd
@@ -51,23 +51,40 @@ class IncidentResult:
         outage: The outage of the recording's main client after the latest of them; None if there was no fault.
         clients: The result of each client.
         split_brain_seconds: The time in which two nodes both acknowledged commits.
+        two_primaries_seconds: The time in which two nodes were primaries, which includes that.
     """
 
     faults: tuple[Mark, ...]
     outage: Outage | None
     clients: tuple[ClientResult, ...]
     split_brain_seconds: float | None
+    two_primaries_seconds: float | None
 
     @property
     def lost(self) -> int | None:
-        """The lost commits of the built-in clients that were audited."""
-        counts = [result.lost for result in self.clients if not result.client.is_program and result.lost is not None]
-        return sum(counts) if counts else None
+        """The known lost commits of all clients."""
+        return total_lost(self.clients)
+
+    @property
+    def has_idle_primary(self) -> bool:
+        """True if two nodes were primaries for clearly longer than both acknowledged commits."""
+        return (self.two_primaries_seconds or 0.0) - (self.split_brain_seconds or 0.0) >= SAMPLED_SECONDS
+
+    @property
+    def built_in(self) -> list[ClientResult]:
+        """The results of the built-in clients."""
+        return [result for result in self.clients if not result.client.is_program]
 
     @property
     def programs(self) -> list[ClientResult]:
         """The results of the user's programs."""
         return [result for result in self.clients if result.client.is_program]
+
+
+def total_lost(clients: Iterable[ClientResult]) -> int | None:
+    """Add up the lost commits of those clients that were audited; None if none was."""
+    counts = [client.lost for client in clients if client.lost is not None]
+    return sum(counts) if counts else None
 
 
 def results_of(recording: Recording, accounts: Sequence[Account] = ()) -> list[IncidentResult]:
@@ -84,9 +101,9 @@ def results_of(recording: Recording, accounts: Sequence[Account] = ()) -> list[I
     starts = [faults[-1].begun_at - MARK_DELAY_SECONDS if faults else recording.begin for faults in stages]
     blame = _Blame(recording, accounts, starts)
     losses = {account.client: blame.losses(account) for account in accounts}
-    split_brains = [0.0] * len(stages)
-    for begin, end in dual_periods(recording.attempts):
-        split_brains[blame.incident_of_last_takeover(begin)] += end - begin
+    writers = writers_of(recording.attempts)
+    acknowledged = blame.seconds_of(writers.split_brains(lanes=()))
+    primaries = blame.seconds_of(writers.split_brains(member_lanes(recording)))
 
     results, calm_since = [], float("-inf")
     for number, faults in enumerate(stages):
@@ -101,9 +118,8 @@ def results_of(recording: Recording, accounts: Sequence[Account] = ()) -> list[I
             program_end = outage.program_end if outage else recording.program_ends.get(client.client)
             clients.append(ClientResult(client, outage, lost, _latency(recording, client, *calm), program_end))
         is_damaged = recording.is_damaged(starts[number], main_outage.observed_until if main_outage else recording.end)
-        results.append(
-            IncidentResult(faults, main_outage, tuple(clients), None if is_damaged else split_brains[number])
-        )
+        split_brain = (None, None) if is_damaged else (acknowledged[number], primaries[number])
+        results.append(IncidentResult(faults, main_outage, tuple(clients), *split_brain))
         calm_since = calm[1]
     return results
 
@@ -123,7 +139,7 @@ def result_of(results: Sequence[IncidentResult], outage: Outage | None) -> Incid
 
 def lost_elsewhere(results: Sequence[IncidentResult], result: IncidentResult) -> int:
     """Return the number of commits, of any client, that are known to be lost by the incidents other than this one."""
-    return sum(client.lost or 0 for other in results if other is not result for client in other.clients)
+    return sum(other.lost or 0 for other in results if other is not result)
 
 
 def stages_of(recording: Recording) -> Iterator[tuple[Mark, ...]]:
@@ -201,11 +217,18 @@ class _Blame:
             for number, (start, end) in enumerate(pairwise([*self._starts, recording.end]))
         ]
 
+    def seconds_of(self, splits: Iterable[SplitBrain]) -> list[float]:
+        """Return the duration of the split brains of each incident."""
+        seconds = [0.0] * len(self._starts)
+        for split in splits:
+            seconds[self._incident_of_last_takeover(split.begin)] += split.seconds
+        return seconds
+
     def _incident_of_loss(self, commit: Attempt) -> int:
         at = commit.finished
         key = last_holder(self._recording.keys, at)
         if commit.node and key and commit.node != key.holder:
-            return self.incident_of_last_takeover(at, commit.node)
+            return self._incident_of_last_takeover(at, commit.node)
         position = bisect_right(self._survivors, at, key=AT)
         survivor_at = self._survivors[position].finished if position < len(self._survivors) else float("inf")
         position = bisect_right(self._takeovers, at, key=itemgetter(0))
@@ -213,9 +236,9 @@ class _Blame:
             return self._incident_at(self._takeovers[position][0])
         if self._incident_at(survivor_at) != self._incident_at(at):  # without a failover, as with an unflushed WAL
             return self._incident_at(at) + 1
-        return self._incident_at(at) if commit.node else self.incident_of_last_takeover(at)
+        return self._incident_at(at) if commit.node else self._incident_of_last_takeover(at)
 
-    def incident_of_last_takeover(self, at: float, old_leader: str | None = None) -> int:
+    def _incident_of_last_takeover(self, at: float, old_leader: str | None = None) -> int:
         """Return the number of the incident in which a leader was last replaced, or else of that at this time."""
         earlier = reversed(range(bisect_right(self._takeovers, at, key=itemgetter(0))))
         takeovers = (self._takeovers[position] for position in earlier)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -9,7 +10,14 @@ from labhelpers.common.i18n import seconds as format_seconds
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE, title_of
 from labhelpers.lab import progress
-from labhelpers.recording.analysis.results import credible, lost_elsewhere, result_of, results_of
+from labhelpers.recording.analysis.results import (
+    ClientResult,
+    credible,
+    lost_elsewhere,
+    result_of,
+    results_of,
+    total_lost,
+)
 from labhelpers.recording.analysis.wording import Outage, exit_sentence, lost_elsewhere_sentences
 from labhelpers.recording.records import PROGRAM, SWITCHOVER, Mark, client_label
 
@@ -78,7 +86,8 @@ def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[
 
     Returns:
         JSON-compatible data; None if there was no fault. Its ``seconds`` is the time that clients waited: 0 if they
-        noticed nothing, None if they were still waiting or were not measured.
+        noticed nothing, None if they were still waiting or were not measured. The built-in clients share it, and
+        ``programs`` has, for each program, the fields that differ.
     """
     outage = session.outage()
     if outage is None:
@@ -94,6 +103,9 @@ def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[
         "title": title_of_fault(fault) if fault else session.name,
         "seconds": outage.waited_seconds,
         "client": measured_client(session.recording),
+        "client_name": session.recording.client_names.get(outage.client or ""),
+        "recovered": outage.recovered,
+        "programs": [_program_finding(program, session.accounts) for program in latest.programs],
         # A list, because a notebook's file sorts dictionaries.
         "phases": [[phase.title, phase.seconds] for phase in outage.phases],
         "predicted": interval,
@@ -103,9 +115,22 @@ def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[
         "outcome_predicted": outage.outcome_predicted,
         "leader": [outage.old_leader, outage.new_leader],
         "acknowledged": sum(account.acknowledged for account in accounts) if accounts else None,
-        "lost": latest.lost,
+        "lost": total_lost(latest.built_in),
         "sentence": " ".join([outage.sentence(), *lost_elsewhere_sentences(lost_elsewhere(results, latest))]),
         **_timing_fields(timing),
+    }
+
+
+def _program_finding(program: ClientResult, accounts: Sequence[Account]) -> dict[str, Any]:
+    outage, name = program.outage, program.client.client
+    return {
+        "client": client_label(name),
+        "client_name": client_label(name),
+        "seconds": outage.waited_seconds if outage else None,
+        "recovered": outage.recovered if outage else None,
+        "acknowledged": next((account.acknowledged for account in accounts if account.client == name), None),
+        "lost": program.lost,
+        "remark": " ".join([outage.client_sentence(), *outage.recovery_sentences()]) if outage else None,
     }
 
 

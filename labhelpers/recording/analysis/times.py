@@ -272,6 +272,13 @@ class OutageTimes:
         }[measure]
 
     @property
+    def writing_seconds(self) -> float | None:
+        """The time for which the client still committed after the fault; None if it stopped at once, or never."""
+        if self.last_commit_at is None or self.last_commit_at - self.fault_at <= LEAST_GAP_SECONDS:
+            return None
+        return self.last_commit_at - self.fault_at
+
+    @property
     def phases(self) -> tuple[Phase, ...]:
         """The consecutive phases of the outage; empty if the client did not wait or was not measured."""
         if self.last_commit_at is None or not self.is_measured:
@@ -283,7 +290,7 @@ class OutageTimes:
             ("reconnect" if self.key_taken_at or self.promoted_at else "wait", self.first_commit_at, "client"),
         ]
         ends = [(name, at, source) for name, at, source in stamps if at is not None]
-        if ends and self.last_commit_at - self.fault_at > LEAST_GAP_SECONDS and ends[0][1] > self.last_commit_at:
+        if ends and self.writing_seconds and ends[0][1] > self.last_commit_at:
             ends.insert(0, ("writes go on", self.last_commit_at, "client"))
         phases: list[Phase] = []
         begin = self.fault_at

@@ -12,11 +12,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from labhelpers.recording.analysis.outage import MAX_ACTION_SECONDS
-from labhelpers.recording.charts.data import ChartData, chart_data_of
+from labhelpers.recording.analysis.episodes import episode_starts
+from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.text_layout import text_width
-from labhelpers.recording.records import Awake, Header, KeyEvent, Mark, NodeChange
-from labhelpers.recording.storage import Recording
 
 FLAT_LAG_BYTES = 100_000.0
 """A lag up to this is noise."""
@@ -69,8 +67,6 @@ LIVE_SECONDS = 45.0
 """A live axis reaches at least this far beyond its zero, so that its scale does not change during a failover."""
 IDLE_SECONDS = 180.0
 """The period that a live axis shows if nothing has happened."""
-CONSEQUENCE_SECONDS = 60.0
-"""A change of the leader key this soon after an incident, or after another change, belongs to it."""
 NOTABLE_PAUSE_SECONDS = 2.0
 TICK_PIXELS = 55
 ELLIPSIS, ARROWS = "…", "↔"
@@ -142,27 +138,6 @@ class TimeAxis:
         return dict(sorted(ticks.items()))
 
 
-def episode_starts(chart_data: ChartData) -> list[float]:
-    """Find the starts of a recording's episodes. Simultaneous incidents are one episode, with their consequences.
-
-    A change of leader without an incident, such as a switchover from a terminal, is an episode too.
-
-    Returns:
-        The times in ascending order, in monotonic seconds. Incidents that are older than the recording have none.
-    """
-    marks = [mark for mark in chart_data.shown_marks() if mark.is_incident and mark.at >= (chart_data.begin or 0.0)]
-    events = [(mark.at, mark.until or float("inf"), 0.0) for mark in marks]
-    events += [(at, at + MAX_ACTION_SECONDS, CONSEQUENCE_SECONDS) for at in _key_changes(chart_data)]
-    starts, lasts_until = [], float("-inf")
-    for at, until, delay_seconds in sorted(events):
-        is_new = at > lasts_until + delay_seconds
-        if is_new:
-            starts.append(at)
-        if is_new or not delay_seconds:
-            lasts_until = max(lasts_until, until)
-    return starts
-
-
 def live_axis(chart_data: ChartData) -> TimeAxis:
     """Choose the axis of a running recording: from just before its latest episode until now.
 
@@ -192,13 +167,6 @@ def final_axis(chart_data: ChartData, begin: float | None = None, end: float | N
     return _stretched(_compressed(TimeAxis(begin, end, zero), chart_data), chart_data)
 
 
-def zero_of(recording: Recording) -> float:
-    """Return the zero of the axis that shows a whole recording, in monotonic seconds."""
-    kinds = {Header, Mark, NodeChange, KeyEvent, Awake}  # the episodes depend on no others, which are many
-    starts = episode_starts(chart_data_of(record for record in recording.records if type(record) in kinds))
-    return starts[0] if starts else recording.begin
-
-
 def _stretched(axis: TimeAxis, chart_data: ChartData) -> TimeAxis:
     """Stretch the short split brains in which both nodes acknowledged commits. Any other would only distract."""
     acknowledged = chart_data.writers.split_brains(lanes=())
@@ -212,7 +180,7 @@ def _stretched(axis: TimeAxis, chart_data: ChartData) -> TimeAxis:
 
 def _compressed(axis: TimeAxis, chart_data: ChartData) -> TimeAxis:
     """Compress the uneventful periods, unless there was no outage: then the lag's curve is what matters."""
-    if not any(axis.begin < at < axis.end for at in [*_key_changes(chart_data), *_pause_edges(chart_data)]):
+    if not any(axis.begin < at < axis.end for at in [*chart_data.key_changes, *_pause_edges(chart_data)]):
         return axis
     times = sorted({axis.begin, axis.end, *(at for at in _event_times(chart_data) if axis.begin < at < axis.end)})
     periods = [(earlier + AFTER_SECONDS, later - BEFORE_SECONDS) for earlier, later in pairwise(times)]
@@ -224,12 +192,7 @@ def _event_times(chart_data: ChartData) -> Sequence[float]:
     lanes = [*(lane.stretches for lane in chart_data.lanes.values()), *chart_data.addresses.values()]
     changes = [stretch.begin for lane in lanes for stretch in lane]
     split_brains = [split.begin for split in chart_data.split_brains]
-    return [*marks, *changes, *split_brains, *_key_changes(chart_data), *_pause_edges(chart_data)]
-
-
-def _key_changes(chart_data: ChartData) -> list[float]:
-    losses = [stretch.begin for stretch in list(chart_data.key.stretches)[1:] if stretch.what == "absent"]
-    return [*losses, *(at for at, _ in chart_data.key.changes)]
+    return [*marks, *changes, *split_brains, *chart_data.key_changes, *_pause_edges(chart_data)]
 
 
 def _pause_edges(chart_data: ChartData) -> list[float]:

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from labhelpers.recording import stalls
 from labhelpers.recording.analysis.audit import Account
-from labhelpers.recording.analysis.outage import MAX_ACTION_SECONDS
+from labhelpers.recording.analysis.episodes import Events
+from labhelpers.recording.analysis.lanes import MemberLane, Stretch, Stretches
+from labhelpers.recording.analysis.split_brain import SplitBrain, Writers
 from labhelpers.recording.charts.downsampling import Thinned
-from labhelpers.recording.charts.lanes import KeyLane, MemberLane, Stretch, Stretches
 from labhelpers.recording.charts.lease import LeaseCurve
-from labhelpers.recording.charts.split_brain import SplitBrain, Writers
 from labhelpers.recording.charts.strips import ClientStrip
 from labhelpers.recording.records import (
     AddressSample,
@@ -26,19 +25,17 @@ from labhelpers.recording.records import (
     Mark,
     MemberSample,
     NodeChange,
-    NodeState,
     ProgramEnd,
     Record,
 )
 from labhelpers.recording.stalls import UNOBSERVED_AFTER_SECONDS, Stall, Stalls, notable
 
 LAG_POINTS = 1200
-KEPT_MARKS = 100
-KEPT_NODE_CHANGES = 400
 KEPT_STALLS = 200
+KEPT_PERIODS = 100
 
 
-class ChartData:
+class ChartData(Events):
     """The data of a figure's bands. Times are monotonic seconds.
 
     Args:
@@ -46,24 +43,18 @@ class ChartData:
     """
 
     def __init__(self, accounts: Sequence[Account] = ()) -> None:
+        super().__init__(Stalls(KEPT_STALLS))
         self.header: Header | None = None
-        self.begin: float | None = None
         self.end = 0.0
         self.lanes: dict[str, MemberLane] = {}
-        self.key = KeyLane()
         self.lease = LeaseCurve()
         self.addresses: dict[str, Stretches] = {}
-        self.node_states: dict[str, NodeState] = {}
-        self.node_changes: deque[NodeChange] = deque(maxlen=KEPT_NODE_CHANGES)
         self.lag: dict[str, Thinned] = {}
         self.clients: dict[str, ClientStrip] = {}
-        self.marks: dict[str, Mark] = {}
         self.lost: list[Attempt] = []
         self._lost = {(account.client, sequence) for account in accounts for sequence in account.lost}
         self.audited = sum(account.acknowledged for account in accounts)
-        self.writers = Writers()
-        self._stalls = Stalls(KEPT_STALLS)
-        self._frozen_marks: dict[str, Mark] = {}
+        self.writers = Writers(KEPT_PERIODS)
         self._answering: set[str] = set()
         self._leader_sample: MemberSample | None = None
 
@@ -98,9 +89,11 @@ class ChartData:
             case MemberSample():
                 self._sampled(record)
             case NodeChange():
-                self._node_changed(record)
-            case KeyEvent():
-                self.key.changed(record)
+                self.add_event(record)
+                if self.header is None or record.node in self.header.members:
+                    self._lane(record.node).node_changed(record.at, record.state)
+            case KeyEvent() | Mark():
+                self.add_event(record)
             case LeaseSample():
                 self.lease.add(record)
             case AddressSample():
@@ -117,8 +110,6 @@ class ChartData:
                 self._stalls.add(record)
             case Attempt():
                 self._attempted(record)
-            case Mark():
-                self._marked(record)
 
         if not isinstance(record, Mark):
             self.end = max(self.end, record.finished if isinstance(record, Attempt) else record.at)
@@ -164,23 +155,6 @@ class ChartData:
         is_halted = self.node_states.get(leader.member) in ("frozen", "stopped")
         return max(leader.location - sample.replayed, 0) if is_halted else None
 
-    def _node_changed(self, change: NodeChange) -> None:
-        old_state = self.node_states.get(change.node)
-        self.node_states[change.node] = change.state
-        if old_state not in (None, change.state):
-            self.node_changes.append(change)
-        if self.header is None or change.node in self.header.members:
-            self._lane(change.node).node_changed(change.at, change.state)
-        if change.state == "running":
-            mark = self._frozen_marks.pop(change.node, None)
-            if mark is not None and mark.id in self.marks:
-                self.marks[mark.id] = replace(mark, until=change.at)
-        elif old_state == "running":
-            identity = f"seen:{change.node}:{change.at:.3f}"
-            mark = Mark(change.at, identity, change.state, (change.node,), origin="node-state")
-            self._frozen_marks[change.node] = mark
-            self._marked(mark)
-
     @property
     def unwatched(self) -> list[Stall]:
         """The sampler's long stalls, during which the nodes were not observed."""
@@ -188,7 +162,7 @@ class ChartData:
 
     @property
     def split_brains(self) -> list[SplitBrain]:
-        """The periods in which two nodes accepted writes, in time order."""
+        """The periods in which two nodes were primaries, in time order."""
         return self.writers.split_brains(self.lanes.values())
 
     @property
@@ -214,17 +188,6 @@ class ChartData:
     def _stalls_of(self, client: ClientStrip) -> list[Stall]:
         return self._stalls.of(client.info.client, self.end if client.ended_at is None else client.ended_at)
 
-    def seen_late(self, at: float) -> bool:
-        """Check whether a stall of the sampler delayed an observation.
-
-        Args:
-            at: The time of the observation, in monotonic seconds.
-
-        Returns:
-            True if the observed change may be older than ``at``.
-        """
-        return self._stalls.hides(at) is not None
-
     def stretches_of(self, lane: Stretches, begin: float, end: float) -> Iterator[Stretch]:
         """Clip a lane to an interval, and remove the periods in which the nodes were not observed.
 
@@ -239,46 +202,6 @@ class ChartData:
         for stretch in lane.between(begin, end):
             for since, until in stalls.parts_outside(unwatched, stretch.begin, stretch.end):
                 yield replace(stretch, begin=since, end=until)
-
-    def _marked(self, mark: Mark) -> None:
-        self.marks[mark.id] = mark
-        while len(self.marks) > KEPT_MARKS:
-            del self.marks[next(iter(self.marks))]
-
-    def _is_late_duplicate(self, state_mark: Mark, incident_marks: Iterable[Mark]) -> bool:
-        """Return whether a state mark repeats an incident after a sampler stall. The incident has the right time."""
-        causes = (mark for mark in incident_marks if set(state_mark.nodes) <= set(mark.nodes))
-        return self.seen_late(state_mark.at) and any(mark.begun_at <= state_mark.at for mark in causes)
-
-    def shown_marks(self) -> list[Mark]:
-        """Return the marks to draw, in time order.
-
-        LXC's observation of a frozen node is omitted when an incident explains it; its end time is used if the incident
-        has none.
-        """
-        incident_marks = [mark for mark in self.marks.values() if mark.origin != "node-state"]
-        state_marks = [mark for mark in self.marks.values() if mark.origin == "node-state"]
-        state_marks = [mark for mark in state_marks if not self._is_late_duplicate(mark, incident_marks)]
-        merged_marks: list[Mark] = []
-        for mark in incident_marks:
-            effects = [state_mark for state_mark in state_marks if _is_caused_by(state_mark, mark)]
-            state_marks = [state_mark for state_mark in state_marks if state_mark not in effects]
-            freeze_times = [state_mark.at for state_mark in effects if state_mark.what == "frozen"]
-            if freeze_times:
-                mark = replace(mark, at=min(freeze_times))  # as the outage is measured: from LXC's exact time
-            ends = [state_mark.until for state_mark in effects]
-            if mark.until is None and ends and None not in ends:
-                mark = replace(mark, until=max(end for end in ends if end is not None))
-            merged_marks.append(mark)
-        return sorted([*merged_marks, *state_marks], key=lambda mark: mark.at)
-
-
-def _is_caused_by(state_mark: Mark, incident_mark: Mark) -> bool:
-    """Return whether the incident froze or stopped the node. After a clean shutdown the node stops some time later."""
-    until = incident_mark.until if incident_mark.until is not None else float("inf")
-    latest = until if state_mark.what == "stopped" else min(until, incident_mark.at + MAX_ACTION_SECONDS)
-
-    return set(state_mark.nodes) <= set(incident_mark.nodes) and incident_mark.begun_at - 1.0 <= state_mark.at <= latest
 
 
 def chart_data_of(records: Iterable[Record], accounts: Sequence[Account] = ()) -> ChartData:

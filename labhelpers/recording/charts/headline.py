@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import in_seconds, number, plural, seconds, tr
+from labhelpers.recording.analysis.episodes import episode_starts
 from labhelpers.recording.analysis.outage import AFTERMATH_SECONDS
 from labhelpers.recording.analysis.results import ClientResult, IncidentResult, lost_elsewhere, result_of
+from labhelpers.recording.analysis.split_brain import WRITABLE
 from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, MARK_DELAY_SECONDS
 from labhelpers.recording.analysis.wording import Outage, lost_elsewhere_sentences
-from labhelpers.recording.charts.axes import episode_starts
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.markers import mark_words
-from labhelpers.recording.charts.split_brain import WRITABLE
 from labhelpers.recording.charts.strips import WAITING_SECONDS
 from labhelpers.recording.records import Mark, client_label
 
@@ -95,7 +95,8 @@ def final_headline(
         findings = list(filter(None, (leader, writes and _with_client(writes, chart_data, since, until, client))))
     if findings and fault is not None and (not is_last or _has_earlier_effects(chart_data, since)):
         findings.insert(0, mark_words(fault) + tr(":"))
-    details = [*_prediction(chart_data, fault), *_split_brain(chart_data, since, until)]
+    split_brain = _split_brain(chart_data, since) if result is None else _final_split_brain(result)
+    details = [*_prediction(chart_data, fault), *split_brain]
     if result is not None:
         findings += _other_clients(result, outage)
         findings += [text for other in result.clients if other.outage for text in other.outage.recovery_sentences()]
@@ -118,10 +119,8 @@ def _other_clients(result: IncidentResult, described: Outage | None) -> Iterator
 
 def _losses(chart_data: ChartData, result: IncidentResult, results: Sequence[IncidentResult]) -> Iterator[str]:
     """Give the commits that an incident lost, and say if the purple in the lanes also comes from others."""
-    audited = [client for client in result.clients if client.lost is not None]
-    lost = sum(client.lost or 0 for client in audited)
-    lost_by_others = lost_elsewhere(results, result)
-    if result.programs and (lost or len(audited) < len(result.clients)):
+    lost, lost_by_others = result.lost, lost_elsewhere(results, result)
+    if result.programs and (lost or any(client.lost is None for client in result.clients)):
         yield tr("Lost commits: {counts}.", counts=", ".join(map(_client_loss, result.clients)))
     elif lost:
         yield plural(
@@ -130,7 +129,7 @@ def _losses(chart_data: ChartData, result: IncidentResult, results: Sequence[Inc
             lost,
             total=number(chart_data.audited),
         )
-    elif audited and not lost_by_others:
+    elif lost is not None and not lost_by_others:
         yield tr("No acknowledged commit was lost.")
     yield from lost_elsewhere_sentences(lost_by_others)
 
@@ -270,6 +269,13 @@ def _lease(chart_data: ChartData) -> Iterator[str]:
         yield tr("The lease has {time} left.", time=in_seconds(remaining, 0))
 
 
-def _split_brain(chart_data: ChartData, since: float, until: float = float("inf")) -> Iterator[str]:
-    if total := sum(split.seconds for split in chart_data.split_brains if split.end > since and split.begin < until):
-        yield tr("Two nodes accepted writes for {duration}.", duration=seconds(total))
+def _split_brain(chart_data: ChartData, since: float) -> Iterator[str]:
+    if total := sum(split.seconds for split in chart_data.split_brains if split.end > since):
+        yield tr("Two nodes were primaries for {duration}.", duration=seconds(total))
+
+
+def _final_split_brain(result: IncidentResult) -> Iterator[str]:
+    if result.has_idle_primary:
+        yield tr("Two nodes were primaries for {duration}.", duration=seconds(result.two_primaries_seconds or 0.0))
+    if result.split_brain_seconds:
+        yield tr("Two nodes acknowledged commits for {duration}.", duration=seconds(result.split_brain_seconds))

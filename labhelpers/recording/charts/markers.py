@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import in_seconds, plural, tr
+from labhelpers.recording.analysis.episodes import CONSEQUENCE_SECONDS
 from labhelpers.recording.analysis.outage import MAX_ACTION_SECONDS
 from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
-from labhelpers.recording.charts.axes import CONSEQUENCE_SECONDS
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.records import Mark
 from labhelpers.recording.stalls import stalls_between

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from labhelpers.recording.analysis.lanes import LIMIT, Stretch
 from labhelpers.recording.analysis.pauses import least_gap_seconds, pauses_between
 from labhelpers.recording.analysis.wording import exit_words
-from labhelpers.recording.charts.lanes import LIMIT, Stretch
 from labhelpers.recording.records import Attempt, ClientInfo, ProgramEnd
 from labhelpers.recording.stalls import Stall, notable, parts_outside
 

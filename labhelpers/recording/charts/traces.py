@@ -8,14 +8,15 @@ from html import escape
 from typing import Any
 
 from labhelpers.common.i18n import in_seconds, seconds, tr
+from labhelpers.recording.analysis.lanes import Stretch
+from labhelpers.recording.analysis.split_brain import outside
 from labhelpers.recording.charts import palette
 from labhelpers.recording.charts.axes import TimeAxis
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.downsampling import Point, thin
-from labhelpers.recording.charts.lanes import Stretch, words
+from labhelpers.recording.charts.labels import words
 from labhelpers.recording.charts.markers import loss_words
 from labhelpers.recording.charts.palette import CLEAR, GREY, HATCH, ON_SOLID, RED, TEXT, member_colour, rgba
-from labhelpers.recording.charts.split_brain import outside
 from labhelpers.recording.charts.text_layout import FONT_PIXELS, text_width
 
 Trace = dict[str, Any]

@@ -1,21 +1,23 @@
-"""The table of a sweep: a row for each outage of each run."""
+"""The table of a sweep: a row for each outage of each run, and one more for each program in it."""
 
 from __future__ import annotations
 
 import csv
 import io
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 import msgspec
 
-from labhelpers.course.execution.results import Outcome, RunRecord
+from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
 from labhelpers.trainer.batch.parameters import value_text
 
 SAME_START_SECONDS = 1.0
 """Predictions are in whole seconds, so writes that stop within this time of the fault count as stopping with it."""
+_OF_THE_EXPERIMENT = ("kind", "name", "title", "ttl_seconds", "loop_wait_seconds", "retry_timeout_seconds")
+"""The fields of an outage that hold for its programs too. The prediction is for the built-in client only."""
 _FORMULA = re.compile(r"\s*[-=+@]")
 _NUMBER = re.compile(r"[-+]?\d*\.?\d+(e[-+]?\d+)?")
 
@@ -39,6 +41,9 @@ class Measurement:
         measure: The event that the simulator predicted: ``first commit``, ``last commit`` or ``promotion``.
         predicted: The simulated range of the time from the fault to that event, in seconds.
         measured: The measured time from the fault to that event, in seconds.
+        client: The translated name of the client that waited, if there were several.
+        client_name: Its name in ``results``. The lost commits of a built-in client are those of all built-in ones.
+        recovered: Whether it was back to its earlier rate, with all its workers.
     """
 
     run: int
@@ -55,6 +60,9 @@ class Measurement:
     measure: str | None = None
     predicted: tuple[float, float] | None = None
     measured: float | None = None
+    client: str | None = None
+    client_name: str | None = None
+    recovered: bool | None = None
 
     @property
     def predicts_wait(self) -> bool:
@@ -64,6 +72,15 @@ class Measurement:
         return abs(self.measured - self.seconds) <= SAME_START_SECONDS
 
 
+def outages_of(chapter: ChapterRecord) -> Iterator[dict[str, Any]]:
+    """Yield a chapter's outages: that of each experiment's built-in client, and then that of each of its programs."""
+    for finding in chapter.findings:
+        if finding["kind"] == "outage":
+            yield finding
+            shared = {name: finding[name] for name in _OF_THE_EXPERIMENT if name in finding}
+            yield from (shared | program for program in finding.get("programs", ()))
+
+
 def measurements_of(runs: Sequence[RunRecord]) -> list[Measurement]:
     """Return the rows of several runs, in order. A chapter without an outage has a row too, to show the gap."""
     rows = []
@@ -71,7 +88,7 @@ def measurements_of(runs: Sequence[RunRecord]) -> list[Measurement]:
         for chapter in run.chapters:
             parameters = run.parameters_of(chapter)
             origin = {"run": number, "parameters": parameters, "chapter": chapter.number, "outcome": chapter.outcome}
-            outages = [finding for finding in chapter.findings if finding["kind"] == "outage"]
+            outages = list(outages_of(chapter))
             rows += [msgspec.convert(outage | origin, Measurement) for outage in outages or [{}]]
     return rows
 
@@ -109,6 +126,8 @@ def _csv_row(row: Measurement, parameter_names: Sequence[str]) -> dict[str, obje
         "predicted_low_seconds": _seconds(low),
         "predicted_high_seconds": _seconds(high),
         "event_seconds": _seconds(row.measured) if row.predicted else None,
+        "client": row.client_name,
+        "recovered": row.recovered,
     }
 
 

@@ -20,7 +20,7 @@ from labhelpers.common.state_files import write, write_text
 from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
 from labhelpers.recording.charts.embedding import script_json
 from labhelpers.trainer.batch.charts import charts_of, plotly_js
-from labhelpers.trainer.batch.measurements import measurements_of, to_csv
+from labhelpers.trainer.batch.measurements import measurements_of, outages_of, to_csv
 from labhelpers.trainer.batch.parameters import parameters_text, sweep_text, value_text
 from labhelpers.trainer.batch.resume import REPORT, SUMMARY_CSV, SUMMARY_JSON, SUMMARY_PAGE, RunRequest
 from labhelpers.trainer.batch.statistics import MachineOutages, Summary, summarise
@@ -50,6 +50,7 @@ class ReportItem(msgspec.Struct, frozen=True):
         as_predicted: True if the measurement matches the prediction.
         lost: The number of lost commits.
         acknowledged: The number of acknowledged commits.
+        remark: What happened to a user's program.
     """
 
     title: str | None = None
@@ -65,6 +66,7 @@ class ReportItem(msgspec.Struct, frozen=True):
     as_predicted: bool | None = None
     lost: int | None = None
     acknowledged: int | None = None
+    remark: str | None = None
 
 
 def write_report(record: RunRecord, directory: Path) -> None:
@@ -130,7 +132,9 @@ def report_html(record: RunRecord, directory: Path) -> str:
         ValueError: A finding or a time in the record is malformed.
         KeyError: A finding lacks a field.
     """
-    outages = [(chapter, item) for chapter, item in _of_kind(record, "outage") if item.seconds is not None]
+    outages = [
+        (chapter, item) for chapter, item in _of_kind(record, "outage") if item.seconds is not None or item.remark
+    ]
     checks = list(_of_kind(record, "check"))
     chapter_charts = [(c, charts_of(directory / c.notebook)) for c in record.chapters if c.notebook]
     charts = [(chapter, figures) for chapter, figures in chapter_charts if figures]
@@ -182,7 +186,7 @@ def _environment(language: Language) -> Environment:
 def _of_kind(record: RunRecord, kind: str) -> Iterator[tuple[ChapterRecord, ReportItem]]:
     """Yield the findings of one kind, each with its chapter."""
     for chapter in record.chapters:
-        for finding in chapter.findings:
+        for finding in outages_of(chapter) if kind == "outage" else chapter.findings:
             if finding["kind"] == kind:
                 yield chapter, msgspec.convert(finding, ReportItem)
 

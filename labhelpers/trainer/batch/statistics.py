@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
+from labhelpers.trainer.batch.measurements import outages_of
 from labhelpers.trainer.batch.parameters import identity
 
 NUMBERS = re.compile(r"\d+(?:[.,]\d+)?")
@@ -33,6 +34,8 @@ class OutageStatistics:
         median: The median, in seconds.
         percentile_95: The 95th percentile, in seconds.
         most: The longest outage, in seconds.
+        client: The client that waited, if there were several.
+        unmeasured: The number of further runs in which its outage is unknown, as when it did not resume.
     """
 
     chapter: str
@@ -44,6 +47,8 @@ class OutageStatistics:
     median: float
     percentile_95: float
     most: float
+    client: str | None = None
+    unmeasured: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,23 +147,23 @@ def nearest_rank(values: Iterable[float], percent: float) -> float:
 
 def outage_statistics(runs: Sequence[RunRecord], swept: Collection[str] = ()) -> list[OutageStatistics]:
     """Compute the statistics of each outage in course order, separately for each value of the ``swept`` parameters."""
-    durations: dict[tuple[str, str, str], list[float]] = {}
-    labels: dict[tuple[str, str, str], tuple[str, str, str, dict[str, Any]]] = {}
+    durations: dict[tuple[str, str, str | None, str], list[object]] = {}
+    labels: dict[tuple[str, str, str | None, str], tuple[str, str, str, dict[str, Any]]] = {}
     for run in runs:
         for chapter in run.chapters:
             parameters = {name: value for name, value in run.parameters_of(chapter).items() if name in swept}
-            for finding in chapter.findings:
-                seconds = finding.get("seconds")
-                if finding["kind"] != "outage" or not isinstance(seconds, int | float):
-                    continue
+            for finding in outages_of(chapter):
                 name = str(finding.get("name"))
-                key = (chapter.number, name, identity(parameters))
-                durations.setdefault(key, []).append(float(seconds))
+                key = (chapter.number, name, finding.get("client"), identity(parameters))
+                durations.setdefault(key, []).append(finding.get("seconds"))
                 labels.setdefault(key, (chapter.number, name, str(finding.get("title") or name), parameters))
     statistics = []
-    for key, values in sorted(durations.items(), key=lambda item: item[0][0]):
-        least, median, percentile_95, most = (nearest_rank(values, percent) for percent in (0, 50, 95, 100))
-        statistics.append(OutageStatistics(*labels[key], len(values), least, median, percentile_95, most))
+    for key, results in sorted(durations.items(), key=lambda item: item[0][0]):
+        if values := [float(seconds) for seconds in results if isinstance(seconds, int | float)]:
+            least, median, percentile_95, most = (nearest_rank(values, percent) for percent in (0, 50, 95, 100))
+            chapter_number, name, title, parameters = labels[key]
+            figures = len(values), least, median, percentile_95, most, key[2], len(results) - len(values)
+            statistics.append(OutageStatistics(chapter_number, name, title, parameters, *figures))
     return statistics
 
 

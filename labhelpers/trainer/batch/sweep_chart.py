@@ -1,6 +1,6 @@
 """Draws the outages of a sweep against its first parameter.
 
-There is a series for each experiment and each combination of the other parameters. A chapter that does not have the
+There is a series for each experiment, client and combination of the other parameters. A chapter that does not have the
 first parameter is a dashed horizontal line, because it was not measured at any of that parameter's values.
 """
 
@@ -63,12 +63,11 @@ class _Axis:
 
 def sweep_figure(measurements: Sequence[Measurement], sweep: Mapping[str, Sequence[Any]]) -> dict[str, Any] | None:
     """Return Plotly's ``data``, ``layout`` and ``config``; None if no outage was measured."""
-    measured = [row for row in measurements if row.seconds is not None]
-    if not measured:
+    if all(row.seconds is None for row in measurements):
         return None
     name, *other_names = sweep
     axis = _Axis.of(name, sweep[name])
-    series = _series(measured, other_names)
+    series = _series([row for row in measurements if row.seconds is not None or row.client], other_names)
     offsets = iter(axis.offsets(sum(name in rows[0].parameters for _, rows in series)))
     traces: list[dict[str, Any]] = []
     for index, (label, rows) in enumerate(series):
@@ -82,13 +81,19 @@ def sweep_figure(measurements: Sequence[Measurement], sweep: Mapping[str, Sequen
 
 
 def _series(measurements: Sequence[Measurement], other_names: Sequence[str]) -> list[tuple[str, list[Measurement]]]:
-    """Group the rows into series, each with its label, in course order."""
-    groups: dict[tuple[str, str | None, str], tuple[str, list[Measurement]]] = {}
+    """Group the rows into series, each with its label, in course order. It counts the runs without a point."""
+    groups: dict[tuple[str, str | None, str | None, str], tuple[str, list[Measurement]]] = {}
     for row in sorted(measurements, key=lambda row: row.chapter):
         others = {name: row.parameters[name] for name in other_names if name in row.parameters}
-        label = escape(", ".join(filter(None, (row.name or row.chapter, parameters_text(others)))), quote=False)
-        groups.setdefault((row.chapter, row.name, identity(others)), (label, []))[1].append(row)
-    return list(groups.values())
+        label = escape(
+            ", ".join(filter(None, (row.name or row.chapter, row.client, parameters_text(others)))), quote=False
+        )
+        groups.setdefault((row.chapter, row.name, row.client, identity(others)), (label, []))[1].append(row)
+    series = []
+    for label, rows in groups.values():
+        missing = sum(row.seconds is None for row in rows)
+        series.append((f"{label} ({tr('not measured: {count}', count=missing)})" if missing else label, rows))
+    return series
 
 
 def _curve(
@@ -146,6 +151,8 @@ def _simulated_range(rows: Sequence[Measurement]) -> tuple[float, float] | None:
 def _hover_text(label: str, row: Measurement, name: str) -> str:
     value = escape(parameters_text({name: row.parameters[name]}), quote=False)
     duration = "?" if row.seconds is None else in_seconds(row.seconds)
+    if row.recovered is False:
+        duration = tr("{waited}, not recovered", waited=duration)
     return f"<b>{duration}</b><br>{label}<br>{value}<br>{tr('Batch run')} {row.run}"
 
 

@@ -26,7 +26,8 @@ PUBLIC_NAMES = {
     """,
     "labhelpers:charts": "LiveFigure incident_figure phases_figure show show_frozen",
     "labhelpers:experiment": """
-        ClientSpec Outage PastSession Program Session adjust compare explain finish mark_by_hand predict recall results
+        ClientSpec Outage PastSession Program Session adjust compare explain finish load mark_by_hand predict recall
+        results
         start wait_for_writes writers
     """,
     "labhelpers:incidents": """

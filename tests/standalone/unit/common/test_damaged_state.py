@@ -41,9 +41,11 @@ from labhelpers.lifecycle.snapshots.disks.usage import collect, keep_named
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, Snapshot, read_position, read_snapshots
 from labhelpers.recording import archive
 from labhelpers.recording.lock import LabChange, LabChangeWatch
+from labhelpers.recording.records import to_json
 from labhelpers.trainer.batch.resume import RunRequest, UnreadableBatchError, last_unfinished, read_record, read_request
 from labhelpers.trainer.classroom.batch import Batch
 from labhelpers.trainer.classroom.links import ClassLinks
+from tests.support import scenes
 from tests.support.disk_lab import go, make_lab
 
 PACKAGE = Path(labhelpers.__file__).parent
@@ -221,10 +223,11 @@ def test_a_damaged_note_of_a_heal_does_not_hide_the_others(state: Path, damage: 
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_a_recording_with_a_damaged_audit_is_not_compared(tmp_path: Path, damage: str) -> None:
+def test_a_recording_with_a_damaged_audit_has_unknown_losses(tmp_path: Path, damage: str) -> None:
     audit = tmp_path / f"freeze{archive.SUFFIX}"
     audit.write_bytes(damages({"settings": "", "accounts": []})[damage])
-    assert archive.load_session(tmp_path / "freeze.jsonl", "freeze") is None
+    (tmp_path / "freeze.jsonl").write_text(to_json(scenes.header()) + "\n")
+    assert archive.load_session(tmp_path / "freeze.jsonl").accounts == []
     assert set_aside_of(audit)
 
 

@@ -110,7 +110,7 @@ def test_timeline_change_is_shown_although_no_client_waited(first_commit: int, c
 def test_recording_of_an_earlier_notebook_keeps_its_settings_and_lost_commits(tmp_path: Path) -> None:
     path = tmp_path / "07-freeze-20260101-100000.jsonl"
     path.write_text("".join(f"{to_json(record)}\n" for record in scenes.frozen_primary()))
-    assert load_session(path, "07-freeze") is None
+    assert load_session(path, "07-freeze").accounts == []
     save_audit(path, Settings(synchronous="quorum"), [Account("app-1", "pg-2", 90, (7, 8), 0, 0, 0, {"pg-1": 2})])
     earlier = load_session(path, "07-freeze")
     assert earlier is not None

@@ -21,9 +21,10 @@ import pytest
 
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.analysis.audit import account_for
+from labhelpers.recording.analysis.episodes import episode_starts
 from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.charts.axes import episode_starts, final_axis, live_axis
+from labhelpers.recording.charts.axes import final_axis, live_axis
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.embedding import LARGEST_BYTES, PLOTLY_MIME, bundle
 from labhelpers.recording.charts.headline import final_headline, live_headline
@@ -172,7 +173,7 @@ def test_chart_shows_and_reports_two_leaders() -> None:
     texts = lanes(figure)["text"]
     assert "writable, no Patroni · TL 3" in texts
     assert "leader · TL 4" in texts
-    assert "Two nodes accepted writes for 2" in figure.layout.meta
+    assert "Two nodes were primaries for 2" in figure.layout.meta
 
 
 @pytest.mark.parametrize(("seconds", "duration"), [(0.15, "150 ms"), (1.35, "1.4 s")])
@@ -188,7 +189,7 @@ def test_old_leader_accepts_writes_in_its_lane_where_only_commits_show_it(second
     figure = incident_figure(Recording([*records, *commits]))
     bars = zip(figure.data[0].y, figure.data[0].x, figure.data[0].hovertext, strict=True)
     assert [(row, width) for row, width, text in bars if text.startswith("accepts writes")] == [(0, 10)]
-    assert f"Two nodes accepted writes for {duration}." in figure.layout.meta
+    assert f"Two nodes acknowledged commits for {duration}." in figure.layout.meta
     assert "split brain" in texts_of(figure) and "time stretched" in texts_of(figure)
 
 

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from labhelpers.recording.analysis.audit import account_for
 from labhelpers.recording.analysis.invariants import dual_acknowledgement, report
 from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.results import results_of
 from labhelpers.recording.records import Attempt, AttemptOutcome, Reading
 from labhelpers.recording.storage import Recording
 from tests.support import scenes
+from tests.support.incident_series import CLIENTS, Series
 
 pytestmark = pytest.mark.usefixtures("english")
 
@@ -51,6 +55,37 @@ def test_lossless_failover_keeps_both_invariants_and_reports_the_outage() -> Non
     result = report(recording.attempts, accounts, measure_outage(recording))
     assert result.holds
     assert str(result).endswith("clients waited for 32.2 s")
+
+
+def test_report_ticks_nothing_for_a_program_whose_losses_and_node_are_unknown() -> None:
+    session = Series().failover("primary-power-cut", dict.fromkeys(CLIENTS, 8)).session()
+    accounts = session.accounts[:2]
+    text = str(report(session.recording.attempts, accounts, None, results_of(session.recording, accounts)))
+    assert text.splitlines() == [
+        "What must hold",
+        "  ✓ multi-host: no acknowledged commit is lost (0 lost of 261)",
+        "  ✓ reports: no acknowledged commit is lost (0 lost of 261)",
+        "  ✓ multi-host, reports: only one node at a time acknowledges commits",
+        "Other observations",
+        "  · shop: the commits were not counted, so it is unknown whether any were lost",
+        "  · shop: it is unknown which node acknowledged the commits",
+        "  · Client shop: writes stopped for 8.0 s.",
+    ]
+
+
+def test_report_names_the_program_that_lost_or_repeated_commits() -> None:
+    session = Series().failover("primary-power-cut", dict.fromkeys(CLIENTS, 8), lost=2).session()
+    accounts = [*session.accounts[:2], replace(session.accounts[2], duplicates=1)]
+    text = str(report(session.recording.attempts, accounts, None))
+    assert "✗ shop: no acknowledged commit is lost (2 lost of 261)" in text
+    assert "· shop: 1 key is stored more than once" in text
+
+
+def test_two_primaries_of_which_one_commits_are_named_apart_from_a_split_brain() -> None:
+    recording = Recording(scenes.two_leaders())
+    results = results_of(recording)
+    assert (results[0].two_primaries_seconds, results[0].split_brain_seconds) == (23.5, 0)
+    assert "· two nodes were primaries for 23.5 s" in str(report(recording.attempts, [], None, results))
 
 
 def one(sequence: int, outcome: AttemptOutcome, at: float = 0.0) -> Attempt:

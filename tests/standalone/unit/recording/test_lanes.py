@@ -9,10 +9,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from labhelpers.recording.analysis.lanes import MemberLane, Stretches, lane_state
 from labhelpers.recording.charts.axes import byte_ticks, second_ticks
 from labhelpers.recording.charts.data import ChartData, chart_data_of
 from labhelpers.recording.charts.downsampling import Thinned, thin
-from labhelpers.recording.charts.lanes import MemberLane, Stretches, lane_state, words
+from labhelpers.recording.charts.labels import words
 from labhelpers.recording.charts.palette import MEMBER_COLOURS, member_colour, rgba
 from labhelpers.recording.charts.text_layout import spread, text_width, wrap
 from labhelpers.recording.records import Attempt, ClientEnd, ClientInfo, KeyEvent, Mark, MemberSample, NodeChange

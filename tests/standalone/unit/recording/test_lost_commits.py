@@ -175,7 +175,7 @@ def test_invariants_hold_without_lost_commits() -> None:
 
 
 def test_one_lost_commit_breaks_the_no_data_loss_invariant() -> None:
-    result = report([], [replace(NO_LOSS, lost=(10,))], None)
+    result = report(attempts_on("pg-1", 1), [replace(NO_LOSS, lost=(10,))], None)
     assert not result.holds
     assert [line.holds for line in result.judged] == [False, True]
 

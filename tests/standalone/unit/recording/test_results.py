@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from html import unescape
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pandas as pd
@@ -15,17 +16,17 @@ import pytest
 
 from labhelpers import charts, experiment
 from labhelpers.common.errors import UsageError
+from labhelpers.recording.analysis.lanes import Stretches
 from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.analysis.results import results_of
 from labhelpers.recording.analysis.summary import outage_finding, summary_sentences
 from labhelpers.recording.archive import PastSession, load_session, save_audit
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.headline import final_headline
-from labhelpers.recording.charts.lanes import Stretches
 from labhelpers.recording.charts.svg import picture
 from labhelpers.recording.records import Attempt, KeyEvent, Mark, ProgramEnd, Record, to_json
 from labhelpers.recording.storage import Recording
-from labhelpers.simulation.settings import Settings
+from labhelpers.simulation.settings import Settings, Timing
 from tests.support import scenes
 from tests.support.dice import dice
 from tests.support.incident_series import CLIENTS, Series
@@ -118,6 +119,18 @@ def test_recording_without_an_incident_has_a_row_whose_outage_is_unknown() -> No
     assert experiment.compare(calm, frozen)["incident"].tolist() == ["—"] * 2 + ["Freeze the primary"] * 2
 
 
+def test_results_have_each_timing_in_its_own_column() -> None:
+    session = replace(Series().session(), settings=Settings(timing=Timing(40, 7, 15)))
+    assert experiment.results(session).loc[0, ["ttl", "loop_wait", "retry_timeout"]].tolist() == [40, 7, 15]
+
+
+def test_headline_gives_the_split_brain_of_the_results() -> None:
+    second = [Attempt(Z + at / 4, Z + at / 4, "app-1", at, 1, "acknowledged", "pg-2") for at in range(160, 201)]
+    session = unaudited([*scenes.two_leaders(), *second])
+    assert "were primaries for 23.5 s. Two nodes acknowledged commits for 10.0 s." in headline_of(session)
+    assert experiment.compare(session)["two nodes wrote for"].tolist() == ["10.0 s"]
+
+
 def test_name_of_a_program_stays_text(monkeypatch: pytest.MonkeyPatch) -> None:
     name = "<a href=x>shop</a> &amp;"
     monkeypatch.setitem(CLIENTS, "shop", f"program:{name}")
@@ -182,6 +195,7 @@ def test_program_that_exits_has_its_status_and_no_outage() -> None:
     session = shop_without_commits(13, float("inf"), ProgramEnd(Z + 14, SHOP, 3, "no route\n"))
     row = shop_row(session)
     assert (row.resumed, row.outage_seconds, row.exit_status, row.stderr) == (False, pd.NA, 3, "no route\n")
+    assert row.waited_seconds is pd.NA
     assert "Client shop: writes did not resume; exited with status 3." in headline_of(session)
 
 
@@ -195,6 +209,33 @@ def stored(folder: Path, series: Series, lines: list[str]) -> Any:
     (path := folder / "series-20260101-100000.jsonl").write_text("".join(lines))
     save_audit(path, Settings(), series.session().accounts)
     return load_session(path, "series")
+
+
+def test_copy_of_a_recording_gives_the_same_results_without_a_lab(tmp_path: Path) -> None:
+    series = Series().failover("primary-frozen", OUTAGES, lost=2)
+    original = stored(tmp_path, series, [to_json(record) + "\n" for record in series.records()])
+    for suffix in (".jsonl", ".audit.json"):
+        content = (tmp_path / f"series-20260101-100000{suffix}").read_bytes()
+        (tmp_path / f"my copy{suffix}").write_bytes(content.replace(b"\n", b"\r\n"))
+    copy = experiment.load(str(tmp_path / "my copy.jsonl"))
+    assert experiment.results(replace(copy, name="series")).equals(experiment.results(original))
+    assert copy.has_lost_commits and "Lost commits: multi-host 2" in headline_of(copy)
+
+
+def test_killed_recording_is_recalled_with_unknown_losses_and_no_false_outage(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    calm = scenes.until(scenes.frozen_primary(fault=200, gone=300, taken=300, promoted=300, thaw=300), 19)
+    records = [*calm, Mark(Z + 5, "m0", "replica-frozen", ("pg-3",)), ProgramEnd(Z + 21, SHOP)]
+    (tmp_path / "killed-20260101-100000.jsonl").write_text("".join(to_json(record) + "\n" for record in records))
+    (tmp_path / "empty-20260101-100000.jsonl").touch()
+    lab: Any = SimpleNamespace(paths=SimpleNamespace(recordings=tmp_path))
+    killed = experiment.recall(lab, "empty", "killed")
+    assert killed and not killed.has_lost_commits and "lost commits of" in capsys.readouterr().err
+    row = experiment.results(killed).iloc[0]
+    assert (row.outage_seconds, row.lost_commits, row.ttl, row.synchronous_mode) == (0, pd.NA, 30, pd.NA)
+    counted = Series().failover("primary-frozen", OUTAGES).session()
+    assert experiment.compare(killed, counted)["commits lost"].tolist() == ["?", "0", "0"]
 
 
 def test_damage_is_reported_and_only_its_incident_is_unknown(

@@ -113,7 +113,7 @@ def test_file_without_header_is_refused_by_name(tmp_path: Path) -> None:
     path.write_text("hello\n")
     with pytest.raises(LabError, match=r"notes\.txt"):
         Recording.load(path)
-    with pytest.raises(LabError, match="Recordings are files named"):
+    with pytest.raises(LabError, match="cannot be read: No such file"):
         Recording.load(tmp_path / "absent.jsonl")
 
 

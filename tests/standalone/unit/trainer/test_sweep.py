@@ -15,9 +15,11 @@ from labhelpers.cli.classroom.run import run as class_run
 from labhelpers.cli.run import run as run_command
 from labhelpers.common.errors import UsageError
 from labhelpers.course.execution.results import RunRecord
+from labhelpers.recording.analysis.summary import outage_finding
 from labhelpers.trainer.batch.parameters import parse_parameters
 from labhelpers.trainer.batch.report import report_html
 from labhelpers.trainer.batch.resume import RunRequest, begin, read_request
+from tests.support.incident_series import Series
 from tests.support.sweeps import STARTED_AT, chapter, failover, outage, write_sweep
 
 
@@ -156,8 +158,9 @@ def test_french_summary_has_the_same_csv_and_json(tmp_path: Path) -> None:
     assert figure(tmp_path)["layout"]["yaxis"]["title"]["text"] == "Interruption (s)"
     assert (tmp_path / "summary.csv").read_text(encoding="utf-8").splitlines()[:2] == [
         "run,parameter_ttl,chapter,outcome,experiment,outage_seconds,lost_commits,ttl_seconds,loop_wait_seconds,"
-        "retry_timeout_seconds,predicted_event,predicted_low_seconds,predicted_high_seconds,event_seconds",
-        "1,20,07,passed,07-freeze,21,4,20,6,5,first commit,13,23,20.95",
+        "retry_timeout_seconds,predicted_event,predicted_low_seconds,predicted_high_seconds,event_seconds,"
+        "client,recovered",
+        "1,20,07,passed,07-freeze,21,4,20,6,5,first commit,13,23,20.95,,",
     ]
     summary = document(tmp_path)
     assert summary.pop("format") == 1
@@ -171,6 +174,25 @@ def test_report_names_its_parameters_in_the_heading(tmp_path: Path) -> None:
     html = report_html(RunRecord("test-none", "en", STARTED_AT, 1.0, chapters, {"ttl": 60, "x": "<b>"}), tmp_path)
     assert "<h1>Patroni Workshop · Report · ttl = 60, x = &lt;b&gt;</h1>" in html
     assert html.count("has no parameter ttl") == 1
+
+
+def test_report_table_statistics_and_chart_have_each_program(tmp_path: Path) -> None:
+    series_of_one = Series().failover("primary-power-cut", {"multi-host": 8, "reports": 8, "shop": 11}, lost=3)
+    finding: Any = outage_finding(series_of_one.session())
+    hung = {"client": "<hung>", "client_name": "=hung", "seconds": None, "recovered": False, "remark": "It hung."}
+    finding["programs"].append(hung)
+    write_sweep(tmp_path, {"ttl": [20, 30]}, lambda ttl: [chapter(finding)], repeat=2)
+    rows = [(row["client"], row["outage_seconds"], row["lost_commits"], row["recovered"]) for row in table(tmp_path)]
+    assert rows[:3] == [("multi-host", "8", "6", ""), ("shop", "11", "3", ""), ("'=hung", "", "", "False")]
+    assert list(series(tmp_path)) == ["series, multi-host", "series, shop", "series, &lt;hung&gt; (not measured: 4)"]
+    assert {(row["client"], round(row["median"])) for row in document(tmp_path)["outages"]} == {
+        ("multi-host", 8),
+        ("shop", 11),
+    }
+    assert "client shop" in page(tmp_path) and "not recovered" in page(tmp_path)
+    html = report_html(RunRecord("test-none", "en", STARTED_AT, 1.0, (chapter(finding),)), tmp_path)
+    assert re.findall(r'<span class="failed">(\d+)</span>', html) == ["6", "3"]
+    assert "client shop" in html and "client &lt;hung&gt;" in html and "It hung." in html
 
 
 def test_spreadsheet_gets_no_formula_and_negative_numbers_stay_numbers(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Builds the lanes of a figure: each member's role and state over time, as intervals (stretches) without a change.
+"""Builds lanes: each member's role and state over time, as intervals (stretches) without a change.
 
 Equal samples extend the last stretch, so a lane's size depends on the number of changes, not on the duration.
 """
@@ -7,10 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from functools import lru_cache
 from typing import Literal
 
-from labhelpers.common.i18n import language, tr
 from labhelpers.recording.records import KeyEvent, MemberSample, NodeState
 from labhelpers.recording.stalls import UNOBSERVED_AFTER_SECONDS
 
@@ -150,34 +148,6 @@ def note_of(sample: MemberSample) -> str:
     if sample.role is None and sample.state and sample.node_state == "running":
         notes.append(sample.state)
     return ", ".join(notes)
-
-
-def words(stretch: Stretch) -> tuple[str, ...]:
-    """Build the label of a stretch in a member's lane.
-
-    Returns:
-        The translated parts: the state, the timeline if it is known, and the notes.
-    """
-    return _words(stretch.what, stretch.timeline, stretch.note, language())
-
-
-@lru_cache(maxsize=256)
-def _words(state: str, timeline: int | None, note: str, _language: str) -> tuple[str, ...]:
-    state_label = {
-        "leader": "leader",
-        "writable": tr("writable, no Patroni"),
-        "replica": tr("replica"),
-        "promoting": tr("promoting"),
-        "starting": tr("starting"),
-        "down": tr("PostgreSQL down"),
-        "frozen": tr("frozen"),
-        "stopped": tr("stopped"),
-        "unreachable": tr("unreachable"),
-    }.get(state, state)
-    translations = {"replay paused": tr("replay paused"), "paused": tr("Patroni paused"), "sync": "sync"}
-    notes = [translations.get(part, part) for part in note.split(", ") if part]
-    timeline_label = [f"TL {timeline}"] if timeline is not None else []
-    return (state_label, *timeline_label, *notes)
 
 
 class MemberLane:

@@ -1,7 +1,7 @@
-"""Finds the periods in which two nodes accepted writes.
+"""Finds split brains: the periods in which two nodes acknowledged commits, and those in which two were primaries.
 
-The members' lanes show a long split brain, also without a client. One that lasts a fraction of a second, as after a
-thaw, falls between two samples, and only the clients' commits reveal it.
+The members' lanes show two primaries also without a client. An overlap of a fraction of a second, as after a thaw,
+falls between two samples, and only the clients' commits reveal it.
 """
 
 from __future__ import annotations
@@ -9,21 +9,22 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import combinations, product
+from heapq import merge
 
-from labhelpers.recording.analysis.invariants import PAUSE_SECONDS
-from labhelpers.recording.charts.lanes import MemberLane, Stretch
-from labhelpers.recording.records import Attempt
+from labhelpers.recording.analysis.lanes import MemberLane, Stretch
+from labhelpers.recording.records import Attempt, MemberSample, NodeChange
+from labhelpers.recording.storage import AT, FINISHED, Recording
 
+PAUSE_SECONDS = 1.0
+"""A longer pause between a node's acknowledged commits starts a new period of writing."""
 SAMPLED_SECONDS = 1.0
 """A shorter overlap of two lanes may come from two samples that were not taken at the same time."""
 WRITABLE = ("leader", "writable")
-KEPT_PERIODS = 100
 
 
 @dataclass(frozen=True, slots=True)
 class SplitBrain:
-    """A period, in monotonic seconds, and the nodes that accepted writes in it."""
+    """A period, in monotonic seconds, and the nodes that were primaries in it."""
 
     begin: float
     end: float
@@ -36,16 +37,21 @@ class SplitBrain:
 
 
 class Writers:
-    """The periods in which each node acknowledged commits, to any client."""
+    """The periods in which each node acknowledged commits, to any client.
 
-    def __init__(self) -> None:
+    Args:
+        limit: The number of latest periods to keep for each node; None keeps all.
+    """
+
+    def __init__(self, limit: int | None = None) -> None:
+        self._limit = limit
         self._periods: dict[str, deque[Stretch]] = {}
 
     def attempted(self, attempt: Attempt) -> None:
         """Record a client's next attempt."""
         if attempt.outcome != "acknowledged" or attempt.node is None:
             return
-        periods = self._periods.setdefault(attempt.node, deque(maxlen=KEPT_PERIODS))
+        periods = self._periods.setdefault(attempt.node, deque(maxlen=self._limit))
         if periods and attempt.finished - periods[-1].end <= PAUSE_SECONDS:
             periods[-1].end = max(periods[-1].end, attempt.finished)
         else:
@@ -70,6 +76,26 @@ class Writers:
         return _merged([*sampled, *_overlaps(self._periods)])
 
 
+def writers_of(attempts: Iterable[Attempt]) -> Writers:
+    """Return the periods of writing of attempts that are in any order."""
+    writers = Writers()
+    for attempt in sorted((attempt for attempt in attempts if attempt.node is not None), key=FINISHED):
+        writers.attempted(attempt)
+    return writers
+
+
+def member_lanes(recording: Recording) -> list[MemberLane]:
+    """Return the lanes that show when each member was a primary, which does not depend on the leader key."""
+    lanes = {member: MemberLane(member) for member in {sample.member for sample in recording.samples}}
+    records: list[Iterable[MemberSample | NodeChange]] = [recording.node_changes, sorted(recording.samples, key=AT)]
+    for record in merge(*records, key=AT):
+        if isinstance(record, MemberSample):
+            lanes[record.member].sampled(record, None)
+        elif record.node in lanes:
+            lanes[record.node].node_changed(record.at, record.state)
+    return list(lanes.values())
+
+
 def outside(periods: Iterable[Stretch], stretches: Iterable[Stretch]) -> list[Stretch]:
     """Return the parts of the stretches that lie in none of the periods."""
     parts = list(stretches)
@@ -81,10 +107,12 @@ def outside(periods: Iterable[Stretch], stretches: Iterable[Stretch]) -> list[St
 
 
 def _overlaps(periods: Mapping[str, Iterable[Stretch]]) -> Iterator[SplitBrain]:
-    for nodes in combinations(periods, 2):
-        for one, other in product(*(periods[node] for node in nodes)):
-            if (begin := max(one.begin, other.begin)) < (end := min(one.end, other.end)):
-                yield SplitBrain(begin, end, frozenset(nodes))
+    ends: dict[str, float] = {}
+    for begin, end, node in sorted((part.begin, part.end, name) for name in periods for part in periods[name]):
+        for other, other_end in ends.items():
+            if begin < min(end, other_end):
+                yield SplitBrain(begin, min(end, other_end), frozenset((node, other)))
+        ends[node] = end
 
 
 def _merged(overlaps: Iterable[SplitBrain]) -> list[SplitBrain]:
