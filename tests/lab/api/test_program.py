@@ -31,6 +31,7 @@ while True:
     except psycopg.Error:
         time.sleep(0.2)
 """
+UNSTORED = "import time, uuid; [print(uuid.uuid4()) for _ in range(20)]; time.sleep(600)"
 PERL = r"""
 open(my $log, ">", $ARGV[0]);
 while (1) {
@@ -40,6 +41,40 @@ while (1) {
     print $key;
     select(undef, undef, undef, 0.2);
 }
+"""
+THREADS = """
+import os, sys, threading, time, uuid, psycopg
+log = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+def work(options):
+    connection = None
+    while True:
+        key = uuid.uuid4()
+        try:
+            if connection is None or connection.closed:
+                connection = psycopg.connect(options, autocommit=True)
+            connection.execute("insert into baskets values (%s)", [key])
+            os.write(log, f"{time.monotonic()} {key}\\n".encode())
+            print(key)
+            time.sleep(0.1)
+        except psycopg.Error as error:
+            print(f"basket {key} failed: {error}")
+            time.sleep(0.5)
+for options in sys.argv[2].split("|"):
+    threading.Thread(target=work, args=[options]).start()
+"""
+NODE = """
+const { execFileSync } = require("node:child_process"), { appendFileSync } = require("node:fs");
+const [log, options] = process.argv.slice(1);
+setInterval(() => {
+  const key = crypto.randomUUID();
+  try {
+    execFileSync("psql", ["-Xq", options, "-c", `insert into baskets values ('${key}')`], { stdio: "pipe" });
+    appendFileSync(log, `${Number(process.hrtime.bigint()) / 1e9} ${key}\\n`);
+    console.log("order %s saved in", key, 1, "attempt");
+  } catch (error) {
+    console.log(`order ${key} failed: ${error.stderr}`);
+  }
+}, 400);
 """
 
 
@@ -54,16 +89,27 @@ def lab() -> Iterator[Lab]:
         incidents.auto_undo.stop(lab)
 
 
-def program(folder: Path, name: Any, command: list[str], options: str = "") -> experiment.Program:
-    return experiment.Program([*command, folder / name, options], name=name, stored=STORED)
+def program(folder: Path, name: Any, command: list[str], options: str = "", **more: Any) -> experiment.Program:
+    return experiment.Program([*command, folder / name, options], name=name, stored=STORED, **more)
+
+
+def threads(folder: Path, name: str, *options: str) -> experiment.Program:
+    """A service with a thread for each of the connection options, which logs its errors to standard output."""
+    return program(folder, name, [sys.executable, "-u", "-c", THREADS], "|".join(options))
+
+
+def node(folder: Path) -> experiment.Program:
+    return program(folder, "node", ["node", "-e", NODE], TIMEOUTS, pattern=r"order (?P<key>\S+) saved in 1 attempt")
 
 
 def own_account(lab: Lab, log: Path, printed: Sequence[str]) -> tuple[float, int]:
     """Return the longest pause in a program's log, and the number of its keys that the leader lacks."""
-    times, keys = zip(*map(str.split, log.read_text().splitlines()), strict=True)
-    assert list(keys[: len(printed)]) == printed and len(keys) <= len(printed) + 1, "it may be ended between the two"
+    times, keys = zip(
+        *sorted((float(at), key) for at, key in map(str.split, log.read_text().splitlines())), strict=True
+    )
+    assert set(printed) <= set(keys) and len(set(keys) - set(printed)) <= 3, "each thread may be ended between the two"
     rows = inside(lab, lab.patroni.wait_for_leader(), f"sudo -u postgres psql -XAt app -c '{STORED}'").stdout.split()
-    return max(float(later) - float(earlier) for earlier, later in pairwise(times)), len(set(keys) - set(rows))
+    return max(later - earlier for earlier, later in pairwise(times)), len(set(keys) - set(rows))
 
 
 def checked_results(lab: Lab, run: experiment.Session, folder: Path) -> pd.DataFrame:
@@ -73,7 +119,10 @@ def checked_results(lab: Lab, run: experiment.Session, folder: Path) -> pd.DataF
         row = results.loc[log.name]
         pause, lost = own_account(lab, log, commits.key[commits.client == log.name].tolist())
         print(f"{log.name}: {pause:.3f} s and {lost} lost; results: {row.outage_seconds} s and {row.lost_commits}")
-        assert row.lost_commits == lost
+        if row.lost_commits is pd.NA:
+            assert f"{log.name} cannot be counted: its threads mixed their lines" in run.summary()
+        else:
+            assert row.lost_commits == lost
         if row.resumed:
             assert row.outage_seconds == pytest.approx(pause, abs=0.3)
     return results
@@ -102,22 +151,42 @@ def test_power_cut_hangs_one_program_and_ends_another_while_a_third_resumes(
     assert recalled and experiment.results(recalled).set_index("client").equals(results)
 
 
+def test_services_that_log_their_errors_get_true_figures_and_hung_threads_show(lab: Lab, tmp_path: Path) -> None:
+    programs = [
+        threads(tmp_path, "threads", *[TIMEOUTS] * 3),
+        threads(tmp_path, "hung", TIMEOUTS, "", ""),
+        node(tmp_path),
+    ]
+    run = experiment.start(lab, "services", others=programs)
+    with incidents.incident(lab, "primary-power-cut"), run:
+        experiment.wait_for_writes(run, client=["threads", "hung", "node"])
+    results = checked_results(lab, run, tmp_path).drop("multi-host")
+    assert results.resumed.all() and (results.log_lines > 0).all() and results.stdout.str.contains("failed").all()
+    assert results.recovered.to_dict() == {"threads": True, "hung": False, "node": True}
+    for name, row in results.iterrows():
+        times = [float(line.split()[0]) for line in (tmp_path / str(name)).read_text().splitlines()]
+        assert row.rate_after == pytest.approx(sum(at > max(times) - 8 for at in times) / 8, rel=0.25)
+    assert "Client hung did not recover" in run.summary()
+
+
 def test_commits_that_an_isolated_leader_confirmed_to_a_program_are_lost(lab: Lab, tmp_path: Path) -> None:
     leader = lab.patroni.wait_for_leader()
     rest = ",".join(node for node in lab.topology.postgres + lab.topology.etcd if node != leader)
     shop = program(tmp_path, "shop", [sys.executable, "-c", PYTHON], TIMEOUTS)
-    with experiment.start(lab, "isolated", others=[shop]) as run, incidents.incident(lab, "partition", leader, rest):
-        experiment.wait_for_writes(run, client="shop")
-    row = checked_results(lab, run, tmp_path).loc["shop"]
-    assert row.resumed and row.lost_commits > 0
+    programs = [shop, threads(tmp_path, "threads", *[TIMEOUTS] * 3), node(tmp_path)]
+    with experiment.start(lab, "isolated", others=programs) as run, incidents.incident(lab, "partition", leader, rest):
+        experiment.wait_for_writes(run, client=["shop", "threads", "node"])
+    results = checked_results(lab, run, tmp_path)
+    assert results.resumed.all() and results.lost_commits["shop"] > 0 and results.lost_commits["node"] > 0
 
 
 @pytest.mark.parametrize(
     ("argv", "stored", "message"),
     [
         (["./absent"], None, r"status 127.*No such file or directory: '\./absent'"),
-        (["sh", "-c", "seq 20; exec sleep 600"], "select key frm baskets", "its query failed.*syntax error"),
-        (["sh", "-c", "seq 20; exec sleep 600"], STORED, "printed '1', which its query does not return"),
+        (["sh", "-c", "seq 20; exec sleep 600"], None, "ends with .*20.*nothing but UUIDs.*give a pattern"),
+        ([sys.executable, "-c", UNSTORED], "select key frm baskets", "its query failed.*syntax error"),
+        ([sys.executable, "-c", UNSTORED], STORED, "printed '.*', which its query does not return"),
     ],
 )
 def test_program_that_cannot_be_measured_is_refused_at_the_start(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 import sys
@@ -11,7 +12,8 @@ from typing import Any
 
 import pytest
 
-from labhelpers import Lab, incidents
+from labhelpers import Lab, experiment, incidents
+from labhelpers.common.waiting import wait_until
 from labhelpers.incidents import auto_undo
 from tests.support.cluster_lab import trial_lab
 
@@ -23,11 +25,29 @@ FILE_NAME = re.compile(r"# (\w+\.py)\n")
 @pytest.fixture
 def lab() -> Iterator[Lab]:
     lab = trial_lab()
+    rules = lab.patroni.config()["postgresql"]["pg_hba"]
     yield lab
     incidents.heal(lab)
-    lab.patroni.patch_config({"synchronous_mode": None})
+    lab.patroni.patch_config({"synchronous_mode": None, "postgresql": {"pg_hba": rules}})
+    drop = "drop database if exists shop with (force); drop role if exists shop;"
+    lab.nodes[lab.patroni.wait_for_leader()].run("psql", input=drop, user="postgres")
     auto_undo.stop(lab)
     lab.close()
+
+
+def check_own_login(lab: Lab, login: dict[str, str]) -> None:
+    """The shop commits as its own role, and its commits are counted in a database that is closed to ``app``."""
+    leader = lab.patroni.wait_for_leader()
+    create = ["psql", "-Xq", "-h", lab.topology.node(leader).address, "-c", "create table baskets (key uuid)"]
+    wait_until(
+        lambda: subprocess.run(create, env=os.environ | login, check=False).returncode == 0,
+        goal="the login",
+        timeout=30,
+    )
+    shop = experiment.Program([sys.executable, "shop.py"], stored="select key from baskets", env=login)
+    with experiment.start(lab, "own-role", others=[shop]) as run:
+        lab.nodes[leader].run("psql shop -c 'revoke connect on database shop from public'", user="postgres")
+    assert experiment.results(run).lost_commits.tolist() == [0, 0]
 
 
 def test_tutorial_gives_the_results_it_describes(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -50,5 +70,10 @@ def test_tutorial_gives_the_results_it_describes(lab: Lab, tmp_path: Path, monke
     assert not shop.resumed["no-timeouts"] or shop.resumed_after_undo["no-timeouts"]
     assert shop.resumed["timeouts"] and not shop.resumed_after_undo["timeouts"]
     assert shop.lost_commits["asynchronous"] > 0 and shop.lost_commits["synchronous"] == 0
+    assert shop.recovered["timeouts"]
+    switched = experiment.results(namespace["switched"]).set_index("client")
+    assert switched.recovered[["shop", "proxied"]].all() and switched.outage_seconds["proxied"] > 0
+    assert experiment.results(namespace["earlier"]).equals(experiment.results(namespace["cured"]))
+    check_own_login(lab, namespace["login"])
     subprocess.run([sys.executable, "-m", "pytest", "-q", "test_shop.py"], check=True)
     assert incidents.active(lab) == []
