@@ -15,7 +15,7 @@ from labhelpers.course.authoring.catalogue import read_own_chapters, select_chap
 from labhelpers.course.authoring.errors import InvalidSourcesError, SourceError
 from labhelpers.course.authoring.own_chapters import is_own
 from labhelpers.course.authoring.parameters import parameters_of
-from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.authoring.source import Chapter, read_source
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
 CHAPTER_LINE = re.compile(r"^%chapter +(\d+)", re.M)
@@ -46,6 +46,8 @@ def _usable(chapters: Iterable[Chapter], errors: list[SourceError]) -> tuple[lis
                 _require_checks(chapter)
         except SourceError as error:
             errors.append(error)
+        except InvalidSourcesError as error:
+            errors += error.errors
         else:
             usable.append(chapter)
     return usable, errors
@@ -82,7 +84,15 @@ def _require_checks(chapter: Chapter) -> None:
     from labhelpers.course.checks import checks_of, find_check
     from labhelpers.course.toolkit.check import START
 
-    declaration, python_file = load_chapter(chapter.number), chapter.path.with_suffix(".py")
+    python_file = chapter.path.with_suffix(".py")
+    for path in () if python_file.exists() else chapter.path.parent.iterdir():
+        if path.name.lower().removesuffix(".txt") == python_file.name:
+            raise SourceError(path, 1, f"the checks are read only from {python_file.name}: rename this file")
+    try:
+        declaration = load_chapter(chapter.number)
+    except SourceError:
+        read_source(python_file)  # names a wrong encoding, of which Python reports only a symptom
+        raise
     preconditions = [check.name for check in checks_of(START)]
     for name in declaration.requires:
         if name not in preconditions:

@@ -30,8 +30,9 @@ from labhelpers.recording.charts import palette
 REFERENCE = re.compile(r"(?<!`)!\[(?P<description>[^]]*)\]\((?!\w+:)(?P<path>[^)]+)\)")
 """A picture in a file. ``require_figures`` refuses one with a URL."""
 URL = re.compile(r"\s*(?!data:)(\w+:|//)", re.IGNORECASE)
-PICTURE = re.compile(r"figures/(?P<name>[^/]+)\.(?P<type>png|svg)")
+PICTURE = re.compile(r"figures/(?P<name>[^/]+)\.(?P<type>(?i:png|svg))")
 PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
+SVG_ROOT = "{http://www.w3.org/2000/svg}svg"
 SUFFIX = ".svg.j2"
 MACROS = "shapes.j2"
 COLOURS = {
@@ -149,10 +150,10 @@ def _read_picture(sources: Path, name: str) -> tuple[str, bytes]:
         names = [other.name.removesuffix(".j2") for other in sources.glob("figures/*")]
         raise ValueError(f"there is no figure {path.name!r}." + did_you_mean(path.name, names))
     content = path.read_bytes()
-    if picture["type"] == "png" and content.startswith(PNG_SIGNATURE):
+    if picture["type"].lower() == "png" and content.startswith(PNG_SIGNATURE):
         return "image/png", content
     with suppress(ElementTree.ParseError):
-        if picture["type"] == "svg" and ElementTree.fromstring(content).tag == "{http://www.w3.org/2000/svg}svg":
+        if picture["type"].lower() == "svg" and ElementTree.fromstring(content).tag == SVG_ROOT:
             return "image/svg+xml", content
     raise ValueError(f"{name} is not a valid {picture['type'].upper()} file")
 

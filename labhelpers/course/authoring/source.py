@@ -36,6 +36,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+import unicodedata
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
@@ -58,6 +59,9 @@ from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.lab.nodes.topology import Topology
 
 FILE_NAME = re.compile(r"(?P<number>\d\d)_(?P<slug>[a-z0-9_]+)\.md")
+NO_BREAK_SPACE = re.compile("[\u00a0\u202f]")
+"""Neither Markdown, YAML nor a shell takes it for a space. French prose gets its own when the notebook is generated."""
+TRAILING_BLANKS = re.compile(r"^(?P<line_break>(?!```|\+\+\+|\{%).*\S  ) *$|[ \t]+$", re.M)
 SLIDE_FILTERS = ("lines", "columns")
 TEXT_MAGICS = ("%%predict", "%%markdown", "%%html")
 FOLDED_TAGS = frozenset({"predict", "solution", "hide-input"})
@@ -164,14 +168,15 @@ def read_chapter(path: Path, edition: Edition = DEFAULT_EDITION) -> Chapter:
 
 
 def read_source(path: Path) -> str:
-    """Return a source's text, without the byte order mark of some editors. Raises ``InvalidSourcesError``."""
+    """Return a source's text, without what editors add unseen. Raises ``InvalidSourcesError``."""
     try:
-        return path.read_text(encoding="utf-8-sig")
+        text = path.read_text(encoding="utf-8-sig")
     except UnicodeDecodeError as error:
         line = error.object.count(b"\n", 0, error.start) + 1
         raise InvalidSourcesError([SourceError(path, line, "the file is not in UTF-8")]) from None
     except OSError as error:
         raise InvalidSourcesError([SourceError(path, 1, f"the file can't be read: {error.strerror}")]) from None
+    return TRAILING_BLANKS.sub(r"\g<line_break>", NO_BREAK_SPACE.sub(" ", unicodedata.normalize("NFC", text)))
 
 
 def read_header(path: Path) -> Chapter:

@@ -110,12 +110,15 @@ def render(path: Path, text: str, edition: Edition) -> Rendered:
     """
     values = variables(edition)
     try:
-        jinja = _JINJA.overlay(loader=FileSystemLoader(path.parent))
+        jinja = _JINJA.overlay(loader=FileSystemLoader(path.parent, encoding="utf-8-sig"))
         marked = jinja.from_string(_TAG_ON_ITS_OWN_LINE.sub("\\1\n%}", text)).render(values)
     except TemplateSyntaxError as error:
         raise InvalidSourcesError([SourceError(path, error.lineno, str(error.message))]) from None
     except TemplateNotFound as error:
         raise InvalidSourcesError([SourceError(path, _failed_line(error), f"there is no file {error.name}")]) from None
+    except UnicodeDecodeError as error:
+        reason = "the included file is not in UTF-8"
+        raise InvalidSourcesError([SourceError(path, _failed_line(error), reason)]) from None
     except UndefinedError as error:
         reason = f"{error.message}." + did_you_mean(str(error.message).split("'")[1], values)
         raise InvalidSourcesError([SourceError(path, _failed_line(error), reason)]) from None

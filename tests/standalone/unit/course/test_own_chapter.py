@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-import codecs
+import re
+import unicodedata
 from pathlib import Path
 
 import nbformat
 import pytest
 from bs4 import BeautifulSoup
+from nbconvert.filters import markdown2html
 
 from labhelpers.common.errors import UsageError
 from labhelpers.course.authoring.catalogue import chapter_numbers, notebooks_directory
@@ -52,11 +54,53 @@ def test_one_language_gives_both_notebooks_its_text_and_its_button(folder: Path,
     assert {str(path.relative_to(tmp_path)) for path in folder.rglob("*") if path.is_file()} == set(FILES)
 
 
-def test_files_may_be_saved_on_windows(folder: Path) -> None:
+SAVED = {
+    "on Windows": lambda text: "\ufeff" + text.replace("\n", "\r\n"),
+    "with trailing blanks": lambda text: text.replace("\n", " \t\n"),
+    "with trailing spaces after markup": lambda text: re.sub(r"(?m)^(```|\+\+\+|\{%).*", r"\g<0>  ", text),
+    "with separate accents": lambda text: unicodedata.normalize("NFD", text),
+    "from a web page": lambda text: text.replace(" ", "\u00a0"),
+}
+
+
+@pytest.mark.parametrize("how", SAVED)
+def test_chapter_is_the_same_however_it_was_saved(folder: Path, how: str) -> None:
+    path = folder / "50_acme.md"
+    edit(path, "**Your turn.**", "{% if true %}\n**À vous.**\n{% endif %}\n")
+    edit(path, "expire.\n", "expire.\n\n```{terminal} pg-1\npatronictl list\n```\n")
     [expected], _ = usable_own_chapters()
-    for path in folder.glob("50_*"):
-        path.write_bytes(codecs.BOM_UTF8 + path.read_bytes().replace(b"\n", b"\r\n"))
+    path.write_bytes(SAVED[how](path.read_text(encoding="utf-8")).encode())
+    checks = path.with_suffix(".py")
+    checks.write_bytes(SAVED["on Windows"](checks.read_text(encoding="utf-8")).encode())
     assert usable_own_chapters() == ([expected], [])
+
+
+def test_two_trailing_spaces_remain_a_line_break(folder: Path) -> None:
+    edit(folder / "50_acme.md", "Acme wants ", "Acme wants  \n")
+    assert "<br" in markdown2html(usable_own_chapters()[0][0].cells[0].text)
+
+
+@pytest.mark.parametrize("encoding", ["cp1252", "utf-16"])
+@pytest.mark.parametrize("name", ["50_acme.md", "50_acme.py", "part.md"])
+def test_another_encoding_is_named_as_the_cause(folder: Path, name: str, encoding: str) -> None:
+    (folder / "part.md").write_text("Acme wants", encoding="utf-8")
+    edit(folder / "50_acme.md", "Acme wants", '{% include "part.md" %}')
+    (folder / name).write_text((folder / name).read_text(encoding="utf-8").replace("Acme", "Acmé"), encoding=encoding)
+    [error] = usable_own_chapters()[1]
+    assert "not in UTF-8" in error.why
+
+
+@pytest.mark.parametrize("name", ["50_acme.py.txt", "50_acme.PY"])
+def test_checks_with_an_editors_extension_are_named_as_the_cause(folder: Path, name: str) -> None:
+    (folder / "50_acme.py").rename(folder / name)
+    [error] = usable_own_chapters()[1]
+    assert error.path.name == name and "50_acme.py" in error.why
+
+
+def test_picture_may_have_its_extension_in_capitals(folder: Path) -> None:
+    (folder / "figures/acme.svg").rename(folder / "figures/acme.SVG")
+    edit(folder / "50_acme.md", "acme.svg", "acme.SVG")
+    assert usable_own_chapters()[1] == []
 
 
 def test_folder_is_read_only_when_it_is_named(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
