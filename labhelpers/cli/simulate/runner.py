@@ -12,6 +12,7 @@ from labhelpers.common import schemas
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.report.comparison import differences
 from labhelpers.simulation.report.formatting import finding_text, legend
+from labhelpers.simulation.report.obstacles import obstacles
 from labhelpers.simulation.report.pool import Simulator, require_all
 from labhelpers.simulation.report.results import ScenarioResult, Surprise, surprises
 from labhelpers.simulation.report.scenarios import Scenario
@@ -64,7 +65,9 @@ class Report:
             self._results = text_output.print_table(sheet, settings, stream)
         else:
             self._results = list(stream)
-        self._findings = list(surprises(self._results, settings.synchronous, spec.cluster.etcd, spec.is_in_containers))
+        causes = tuple(obstacles(spec.cluster, settings.synchronous))
+        findings = surprises(self._results, settings.synchronous, spec.cluster.etcd, spec.is_in_containers, causes)
+        self._findings = list(findings)
         self._document["surprises"] = [json_output.finding_document(finding) for finding in self._findings]
         if sheet:
             self._print_notes(sheet)

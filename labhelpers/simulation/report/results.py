@@ -22,19 +22,23 @@ _SETTINGS = {
     "two-writers": "watchdog.mode synchronous_mode synchronous_commit",
     "clients-hang": "watchdog.mode",
     "pod": "",
-    "switchover-refused": "tags.nofailover tags.nosync",
+    "switchover-refused": "",
     "leader-ahead": "synchronous_mode",
     "synchronous-loss": "synchronous_commit synchronous_mode_strict",
     "asynchronous-loss": "synchronous_mode maximum_lag_on_failover",
     "watchdog-reset": "ttl loop_wait retry_timeout watchdog.safety_margin",
     "no-dcs": "failsafe_mode retry_timeout",
-    "no-failover": "pause synchronous_mode tags.nofailover tags.nosync",
+    "no-failover": "synchronous_mode",
     "lag-limit": "maximum_lag_on_failover",
     "standby-lag": "",
     "no-quorum": "",
     "commits-wait": "synchronous_mode_strict synchronous_standby_names wal_sender_timeout",
     "stranded": "use_pg_rewind",
 }
+_WITHOUT_PROMOTION = (
+    "nobody-leads", "standbys-lost", "switchover-refused", "leader-ahead", "no-failover", "lag-limit", "standby-lag",
+    "commits-wait",
+)  # fmt: skip
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,21 +158,30 @@ class Surprise:
         text: The explanation for the user.
         scenarios: The names of the scenarios that show it.
         is_in_pod: Whether the members run in Pods, which have no watchdog to set up.
+        obstacles: The cluster's settings that can keep a member from being promoted.
     """
 
     kind: str
     text: str
     scenarios: tuple[str, ...]
     is_in_pod: bool = False
+    obstacles: tuple[str, ...] = ()
 
     @property
     def settings(self) -> tuple[str, ...]:
         """The settings that affect it. They are no advice, since each has a price in other scenarios."""
-        return tuple(name for name in _SETTINGS[self.kind].split() if not (self.is_in_pod and name == "watchdog.mode"))
+        names = [name for name in _SETTINGS[self.kind].split() if not (self.is_in_pod and name == "watchdog.mode")]
+        if self.kind == "no-failover" and any(name.startswith("postgres-") for name in self.scenarios):
+            names.append("primary_start_timeout")
+        return tuple(dict.fromkeys([*self.obstacles, *names] if self.kind in _WITHOUT_PROMOTION else names))
 
 
 def surprises(
-    results: Sequence[ScenarioResult], synchronous: bool, dcs_nodes: Sequence[str] = (), is_in_pod: bool = False
+    results: Sequence[ScenarioResult],
+    synchronous: bool,
+    dcs_nodes: Sequence[str] = (),
+    is_in_pod: bool = False,
+    obstacles: tuple[str, ...] = (),
 ) -> Iterator[Surprise]:
     """Yield the results that few users expect.
 
@@ -176,6 +189,7 @@ def surprises(
         synchronous: Whether the cluster is in synchronous mode, in which a lost commit is a surprise.
         dcs_nodes: The machines of the DCS's servers, to tell whether an outage is due to the loss of their majority.
         is_in_pod: See ``Surprise``.
+        obstacles: See ``Surprise``.
     """
     findings = chain(
         _split_brains(results),
@@ -187,7 +201,7 @@ def surprises(
         _stranded_members(results),
         _surprise("pod", pod_text(), (result for result in results if result.scenario.depends_on_pod)),
     )
-    return (replace(finding, is_in_pod=is_in_pod) for finding in findings)
+    return (replace(finding, is_in_pod=is_in_pod, obstacles=obstacles) for finding in findings)
 
 
 def pod_text() -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import doctest
+import json
 from pathlib import Path
 
 import pytest
@@ -73,6 +74,51 @@ def test_replica_frozen_scenario_targets_the_synchronous_standby(tmp_path: Path)
 def test_a_paused_cluster_has_no_failover(tmp_path: Path) -> None:
     [effect] = result_of(tmp_path, "primary-power-cut", "pause: true").effects
     assert effect.outage is None
+
+
+@pytest.mark.parametrize(
+    ("dynamic", "second", "third", "causes"),
+    [
+        ("", "", "tags: {nofailover: true}", {"tags.nofailover"}),
+        ("", "tags: {failover_priority: 0}", "tags: {failover_priority: '-1'}", {"tags.failover_priority"}),
+        ("synchronous_mode: true", "tags: {nosync: true}", "tags: {nostream: true}", {"tags.nosync", "tags.nostream"}),
+        (
+            "synchronous_mode: quorum",
+            "tags: {nofailover: 'no'}",
+            "tags: {replicatefrom: n2}",
+            {"tags.nofailover", "tags.replicatefrom"},
+        ),
+        ("", "watchdog: {mode: required}", "watchdog: {mode: required}", {"watchdog.mode"}),
+        ("pause: true", "tags: {failover_priority: 2}", "tags: {nosync: true, nofailover: false}", {"pause"}),
+    ],
+)
+def test_related_settings_of_a_row_without_a_failover_name_its_cause(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str], dynamic: str, second: str, third: str, causes: set[str]
+) -> None:
+    texts = (f"bootstrap: {{dcs: {{{dynamic}}}}}", second, third)
+    findings = findings_of(tmp_path, capfd, texts, "primary-power-cut", "replica-then-primary", "switchover")
+    without_failover = [one for one in findings if one["kind"] in ("no-failover", "nobody-leads", "switchover-refused")]
+    assert without_failover
+    for finding in without_failover:
+        assert {name for name in finding["settings"] if not name.startswith("synchronous_")} == causes
+
+
+def test_related_settings_of_a_start_that_hangs_name_its_timeout(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    texts = ("bootstrap: {dcs: {primary_start_timeout: 100000}}", "")
+    [finding] = findings_of(tmp_path, capfd, texts, "postgres-start-hangs")
+    assert "primary_start_timeout" in finding["settings"]
+
+
+def findings_of(directory: Path, capfd: pytest.CaptureFixture[str], texts: tuple[str, ...], *scenarios: str) -> list:
+    paths = [directory / f"n{number}.yml" for number in range(1, len(texts) + 1)]
+    for path, text in zip(paths, texts, strict=True):
+        path.write_text(f"scope: bank\nname: {path.stem}\n{text}", encoding="utf-8")
+    options = ["--json", "--runs", "1", "--no-watchdog", *(f"--scenario={name}" for name in scenarios)]
+    with pytest.raises(SystemExit, match=r"^0$"):
+        main(["simulate", *map(str, paths), *options])
+    return json.loads(capfd.readouterr().out)["surprises"]
 
 
 def test_comparison_reports_that_no_scenario_differs_and_names_a_misspelled_setting(
