@@ -305,7 +305,11 @@ def down(classroom: Classroom, hosts: list[str], yes: bool) -> int:
     from labhelpers.trainer.classroom.gateway import close_links
 
     names = ", ".join(host.name for host in classroom.chosen(hosts))
-    warning = tr("The labs on these machines will be removed: {names}. Named snapshots and reports stay.", names=names)
+    warning = tr(
+        "The labs on these machines will be removed, with their progress logs and shift reports: {names}. Named "
+        "snapshots, recordings and the reports of batches stay.",
+        names=names,
+    )
     if not yes and sys.stdin.isatty() and not confirm(warning, tr("Destroy them?")):
         return 1
     with host_steps([host.name for host in classroom.chosen(hosts)], "close_link.yml") as report:
