@@ -11,7 +11,8 @@ FONT_PIXELS = 12
 LINE_HEIGHT = 1.3
 """Plotly's distance between two lines, as a multiple of the font's size."""
 
-_SPACE_OUTSIDE_TAGS = re.compile(" (?![^<]*>)")
+_BREAK = re.compile(r" (?![^<]*>)(?!(?<=\d )(?:m?s|min|h|[kMGT]?[Bo]|%)(?![\w'’]))")
+"""A space that is neither in a tag nor between a number and its unit."""
 _EMS = {
     **dict.fromkeys(" \u00a0\u202f.,:;·'’ijlI", 0.33),
     **dict.fromkeys("-()frt", 0.42),
@@ -47,7 +48,7 @@ def wrap(phrases: Iterable[str], pixels: float, font_pixels: float = FONT_PIXELS
     for phrase in phrases:
         if lines and text_width(lines[-1] + separator + phrase, font_pixels) <= pixels:
             lines[-1] += separator + phrase
-        elif text_width(phrase, font_pixels) > pixels and len(words := _SPACE_OUTSIDE_TAGS.split(phrase)) > 1:
+        elif text_width(phrase, font_pixels) > pixels and len(words := _BREAK.split(phrase)) > 1:
             lines += wrap(words, pixels, font_pixels)
         else:
             lines.append(phrase)
