@@ -71,6 +71,9 @@ PRODUCTION = notebooks_directory() / "production"
 """The folder of the configuration to take home from chapter 27, and of the runbooks' shell functions."""
 LINKED_FOLDERS = (MONITORING, PRODUCTION)
 """The notebooks link to the files in these folders, so they are copied wherever the notebooks go."""
+TUTORIAL = notebooks_directory() / "tutorial"
+"""The generated copy of the documentation's tutorial. It is delivered like those, but the book makes pages of it."""
+TUTORIAL_PAGE = "experiment.md"
 
 
 def own_folder() -> Path:

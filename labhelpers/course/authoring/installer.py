@@ -19,6 +19,7 @@ from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.catalogue import (
     LINKED_FOLDERS,
+    TUTORIAL,
     notebooks_directory,
     own_folder,
     read_headers,
@@ -77,7 +78,7 @@ def install(edition: Edition, own_chapters: Sequence[Chapter] = ()) -> list[str]
         generate([chapter for chapter in chapters if not is_own(chapter.path)], Path(temporary))
         for path, text in course_pages(course, edition).items():
             write_text(temporary / path, text)
-        for linked in LINKED_FOLDERS:
+        for linked in (*LINKED_FOLDERS, TUTORIAL):
             shutil.copytree(linked, Path(temporary, linked.name))
         return deliver(Path(temporary), folder, own_notebooks)
 
@@ -122,7 +123,7 @@ def deliver(notebooks: Path, own: Path, texts: Mapping[Path, str] | None = None)
 
 def _deliverable_names(folder: Path) -> set[Path]:
     patterns = [f"{language}/{files}" for language in LANGUAGES for files in ("*.ipynb", f"{RUNBOOKS}/*.md")]
-    patterns += [f"{linked.name}/[!.]*" for linked in LINKED_FOLDERS]
+    patterns += [f"{linked.name}/[!.]*" for linked in (*LINKED_FOLDERS, TUTORIAL)]
     return {path.relative_to(folder) for pattern in patterns for path in folder.glob(pattern) if path.is_file()}
 
 
