@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
-from labhelpers.recording.charts.embedding import PLOTLY_MIME, has_picture, script_json
+from labhelpers.recording.charts.embedding import CONFIG, PLOTLY_MIME, has_picture, script_json
 from labhelpers.recording.charts.svg import picture
+
+HEADING = re.compile(r"^```.*?^```|^#+ ([^\n]+)", re.M | re.S)
+"""The first alternative skips the comments in a block of commands."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,11 +23,13 @@ class Chart:
         data: Plotly's JSON, escaped for a script element.
         still: The same figure as SVG, for printing and for browsers that run no script; empty for a user's own figure.
         caption: The figure's plain-text form.
+        title: The nearest heading above it; empty if there is none.
     """
 
     data: str
     still: str
     caption: str
+    title: str
 
 
 def charts_of(notebook: Path) -> tuple[Chart, ...]:
@@ -41,12 +47,16 @@ def charts_of(notebook: Path) -> tuple[Chart, ...]:
 @lru_cache(maxsize=64)
 def _read(notebook: Path, changed_ns: int, size: int) -> tuple[Chart, ...]:
     cells = json.loads(notebook.read_text(encoding="utf-8"))["cells"]
-    outputs = [output for cell in cells for output in cell.get("outputs", []) if PLOTLY_MIME in output.get("data", {})]
-    charts = []
-    for position, output in enumerate(outputs, start=1):
-        figure, caption = output["data"][PLOTLY_MIME], output["data"].get("text/plain", "")
-        still = picture(figure, f"{notebook.stem}-{position}") if has_picture(output["data"]) else ""
-        charts.append(Chart(script_json(figure), still, caption if isinstance(caption, str) else "".join(caption)))
+    charts: list[Chart] = []
+    title = ""
+    for cell in cells:
+        if cell["cell_type"] == "markdown":
+            title = [title, *filter(None, HEADING.findall("".join(cell["source"])))][-1].replace("`", "")
+        for forms in (output.get("data", {}) for output in cell.get("outputs", [])):
+            if figure := forms.get(PLOTLY_MIME):
+                still = picture(figure, f"{notebook.stem}-{len(charts) + 1}") if has_picture(forms) else ""
+                data = script_json(figure | {"config": CONFIG})
+                charts.append(Chart(data, still, "".join(forms.get("text/plain", "")), title))
     return tuple(charts)
 
 

@@ -7,6 +7,7 @@ The book's files are:
     book/en/05_switchover.html
     book/en/handout.html       all chapters on one page, for printing
     book/en/runbook-switchover.html
+    book/en/tutorial-experiment.html
     book/assets/               scripts, plotly.js, and a search index for each language
     book/monitoring/           the files that chapter 23 links to
     book/production/           the configuration that chapter 27 links to, and the runbooks' functions
@@ -32,9 +33,9 @@ from labhelpers.course.authoring.catalogue import LINKED_FOLDERS
 from labhelpers.course.authoring.errors import ForeignFileError
 from labhelpers.course.authoring.user_files import has_link
 from labhelpers.trainer.batch.charts import plotly_js
+from labhelpers.trainer.book.appendices import render_appendices
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.pages import ASSETS, HANDOUT, Pages, first_page, search_index
-from labhelpers.trainer.book.runbooks import render_runbooks
 from labhelpers.trainer.selection import Material, Selection, Translation, collect
 
 MARK = "book.json"
@@ -145,7 +146,9 @@ def _write(
         shutil.copytree(linked, directory / linked.name)
     (assets / "plotly.min.js").write_text(plotly_js(), encoding="utf-8")
     for language in selection.languages:
-        pages = Pages(selection, material.in_language(language))
+        appendices = render_appendices(selection.notebooks, selection.edition, language)
+        titles = {name: appendix.sections[0].title for name, appendix in appendices.items()}
+        pages = Pages(selection, material.in_language(language), titles)
         glossary = next((other for other in pages.translations if other.chapter.slug == "glossary"), None)
         terms, glossary_page = (terms_of(glossary.notebook), glossary.page) if glossary else ({}, "")
         chapters = {}
@@ -153,16 +156,14 @@ def _write(
             on_page(translation, material.translations.index(translation) + 1, len(material.translations))
             chapter = render_chapter(translation.notebook, language, translation.page, terms, glossary_page)
             chapters[translation] = pages.without_broken_links(chapter)
-        runbooks = render_runbooks(selection.notebooks, selection.edition, language)
-        runbooks = {name: pages.without_broken_links(runbook) for name, runbook in runbooks.items()}
         texts = {translation.page: pages.chapter(translation, chapter) for translation, chapter in chapters.items()}
-        texts |= {name: pages.runbook(name, runbook) for name, runbook in runbooks.items()}
+        texts |= {name: pages.appendix(name, pages.without_broken_links(page)) for name, page in appendices.items()}
         texts |= {"index.html": pages.front(), HANDOUT: pages.handout(chapters)}
         (directory / language).mkdir()
         for name, html in texts.items():
             (directory / language / name).write_text(html, encoding="utf-8")
         searchable = [(run.page, f"{run.chapter.number} {run.title}", chapter) for run, chapter in chapters.items()]
-        searchable += [(name, runbook.sections[0].title, runbook) for name, runbook in runbooks.items()]
+        searchable += [(name, titles[name], appendix) for name, appendix in appendices.items()]
         (assets / f"index-{language}.js").write_text(search_index(searchable), encoding="utf-8")
     (directory / "index.html").write_text(first_page(selection), encoding="utf-8")
 

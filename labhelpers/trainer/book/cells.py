@@ -16,8 +16,9 @@ from labhelpers.trainer.predictions import has_failed
 OMITTED_TAGS = {"navigation", "papermill-error-cell-tag", "exercise", "parameters", "injected-parameters"}
 """The page has its own navigation, and its own notices for an incomplete run and for changed parameters."""
 OMITTED_CELL = re.compile(r"%load_ext labhelpers|%task ")
-OMITTED_LINE = re.compile(r"# ▶|%check\b|import \w|from [\w.]+ import [^(]+$|(experiment\.adjust|panel\.open)\(.*\);?$")
-"""A cell that has only such lines is left out with its outputs."""
+OMITTED_LINE = re.compile(r"# ▶|%check\b|(experiment\.adjust|panel\.open)\(.*\);?$")
+"""A cell that has only such lines, and imports, is left out with its outputs."""
+IMPORT = re.compile(r"import \w|from [\w.]+ import [^(]+$")
 OUTPUT_ONLY_LINE = re.compile(r"%outcome |%case_study ")
 
 OWN_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
@@ -64,7 +65,7 @@ def _shown_source(cell: Any) -> str | None:
     if lines and lines[0].startswith("%%"):  # its body is not Python
         return "\n".join(lines)
     lines = [line for line in lines if not OMITTED_LINE.match(line)]
-    if not any(lines):
+    if not any(line and not IMPORT.match(line) for line in lines):
         return None
     if "hide-input" in cell.metadata.get("tags", ()):
         return ""

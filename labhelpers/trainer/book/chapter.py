@@ -12,15 +12,13 @@ from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from markupsafe import Markup
-
 from labhelpers.common.i18n import Language, LazyText, speaking, translator
 from labhelpers.course.authoring.generator import other
 from labhelpers.course.authoring.tasks import TASK_GOAL
 from labhelpers.course.authoring.terminal import IN_THE_CELL
-from labhelpers.recording.charts.embedding import PLOTLY_MIME, script_json, with_inline_picture
 from labhelpers.trainer.book.cells import is_own, select_cells
 from labhelpers.trainer.book.code_listing import listings
+from labhelpers.trainer.book.outputs import best_form, error_text
 from labhelpers.trainer.predictions import Predictions
 
 if TYPE_CHECKING:
@@ -28,12 +26,11 @@ if TYPE_CHECKING:
 
 TEMPLATES = Path(__file__).parent / "templates"
 NOTEBOOK_LINK = re.compile(r"(?P<page>[^:?#]*)\.ipynb(?:#(?:cell-id=)?(?P<anchor>.+)|#)?")
-RUNBOOK_LINK = re.compile(r"runbooks/(?P<name>[\w-]+)\.md(?P<fragment>#.*|)")
-RUNBOOK_PAGE = "runbook-{name}.html"
+APPENDIX_LINK = re.compile(r"(?:(?P<kind>runbook)s|\.\./tutorial)/(?P<name>[\w-]+)\.md(?P<fragment>#.*|)")
+LOCAL_LINK = re.compile(r"(?![\w+.-]+:|//)[^#]+")
 TEXT_COLOUR = re.compile(r"(?<![\w-])color:\s*(#[0-9a-fA-F]{6})\b")
 TERMINAL_CAPTION = re.compile(r"(On|Sur) [^.]*:")
 """The paragraph above a terminal block (``labhelpers.course.authoring.terminal``)."""
-PICTURES = ("image/png", "image/jpeg")
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,16 +87,22 @@ def render_chapter(
     return ChapterHtml(str(soup), sections, soup.select_one("figure.chart") is not None)
 
 
-def render_standalone(notebook: Any, language: Language) -> str:
+def render_standalone(notebook: Any, language: Language, neighbours: Mapping[str, str]) -> str:
     """Convert a trainee's notebook to HTML, with the trainee's own cells and without links into the book.
 
     Args:
         notebook: The notebook, which anybody may have written.
+        neighbours: The pages beside this one, by their names in the book. A link to any other file becomes text.
 
     Returns:
         The HTML of its cells, for a page that follows ``labhelpers.trainer.policy``.
     """
     soup = _parsed_cells(notebook, language, with_own=True)
+    for link, path in local_links(soup):
+        if path in neighbours:
+            link["href"] = str(link["href"]).replace(path, neighbours[path], 1)
+        else:
+            link.unwrap()
     _group_tasks(soup, language)
     _make_scrollable(soup, language)
     return str(soup)
@@ -178,8 +181,15 @@ def _rewrite_links(soup: BeautifulSoup) -> None:
         if match := NOTEBOOK_LINK.fullmatch(str(link["href"])):
             anchor = f"#{match['anchor']}" if match["anchor"] else ""
             link["href"] = f"{match['page']}.html{anchor}"
-        elif match := RUNBOOK_LINK.fullmatch(str(link["href"])):
-            link["href"] = RUNBOOK_PAGE.format(name=match["name"]) + match["fragment"]
+        elif match := APPENDIX_LINK.fullmatch(str(link["href"])):
+            link["href"] = f"{match['kind'] or 'tutorial'}-{match['name']}.html{match['fragment']}"
+
+
+def local_links(soup: BeautifulSoup) -> Iterator[tuple[Tag, str]]:
+    """Yield each link to another file, with that file's relative path."""
+    for link in soup.select("a[href]"):
+        if match := LOCAL_LINK.match(str(link["href"])):
+            yield link, match[0]
 
 
 def _split_at_headings(soup: BeautifulSoup) -> None:
@@ -325,58 +335,3 @@ def _make_scrollable(soup: BeautifulSoup, language: Language) -> None:
         table.wrap(soup.new_tag("div", attrs=label))
     for block in soup.select("pre"):
         block["tabindex"] = "0"
-
-
-def best_form(data: Mapping[str, Any]) -> str:
-    """Render a cell's output in the richest form that the page can show. For a widget, that is its static picture.
-
-    Args:
-        data: The output's forms, by MIME type.
-
-    Returns:
-        The HTML; empty if there is no usable form.
-    """
-    from nbconvert.filters import ansi2html, markdown2html
-
-    text = _joined(data.get("text/plain", ""))
-    if PLOTLY_MIME in data:
-        return _chart(data[PLOTLY_MIME], _joined(data.get("text/html", "")), text)
-    if "text/html" in data:
-        return f'<div class="html">{_joined(data["text/html"])}</div>'
-    if "text/markdown" in data:
-        return f'<div class="html">{markdown2html(_joined(data["text/markdown"]))}</div>'
-    if "image/svg+xml" in data:
-        return f'<div class="html">{_joined(data["image/svg+xml"])}</div>'
-    for mime in PICTURES:
-        if mime in data:
-            return str(Markup('<img alt="{}" src="data:{};base64,{}">').format(text, mime, _joined(data[mime]).strip()))
-    return f'<pre class="text">{ansi2html(text)}</pre>' if text else ""
-
-
-def error_text(output: Mapping[str, Any]) -> str:
-    """Return the text of an error output.
-
-    Args:
-        output: An output of the type ``error``, in nbformat's structure.
-
-    Returns:
-        The traceback or, for the workshop's own errors, the name and the message.
-    """
-    return "\n".join(output["traceback"]) or f"{output['ename']}: {output['evalue']}"
-
-
-def _chart(figure: Mapping[str, Any], html: str, summary: str) -> str:
-    """Render a figure that charts.js draws when it comes into view; a static picture shows before, and on paper."""
-    from bs4 import BeautifulSoup
-
-    still = BeautifulSoup(with_inline_picture(html), "html.parser").select_one(".still")
-    if still:
-        still["aria-hidden"] = "true"  # the caption has the same text
-    return Markup(
-        '<figure class="chart"><div class="canvas"><div class="drawn"></div>{}</div>'
-        '<figcaption>{}</figcaption><script type="application/json">{}</script></figure>'
-    ).format(Markup(still or ""), summary, script_json(figure))
-
-
-def _joined(value: Any) -> str:
-    return "".join(value) if isinstance(value, list) else str(value)

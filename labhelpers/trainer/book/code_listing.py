@@ -44,7 +44,7 @@ class Listing:
 
     @property
     def is_python(self) -> bool:
-        """True for the course's own Python, which the book folds: nobody types it on a production server."""
+        """True for Python, which unlike a command is not typed on a production server."""
         return self.lexer == "ipython3"
 
     @property

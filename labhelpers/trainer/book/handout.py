@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import speaking, tr
+from labhelpers.course.authoring.own_chapters import is_own
 from labhelpers.trainer.book.chapter import ChapterHtml
 from labhelpers.trainer.predictions import has_failed
 from labhelpers.trainer.selection import Translation
@@ -15,11 +16,11 @@ if TYPE_CHECKING:
     from bs4 import BeautifulSoup, Tag
     from bs4.element import PageElement
 
-ONLY_ON_SCREEN = ".place, .folded, .outcome, .if-right, .if-wrong, .drawn, script, input"
-"""Links to headings, the cells that operate the course, and what gives a prediction away."""
+ONLY_ON_SCREEN = ".place, .folded, .if-right, .if-wrong, .chart:not(.plain) :is(.drawn, script), input"
+"""Links to headings, the cells that operate the course, and what a chart with a picture does not need."""
 CLOSING_QUESTION = re.compile(r"\d+\. ")
 STATUS_CHARACTERS = 60
-"""An output of at most this length, without its command, only says that a hidden step has ended."""
+"""In the course, an output of at most this length, without its command, only says that a hidden step has ended."""
 CHAPTER_LINK = re.compile(r"(?:(?P<number>\d\d)_\w+\.html)?(?:#(?P<anchor>.+))?")
 
 
@@ -39,10 +40,13 @@ def for_print(translation: Translation, chapter: ChapterHtml) -> str:
             ending = soup.new_tag("section", attrs={"class": "answers"})
             ending.extend([_tag(soup, "h2", tr("Solutions and answers")), *answers])
             soup.append(ending)
+    for outcome in soup.select(".outcome"):  # the answers have it
+        outcome.extract()
     for fold in soup.select("details"):
         fold["open"] = ""
+    limit = 0 if is_own(translation.chapter.path) else STATUS_CHARACTERS
     for cell in soup.select("section.code"):
-        if len(cell.get_text(strip=True)) <= STATUS_CHARACTERS and not cell.select("pre, table, img, svg, .incident"):
+        if len(cell.get_text(strip=True)) <= limit and not cell.select("pre, table, img, svg, .incident"):
             cell.extract()
     for output in soup.select(".outputs pre[style]"):
         if widths := [len(line) for line in output.get_text().splitlines() if line.startswith("+-")]:
@@ -58,12 +62,12 @@ def _tag(soup: BeautifulSoup, name: str, text: str, classes: str = "") -> Tag:
 def _repetitions(soup: BeautifulSoup, translation: Translation) -> Iterator[Tag]:
     """Yield what repeats a listing: its form for a terminal, the echo of ``%watch``, and the diff of a plain file."""
     for task in soup.select(".task"):  # soupsieve 4 rejects a combinator in the middle of :has()
-        if task.select_one(".cell > .listing pre"):
+        if task.select_one(".cell > .listing:not(.python) pre"):
             yield from task.select(".in-terminal")
     for fold in soup.select(".prose:has(+ .code) > details:last-child"):
         code = fold.parent and fold.parent.find_next_sibling(True)
         is_terminal_form = fold.summary and fold.summary.get_text() == tr("In a terminal")
-        if is_terminal_form and code and code.select_one(":scope > .listing"):
+        if is_terminal_form and code and code.select_one(":scope > .listing:not(.python)"):
             yield fold
     yield from (echo for echo in soup.select(".listing + .outputs > .html > pre") if echo.get_text().startswith("$ "))
     files = {
@@ -98,7 +102,8 @@ def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
         elif "prediction" in classes and title:
             prediction_count += 1
             title.string = heading = tr("Prediction {number}", number=prediction_count)
-            parts = [_tag(soup, "p", place.select("legend")[0].get_text()), *place.select(".result"), *_reveals(place)]
+            question = _tag(soup, "p", place.select("legend")[0].get_text())
+            parts = [question, *place.select(".result"), *_measurements(place), *_reveals(place)]
         elif summary and "case-answer" in classes:
             heading, parts = tr("Case study"), summary.find_next_siblings(True)
             place.extract()
@@ -111,6 +116,19 @@ def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
         answer = soup.new_tag("div", attrs={"class": "answer prose"})
         answer.extend([_tag(soup, "p", heading, "kind"), *parts])
         yield answer
+
+
+def _measurements(prediction: Tag) -> list[Tag]:
+    """Return the outputs up to a prediction's outcome if no text comes between: they would answer it at a glance."""
+    outputs = []
+    for cell in prediction.find_next_siblings(True):
+        if cell.css.match(".code:not(.reveals)"):
+            outputs += cell.select(":scope > .outputs")
+        elif cell.select(":scope > :not(details)") and not cell.css.match(".reveals"):
+            break
+        if cell.select(".outcome"):
+            return outputs
+    return []
 
 
 def _reveals(prediction: Tag) -> Iterator[Tag]:

@@ -1,6 +1,6 @@
 """Renders the HTML pages and the search index of the book, the course's static website (``workshop book``).
 
-The pages are the chapters, the runbooks, the handout, the front page, and the choice of language.
+The pages are the chapters, the runbooks, the tutorial, the handout, the front page, and the choice of language.
 Each comes from a Jinja template. The functions return text and write no files.
 """
 
@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import functools
 import json
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -16,11 +15,15 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common import html_templates
 from labhelpers.common.i18n import Language
+from labhelpers.course.authoring.catalogue import LINKED_FOLDERS
 from labhelpers.course.authoring.generator import other
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.recording.charts.palette import ON_BACKGROUND
-from labhelpers.trainer.book.chapter import ChapterHtml, render_standalone
+from labhelpers.trainer.batch.charts import plotly_js
+from labhelpers.trainer.book.appendices import FIRST_PAGES
+from labhelpers.trainer.book.chapter import ChapterHtml, local_links, render_standalone
 from labhelpers.trainer.book.handout import for_print
+from labhelpers.trainer.book.outputs import PLAIN_FIGURE
 from labhelpers.trainer.policy import POLICY, digest, without_navigation
 from labhelpers.trainer.selection import Selection, Translation
 
@@ -29,7 +32,6 @@ if TYPE_CHECKING:
 
 ASSETS = Path(__file__).parent / "assets"
 HANDOUT = "handout.html"
-CHAPTER_PAGE = re.compile(r"(?:\.\./(?P<language>\w\w)/)?(?P<page>\d\d_\w+\.html|runbook-[\w-]+\.html)(?:#.*)?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,10 +41,12 @@ class Pages:
     Attributes:
         selection: The book's title and languages.
         translations: Its chapters in this language, in order.
+        appendices: The titles of the runbooks and of the tutorial's pages, by file name.
     """
 
     selection: Selection
     translations: Sequence[Translation]
+    appendices: Mapping[str, str]
 
     @property
     def language(self) -> Language:
@@ -64,9 +68,9 @@ class Pages:
             colours=ON_BACKGROUND,
         )
 
-    def runbook(self, page: str, runbook: ChapterHtml) -> str:
-        """Render the page of a runbook."""
-        return self._render("runbook.html.j2", page, title=runbook.sections[0].title, html=runbook.html)
+    def appendix(self, page: str, appendix: ChapterHtml) -> str:
+        """Render the page of a runbook, or one of the tutorial."""
+        return self._render("appendix.html.j2", page, title=self.appendices[page], html=appendix.html)
 
     def front(self) -> str:
         """Render the front page, which has the table of contents."""
@@ -75,25 +79,27 @@ class Pages:
     def handout(self, chapters: Mapping[Translation, ChapterHtml]) -> str:
         """Render all chapters on one page, which needs no other file."""
         parts = [(run, chapter.sections, for_print(run, chapter)) for run, chapter in chapters.items()]
-        return self._render("handout.html.j2", HANDOUT, parts=parts)
+        draws = any(PLAIN_FIGURE in chapter.html for chapter in chapters.values())
+        return self._render("handout.html.j2", HANDOUT, parts=parts, draws=draws)
 
     def without_broken_links(self, chapter: ChapterHtml) -> ChapterHtml:
-        """Turn the links to chapters that the book lacks into text, and remove those to a language that it lacks."""
+        """Turn the links to files that the book lacks into text, and remove those to a language that it lacks."""
         from bs4 import BeautifulSoup
 
-        soup, pages = BeautifulSoup(chapter.html, "html.parser"), {run.page for run in self.translations}
-        for link in soup.select("a[href]"):
-            if not (target := CHAPTER_PAGE.fullmatch(str(link["href"]))):
-                continue
-            lacks_language = target["language"] not in (None, *self.selection.languages)
-            if lacks_language and "place" in link.get_attribute_list("class"):
+        pages = {*(run.page for run in self.translations), *self.appendices}
+        files = pages | {f"../{language}/{page}" for language in self.selection.languages for page in pages}
+        files |= {f"../{path.relative_to(folder.parent)}" for folder in LINKED_FOLDERS for path in folder.rglob("*")}
+        soup = BeautifulSoup(chapter.html, "html.parser")
+        for link in [link for link, path in local_links(soup) if path not in files]:
+            if "place" in link.get_attribute_list("class"):
                 link.decompose()
-            elif lacks_language or (target["page"][0].isdigit() and target["page"] not in pages):
+            else:
                 link.unwrap()
         return replace(chapter, html=str(soup))
 
     def _render(self, template: str, page: str, **values: Any) -> str:
         values |= {"selection": self.selection, "translations": self.translations}
+        values["appendices"] = {name: self.appendices[name] for name in FIRST_PAGES if name in self.appendices}
         return _render_with_nonce(self.language, template, page=page, **values)
 
 
@@ -103,9 +109,25 @@ def standalone_page(notebook: Any, name: str) -> str:
     Args:
         notebook: The notebook, which anybody may have written.
     """
-    language: Language = "fr" if notebook.metadata.get("workshop", {}).get("language") == "fr" else "en"
+    language = _language_of(notebook)
     template = _environment(language).get_template("standalone.html.j2")
-    return template.render(name=name, html=render_standalone(notebook, language))
+    return template.render(name=name, html=render_standalone(notebook, language, {}), has_report=False, draws=False)
+
+
+def report_page(notebook: Any, name: str, neighbours: Mapping[str, str]) -> str:
+    """Render an executed chapter as a page beside a batch's report.
+
+    Args:
+        neighbours: The file names of the other chapters' pages, by their names in the book.
+    """
+    language = _language_of(notebook)
+    html = render_standalone(notebook, language, neighbours)
+    values = {"name": name, "html": html, "has_report": True, "draws": PLAIN_FIGURE in html}
+    return _render_with_nonce(language, "standalone.html.j2", **values)
+
+
+def _language_of(notebook: Any) -> Language:
+    return "fr" if notebook.metadata.get("workshop", {}).get("language") == "fr" else "en"
 
 
 def first_page(selection: Selection) -> str:
@@ -151,5 +173,6 @@ def _environment(language: Language) -> Environment:
     jinja = html_templates.environment(
         language, "labhelpers.trainer.book", there=other(language), kernels=KERNELS, policy=POLICY, asset=_asset
     )
+    jinja.globals["plotly_js"] = plotly_js
     jinja.filters["without_navigation"] = without_navigation
     return jinja

@@ -21,6 +21,7 @@ from labhelpers.course.authoring.source import SLIDE_FILTERS, Cell
 from labhelpers.course.authoring.tasks import ChapterTask
 from labhelpers.course.checks import find_check
 from labhelpers.course.toolkit.questions import QuestionCheck
+from labhelpers.recording.charts.embedding import PLOTLY_MIME
 from labhelpers.trainer.predictions import Outcome, Predictions, has_failed
 from labhelpers.trainer.selection import Translation
 from labhelpers.trainer.slides.exhibits import exhibit
@@ -101,6 +102,8 @@ def _with_output(slide: Slide, translation: Translation, source: Cell, code: Cel
         return replace(slide, lacks_run=True)
     filters = " and ".join(f'"{name}": "{source.metadata[name]}"' for name in SLIDE_FILTERS if name in source.metadata)
     reason = f"nothing in the next cell's output matches {filters}" if filters else "the next cell printed nothing"
+    if any(PLOTLY_MIME in output.get("data", ()) for output in cell.outputs):
+        reason = "of Plotly figures, a slide shows only the course's charts: show a table or a picture instead"
     return replace(slide, error=SourceError(translation.chapter.path, source.line, reason))
 
 

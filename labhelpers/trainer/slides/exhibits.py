@@ -16,8 +16,9 @@ from labhelpers.recording.charts.frame import HEADLINE_PIXELS, PADDING, TIME_AXI
 from labhelpers.recording.charts.incident import MARKERS_PIXELS
 from labhelpers.recording.charts.svg import WIDTH, picture
 from labhelpers.trainer.book.cells import is_status
-from labhelpers.trainer.book.chapter import PICTURES, make_inert
+from labhelpers.trainer.book.chapter import make_inert
 from labhelpers.trainer.book.code_listing import Listing, listings
+from labhelpers.trainer.book.outputs import PICTURES
 from labhelpers.trainer.policy import without_navigation
 
 PAGE_WIDTH = 1160

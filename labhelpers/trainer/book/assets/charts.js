@@ -1,10 +1,11 @@
 "use strict";
 // plotly.js is large: it is loaded when the first chart comes near, and each chart is drawn when it does.
+// A plain figure has no picture for paper, so it is drawn at once. Where this script is inline, plotly.js is too.
 (() => {
   const script = document.currentScript;
-  const colours = JSON.parse(script.dataset.colours);
+  const colours = JSON.parse(script.dataset.colours ?? "{}");
   const drawn = new Set();
-  let library = null;
+  let library = script.src ? null : window.Plotly;
 
   function plotly() {
     library ??= new Promise((done, failed) => {
@@ -20,18 +21,24 @@
 
   function figure(chart) {
     const text = chart.querySelector("script").textContent;
-    const mine = colours[document.documentElement.dataset.theme];
+    const mine = colours[document.documentElement.dataset.theme] ?? {};
     return JSON.parse(text, (_, value) => (typeof value === "string" && mine[value]) || value);
   }
 
   async function draw(chart) {
     const library = await plotly();
     drawn.add(chart);
-    const { data, layout, config } = figure(chart); // only now: the theme may have changed meanwhile
+    const { data, layout = {}, config } = figure(chart); // only now: the theme may have changed meanwhile
     if (matchMedia("(any-pointer: coarse)").matches) {
       layout.dragmode = false; // a swipe scrolls the page
     }
     await library.react(chart.querySelector(".drawn"), data, layout, { ...config, responsive: true });
+    if (chart.matches(".plain:not(.live)")) {
+      const picture = new Image();
+      picture.alt = "";
+      picture.src = await library.toImage(figure(chart), { format: "svg" });
+      chart.querySelector(".still").replaceChildren(picture);
+    }
     chart.classList.add("live");
   }
 
@@ -41,6 +48,9 @@
       draw(entry.target.closest("figure.chart"));
     }
   }, { rootMargin: "600px" });
-  document.querySelectorAll("figure.chart .drawn").forEach((place) => near.observe(place));
+  if (script.src) {
+    document.querySelectorAll("figure.chart:not(.plain) .drawn").forEach((place) => near.observe(place));
+  }
+  document.querySelectorAll("figure.chart.plain").forEach(draw);
   addEventListener("workshop-theme", () => drawn.forEach(draw));
 })();

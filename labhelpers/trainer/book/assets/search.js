@@ -130,7 +130,7 @@
     const byPhrase = usesPhrase ? ranked(entries, [phrase]) : [];
     const found = [...byPhrase, ...byWords.filter(([entry]) => !byPhrase.some(([other]) => other === entry))];
     results.replaceChildren(...found.slice(0, MOST).map(([entry, terms]) => result(entry, terms)));
-    count.textContent = !asked.length ? "" : found.length ? `${found.length} ${words.found}` : words.none;
+    count.textContent = asked.length ? ([words.none, words.one][found.length] ?? `${found.length} ${words.found}`) : "";
     contents.hidden = asked.length > 0;
   }
 

@@ -111,7 +111,8 @@ def test_chapter_without_a_run_says_so_on_its_page_and_in_the_contents(book: Boo
 
 
 def test_executed_chapter_and_glossary_have_no_missing_output_notice(book: Book) -> None:
-    assert not [page for page in ("05_switchover", "99_glossary") if soup(book, f"en/{page}.html").select(".notice")]
+    for page in ("05_switchover", "99_glossary"):
+        assert not soup(book, f"en/{page}.html").select("main > .notice")
 
 
 def test_book_without_executed_notebooks_suggests_the_run_command(course: Path, tmp_path: Path) -> None:
@@ -331,17 +332,12 @@ def test_glossary_terms_and_synonyms_map_to_their_anchors(language: Language) ->
         assert terms["standby"] == "replica"
 
 
-def test_commands_are_unfolded_and_python_is_folded(book: Book) -> None:
+def test_what_the_trainee_sees_is_unfolded(book: Book) -> None:
     page = soup(book, "en/05_switchover.html")
-    assert [first(fold, "summary").get_text() for fold in page.select("details")] == [
-        "In a terminal",
-        "In a terminal",
-        "Python",
-        "Python",
-    ]
+    assert [first(fold, "summary").get_text() for fold in page.select("details")] == ["In a terminal"] * 2
     assert page.select("details[open]") == []
     commands = [block.get_text().strip() for block in page.select(".cell > .listing pre")]
-    assert commands == ["patronictl list", "SELECT pg_is_in_recovery();"]
+    assert commands == ["patronictl list", "SELECT pg_is_in_recovery();", "rec.show()", "lab.patroni.cluster()"]
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
@@ -532,8 +528,28 @@ def test_index_has_every_section_with_its_text(book: Book, language: str, title:
     assert not match["text"].startswith(title[:12])
 
 
-def test_index_has_nothing_of_folded_cells(book: Book) -> None:
-    assert "rec.show" not in (book.directory / "assets" / "index-en.js").read_text(encoding="utf-8")
+def test_python_that_jupyterlab_hides_is_folded_and_not_searched() -> None:
+    notebook = nbformat.read(notebooks_directory() / "en/06_dcs_loss.ipynb", as_version=4)
+    chapter = render_chapter(notebook, "en", "06.html", {}, "")
+    folds = BeautifulSoup(chapter.html, "html.parser").select("details.folded")
+    assert [fold for fold in folds if "two.outage()" in fold.get_text()]
+    assert not [section for section in chapter.sections if "two.outage()" in section.text]
+
+
+@pytest.mark.slow
+def test_handout_has_no_output_right_below_the_prediction_that_it_answers(tmp_path: Path) -> None:
+    [chapter] = [chapter for chapter in read_course() if chapter.number == "11"]
+    notebook = nbformat.reads(notebook_json(chapter, "en", [chapter], for_batch=True), as_version=4)
+    for cell in (cell for cell in notebook.cells if cell.cell_type == "code"):
+        cell.execution_count = 1
+        cell.outputs = executed_course.outcomes(cell.source, executed_course.questions_of(notebook))
+        for code, text in (("power_outage.sentence()", "Writes stopped."), ("power.account()", "All rows counted.")):
+            cell.outputs += [nbformat.v4.new_output("stream", text=text)] if code in cell.source else []
+    nbformat.write(notebook, tmp_path / "11.ipynb")
+    book = build_book(Selection(["11"], ["en"]), [tmp_path], tmp_path / "book")
+    lesson, _, answers = first(soup(book, "en/handout.html"), "#c11").get_text().partition("Solutions and answers")
+    assert "Writes stopped." not in lesson and "All rows counted." in lesson
+    assert answers.index("Prediction 2") < answers.index("Writes stopped.") < answers.index("Prediction 3")
 
 
 @pytest.mark.parametrize(
