@@ -69,11 +69,19 @@ MONITORING = notebooks_directory() / "monitoring"
 """The files to take home from chapter 23."""
 PRODUCTION = notebooks_directory() / "production"
 """The folder of the configuration to take home from chapter 27, and of the runbooks' shell functions."""
-LINKED_FOLDERS = (MONITORING, PRODUCTION)
+DRIVERS = notebooks_directory() / "drivers"
+"""The programs to take home from the runbooks' page on drivers."""
+LINKED_FOLDERS = (MONITORING, PRODUCTION, DRIVERS)
 """The notebooks link to the files in these folders, so they are copied wherever the notebooks go."""
 TUTORIAL = notebooks_directory() / "tutorial"
 """The generated copy of the documentation's tutorial. It is delivered like those, but the book makes pages of it."""
 TUTORIAL_PAGE = "experiment.md"
+
+
+def linked_files() -> dict[str, Path]:
+    """Return the files of ``LINKED_FOLDERS`` by relative path, without a subfolder such as ``__pycache__``."""
+    paths = (path for folder in LINKED_FOLDERS for path in folder.glob("[!.]*") if path.is_file())
+    return {f"{path.parent.name}/{path.name}": path for path in paths}
 
 
 def own_folder() -> Path:

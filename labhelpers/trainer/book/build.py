@@ -11,6 +11,7 @@ The book's files are:
     book/assets/               scripts, plotly.js, and a search index for each language
     book/monitoring/           the files that chapter 23 links to
     book/production/           the configuration that chapter 27 links to, and the runbooks' functions
+    book/drivers/              the programs that the page on drivers links to
     book/book.json             the files of this build, and the notebook state that each page was made from
 """
 
@@ -29,7 +30,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.processes import Owner
 from labhelpers.common.state_files import StateFileDamagedError, read, write
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.course.authoring.catalogue import LINKED_FOLDERS
+from labhelpers.course.authoring.catalogue import linked_files
 from labhelpers.course.authoring.errors import ForeignFileError
 from labhelpers.course.authoring.user_files import has_link
 from labhelpers.trainer.batch.charts import plotly_js
@@ -142,8 +143,9 @@ def _write(
 ) -> None:
     assets = directory / "assets"
     shutil.copytree(ASSETS, assets, ignore=shutil.ignore_patterns("*.css"))  # each page contains its styles
-    for linked in LINKED_FOLDERS:
-        shutil.copytree(linked, directory / linked.name)
+    for name, path in linked_files().items():
+        (directory / name).parent.mkdir(exist_ok=True)
+        shutil.copy(path, directory / name)
     (assets / "plotly.min.js").write_text(plotly_js(), encoding="utf-8")
     for language in selection.languages:
         appendices = render_appendices(selection.notebooks, selection.edition, language)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common import html_templates
 from labhelpers.common.i18n import Language
-from labhelpers.course.authoring.catalogue import LINKED_FOLDERS
+from labhelpers.course.authoring.catalogue import linked_files
 from labhelpers.course.authoring.generator import other
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.recording.charts.palette import ON_BACKGROUND
@@ -88,7 +88,7 @@ class Pages:
 
         pages = {*(run.page for run in self.translations), *self.appendices}
         files = pages | {f"../{language}/{page}" for language in self.selection.languages for page in pages}
-        files |= {f"../{path.relative_to(folder.parent)}" for folder in LINKED_FOLDERS for path in folder.rglob("*")}
+        files |= {f"../{name}" for name in linked_files()}
         soup = BeautifulSoup(chapter.html, "html.parser")
         for link in [link for link, path in local_links(soup) if path not in files]:
             if "place" in link.get_attribute_list("class"):
