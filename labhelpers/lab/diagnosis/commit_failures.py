@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import msgspec
 
@@ -16,12 +16,13 @@ from labhelpers.lab.nodes.ssh import Node
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.settings import Settings
 
+_NO_SLOT = "too many|connection slots"
 _REFUSALS = {
     r"pg_hba\.conf": LazyText(
         "in postgresql.pg_hba (patronictl edit-config {scope}), put this before any line that rejects it: "
         "host app app {subnet} scram-sha-256. If it is there already, correct the node's pg_hba.conf, and reload"
     ),
-    "too many|connection slots": LazyText(
+    _NO_SLOT: LazyText(
         "end idle sessions (pg_stat_activity, pg_terminate_backend), or raise max_connections or the CONNECTION LIMIT "
         "of the role or database"
     ),
@@ -32,6 +33,10 @@ _REFUSALS = {
     ),
 }
 """The remedy for each of PostgreSQL's reasons to refuse a connection."""
+_NO_SLOT_FOR_SUPERUSER = LazyText(
+    "postgres can't connect either. On the node, list the sessions with ps -u postgres -o pid,args, stop the client "
+    "that opens them, and end idle ones with kill PID. Do not use kill -9, which restarts the whole server"
+)
 _OTHER_REFUSAL = LazyText("correct the cause of this error")
 _EVERY_ADDRESS = {"*", "0.0.0.0"}
 
@@ -66,20 +71,26 @@ def why_port_is_closed(node: str, error: OSError, state: ServerState | None, top
             file=topology.patroni_config,
             unit=topology.patroni_unit,
         )
-        return client_problem("not-listening", node, text, remedy)
+        return replace(client_problem("not-listening", node, text, remedy), starts="patroni")
     text += tr(", although PostgreSQL runs: a firewall or a route blocks new connections")
     remedy = tr("on {node}, find the rule and delete it: nft -a list ruleset; ip route", node=node)
     return client_problem("port-blocked", node, text, remedy)
 
 
-def why_client_is_refused(node: str, error: str, topology: Topology) -> Problem:
-    """Explain why the leader's PostgreSQL refuses the application's connection."""
+def why_client_is_refused(node: str, error: str, state: ServerState | None, topology: Topology) -> Problem:
+    """Explain why the leader's PostgreSQL refuses the application's connection.
+
+    Args:
+        state: The server's state, or None if it can't be queried on the node either.
+    """
     if "timeout expired" in error:
         text = tr("the leader's port is open, but the application's login does not complete in time")
         remedy = tr("see what the sessions wait for (wait_event in pg_stat_activity), and check the disk: df -h")
         return client_problem("connection-hangs", node, text, remedy, is_permanent=False)
     reason = error.rpartition("FATAL: ")[2].partition(" Multiple connection attempts")[0].strip()
     advice = next((advice for pattern, advice in _REFUSALS.items() if re.search(pattern, reason)), _OTHER_REFUSAL)
+    if state is None and advice is _REFUSALS[_NO_SLOT]:
+        advice = _NO_SLOT_FOR_SUPERUSER
     check = command_hint("check 04 --solution", topology.lab)
     remedy = advice.translate(scope=topology.scope, subnet=topology.subnet, check=check)
     text = tr("the leader refuses the application's connections ({reason})", reason=reason)

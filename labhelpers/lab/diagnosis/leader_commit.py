@@ -119,7 +119,7 @@ def _without_connection(lab: Lab, node: Node, error: PostgresUnreachableError, i
     if port_error := connection_error((node.spec.address, topology.port)):
         return CommitResult([commit_failures.why_port_is_closed(node.name, port_error, state, topology)])
     if state is None or state.has_client:
-        return CommitResult([commit_failures.why_client_is_refused(node.name, error.reason, topology)])
+        return CommitResult([commit_failures.why_client_is_refused(node.name, error.reason, state, topology)])
     if is_standby:
         return CommitResult()
     if state.in_recovery:

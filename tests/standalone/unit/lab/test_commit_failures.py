@@ -60,8 +60,14 @@ def test_the_remedy_for_a_waiting_commit_depends_on_who_named_the_standby(
     ],
 )
 def test_heal_keeps_waiting_for_a_login_that_is_only_slow_or_early(error: str, is_permanent: bool) -> None:
-    problem = commit_failures.why_client_is_refused("pg-1", error, TOPOLOGY)
+    problem = commit_failures.why_client_is_refused("pg-1", error, None, TOPOLOGY)
     assert problem.affects_clients and problem.is_permanent == is_permanent
+
+
+@pytest.mark.parametrize(("state", "advises_sql"), [(ServerState(), True), (None, False)])
+def test_sql_is_advised_only_if_a_connection_is_left_for_it(state: ServerState | None, advises_sql: bool) -> None:
+    problem = commit_failures.why_client_is_refused("pg-1", "FATAL: sorry, too many clients already", state, TOPOLOGY)
+    assert ("pg_terminate_backend" in problem.remedy) == advises_sql != ("kill PID" in problem.remedy)
 
 
 def test_a_promotion_that_waits_for_restore_command_names_it() -> None:
