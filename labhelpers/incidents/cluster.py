@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping, Sequence
 from datetime import datetime
+from typing import Any
 
 from labhelpers.common.errors import CommandFailedError, EtcdUnreachableError, LabError, PatroniRefusedError
 from labhelpers.common.i18n import tr
@@ -20,7 +21,8 @@ from labhelpers.lab.clients.etcd import NEEDS_ROOT, REFUSED_LOGIN
 from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.diagnosis import Problem, assess, failover_warnings, health_problems, rejoin, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_membership import read_membership
-from labhelpers.lab.diagnosis.start_order import WalEnd, needs_start_order, read_wal_ends, runs_as_leader
+from labhelpers.lab.diagnosis.start_order import needs_start_order, read_sync_members, runs_as_leader
+from labhelpers.lab.diagnosis.wal_ends import WalEnds, read_wal_ends
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.simulation.settings import Settings
@@ -83,7 +85,7 @@ class LiveCluster:
         Returns:
             The time; None if PostgreSQL does not run, or this is unknown.
         """
-        status = self._lab.patroni.node_status(node) or {}
+        status = self.status(node)
         start_time = status.get("postmaster_start_time") if status.get("state") == "running" else None
         try:
             return datetime.fromisoformat(start_time) if start_time else None
@@ -108,24 +110,29 @@ class LiveCluster:
         """Return whether nobody leads, and the order in which the members come back would decide who does."""
         return needs_start_order(self._lab, self._nodes, is_partitioned=is_partitioned)
 
-    def wal_ends(self) -> dict[str, WalEnd | None]:
+    def wal_ends(self) -> WalEnds:
         """Return the end of the WAL of each member that has data; None if it can't be read."""
-        return read_wal_ends(self._lab, self._nodes)
+        return read_wal_ends(self._nodes, self._lab.topology)
+
+    def sync_members(self) -> list[str]:
+        """Return the leader and then the standbys of the ``/sync`` key; none in asynchronous mode."""
+        return read_sync_members(self._lab)
+
+    def status(self, node: str) -> Mapping[str, Any]:
+        """Return a member's answer to ``GET /patroni``; empty if it gives none."""
+        return self._lab.patroni.node_status(node) or {}
 
     def leader_among(self, nodes: Sequence[str]) -> str | None:
         """Return the one of these nodes that holds the leader key and was promoted, if any."""
         for node in nodes:
-            status = self._lab.patroni.node_status(node) or {}
-            if runs_as_leader(status):
-                with suppress_and_log(EtcdUnreachableError):
+            status = self.status(node)
+            if runs_as_leader(status) and not status.get("cluster_unlocked"):
+                with suppress_and_log(EtcdUnreachableError):  # with etcd's authentication, only Patroni can tell
                     key = self._lab.etcd.leader_key()
-                    if key and key.holder == status.get("patroni", {}).get("name", node):
-                        return node
+                    if not key or key.holder != status.get("patroni", {}).get("name", node):
+                        continue
+                return node
         return None
-
-    def is_paused(self, nodes: Sequence[str]) -> bool:
-        """Return whether the Patroni of one of these nodes is in maintenance mode."""
-        return any((self._lab.patroni.node_status(node) or {}).get("pause") for node in nodes)
 
     def etcd_voters(self) -> dict[str, bool]:
         """Return whether each voting member of etcd answers; nothing if etcd gives no member list."""

@@ -11,6 +11,7 @@ from labhelpers import incidents
 from labhelpers.common.i18n import tr
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
+from labhelpers.lifecycle.boot import prevent_election
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress, report_during
 from labhelpers.lifecycle.snapshots.operations import resume
 from labhelpers.lifecycle.snapshots.results import is_interrupted
@@ -35,8 +36,9 @@ def stop(lab: Lab, progress: ProgressCallback = no_progress) -> bool:
             return False
         end_recording(lab.paths.recordings, "stop")
         warn_of_unlogged_tables(lab)
+        prevent_election(lab)
         incidents.engine(lab).forget(keep_data=True)
-        lab.containers.unfreeze(*(node for node, state in states.items() if state == "frozen"))
+        lab.containers.unfreeze(*(node for node, state in lab.containers.states().items() if state == "frozen"))
         step = tr("Stopping the nodes")
         report_during(lambda: _stop_in_order(lab), lambda: progress(step, lab.containers.states()))
         lab.nodes.close()

@@ -7,16 +7,13 @@ https://github.com/postgres/postgres/blob/master/src/backend/access/transam/xlog
 
 from __future__ import annotations
 
-import sys
-
-from labhelpers.common.errors import LONGEST_QUOTE, printable
+from labhelpers.common.errors import LONGEST_QUOTE
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult, shortened
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.lab import Lab
+from labhelpers.lifecycle.warnings import warn
 
-WARNING_MARK = "⚠ "
-"""Begins each warning in every language, so that ``workshop class`` can pass on those of a trainee's machine."""
 TIMEOUT_SECONDS = 10
 """Seconds for all databases of one node. The nodes are searched in parallel."""
 
@@ -59,7 +56,7 @@ def warn_of_unlogged_tables(lab: Lab) -> None:
             "To keep a table's rows in future: ALTER TABLE … SET LOGGED",
             tables=shortened(tables, LONGEST_QUOTE),
         )
-        _warn(message)
+        warn(message)
     for result in results:
         if result.failed or result.stderr.strip():
             message = tr(
@@ -67,13 +64,9 @@ def warn_of_unlogged_tables(lab: Lab) -> None:
                 node=result.node,
                 reason=shortened(_reason(result), LONGEST_QUOTE),
             )
-            _warn(message)
+            warn(message)
 
 
 def _reason(result: CommandResult) -> str:
     reason = result.error or result.stderr.strip() or tr("exit status {exited}", exited=result.exited)
     return reason.partition("\n")[0]
-
-
-def _warn(message: str) -> None:
-    print(WARNING_MARK + printable(message), file=sys.stderr, flush=True)

@@ -17,6 +17,7 @@ from labhelpers.lab.lock import locked
 from labhelpers.lab.nodes.firewall import ensure_rules
 from labhelpers.lab.nodes.host import network_is_up
 from labhelpers.lab.nodes.topology import LabConfigDamagedError, Topology, load_topology, read_lab_config
+from labhelpers.lifecycle.boot import boot, is_unfinished
 from labhelpers.lifecycle.ownership import hand_over, is_mine
 from labhelpers.lifecycle.playbook import ProgressCallback, image_is_there, is_up, no_progress, play, warm_up
 from labhelpers.lifecycle.snapshots.operations import resume
@@ -32,7 +33,7 @@ def ensure_up(
 ) -> bool:
     """Build a lab, or start it again with its data.
 
-    This returns once systemd runs and SSH answers on every node.
+    This returns once systemd runs and SSH answers on every node, and the members of a cluster were started in order.
 
     Args:
         waiting: Called once if another command holds the lab's lock.
@@ -49,26 +50,28 @@ def ensure_up(
         edition = lab_edition(lab, edition)
         has_changed = _rewrite_damaged_config(lab, report)
         topology = load_topology(lab, edition=edition)
-        if LabPaths(lab).exists:
+        if existed := LabPaths(lab).exists:
             _take_over(topology)
             has_changed = _finish_what_was_interrupted(lab, report) or has_changed
         if not is_up(topology):
             if not image_is_there():
                 play("setup.yml", topology, report, only="look")
                 warm_up(report, edition)
-            play("setup.yml", topology, report)
+            play("setup.yml", topology, report, without="start" if existed else "")
             hand_over(load_topology(lab))
-            has_changed = True
-        else:
-            has_changed = ensure_rules(topology) or has_changed
-    return has_changed
+        elif not is_unfinished(LabPaths(lab)):
+            return ensure_rules(topology) or has_changed
+        if existed:  # new nodes have no data, so the playbook has started them together
+            with closing(open_lab(lab)) as existing_lab:
+                boot(existing_lab, report)
+    return True
 
 
 def is_ready(lab: str) -> bool:
     """Return whether a lab is up and this user's. Where that can't be read, ``ensure_up`` repairs or reports it."""
     with suppress_and_log(LabError, PermissionError):
         topology = load_topology(lab)
-        return LabPaths(lab).exists and is_mine(topology) and is_up(topology)
+        return LabPaths(lab).exists and is_mine(topology) and is_up(topology) and not is_unfinished(LabPaths(lab))
     return False
 
 

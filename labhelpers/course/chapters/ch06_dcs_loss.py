@@ -62,6 +62,7 @@ def _etcd_unreachable(lab: Lab, node: str, error: EtcdUnreachableError, problem:
         hint=hint,
         remedy=remedy,
         command=command,
+        starts="etcd",
     )
 
 

@@ -32,6 +32,7 @@ def running(lab: Lab) -> Findings:
             hint=tr("Compare /var/log/dpkg.log with the start of the service."),
             remedy=tr("Restart Patroni there. On the leader, switch over first."),
             command=on_cell(node, f"systemctl restart {unit}"),
+            starts="patroni",
         )
 
 

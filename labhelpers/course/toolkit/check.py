@@ -21,7 +21,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.toolkit.check_helpers import ReadFailedError, no_answer, why_unreachable
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import progress
-from labhelpers.lab.diagnosis.start_order import must_wait, starts
+from labhelpers.lab.diagnosis.start_advice import must_wait
 from labhelpers.lab.lab import Lab
 
 Body = Callable[["Lab"], Iterable[Finding]]
@@ -138,14 +138,13 @@ def _findings(lab: Lab, check: Check) -> Iterator[Finding]:
 
 def _with_safe_starts(lab: Lab, findings: tuple[Finding, ...]) -> tuple[Finding, ...]:
     """Advise healing instead of a start of Patroni or etcd that could give the leader key to a member with old data."""
-    unit = lab.topology.patroni_unit
-    if not any(starts(service, finding.command) for finding in findings for service in (unit, "etcd")):
+    if not any(finding.starts for finding in findings):
         return findings
     waiting = must_wait(lab, lab.nodes)
     remedy = tr("There is no leader, and the member with the newest data must start first. Healing does that.")
     return tuple(
         replace(finding, remedy=remedy, command=command_hint("heal", lab.topology.lab))
-        if waiting and (starts("etcd", finding.command) or (finding.node in waiting and starts(unit, finding.command)))
+        if waiting and (finding.starts == "etcd" or (finding.starts and finding.node in waiting))
         else finding
         for finding in findings
     )

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import KW_ONLY, dataclass
 
+from labhelpers.lab.diagnosis.problem import Service
+
 
 @dataclass(frozen=True, slots=True)
 class Finding:
@@ -18,6 +20,7 @@ class Finding:
         hint: The first hint: where to look.
         remedy: The second hint: what to do.
         command: The third hint: what to type.
+        starts: The service that the command starts or restarts, which can decide who leads.
     """
 
     key: str
@@ -28,6 +31,7 @@ class Finding:
     hint: str
     remedy: str = ""
     command: str = ""
+    starts: Service | None = None
 
     @property
     def summary(self) -> str:

@@ -136,7 +136,7 @@ for unit in etcd {own} $others; do
 done
 [ ! -e {config} ] || sed 's/^/{mark}/' {config}
 ps -eo pid=,stat=,comm= | while read -r pid stat comm; do
-  case $stat in T*) case $comm in patroni*|postgres|etcd|systemd) echo "suspended $pid $comm" ;; esac ;; esac
+  case $stat in T*) case $comm in patroni*|postgres|etcd) echo "suspended $pid $comm" ;; esac ;; esac
 done
 {tests}
 exit 0

@@ -28,14 +28,14 @@ from labhelpers.incidents.healing.report import HealReport, add_problems, add_re
 
 HEALTHY_TIMEOUT_SECONDS = 120.0
 """Enough for the expiry of a lease, the rebuilding of a diverged member, and one HA loop cycle."""
-INIT = 1
-"""The process id of a node's init, which can't be resumed by a signal from inside the node."""
 SETTLE_SECONDS = 15.0
 REPAIRING_SECONDS = 90.0
 """No further pass of repairs begins after this time."""
 REPAIR_PASSES = 3
 UNDO_ATTEMPTS = 2
 """The number of attempts to undo the journal if something fails."""
+_AWAITED = (*OFFLINE, "unreachable")
+"""The kinds of leftover whose node is brought back from outside, and awaited."""
 _REPAIRED_AT_ONCE = (*OFFLINE, "etcd-full", "detection-failed")
 """The kinds of leftover whose repair succeeds at once or not at all."""
 
@@ -113,7 +113,7 @@ def heal(
         add_problems(report, outcome)
     elif outcome:
         # The wait expected only the nodes that answered.
-        missing = {leftover.node for leftover in latest.leftovers if leftover.kind in (*OFFLINE, "unreachable")}
+        missing = {leftover.node for leftover in latest.leftovers if leftover.kind in _AWAITED}
         outcome.healthy = outcome.healthy and missing.issubset(engine.driver.topology.backup)
         add_recovery(report, outcome)
     heal_hint = command_hint("heal", engine.driver.topology.lab)
@@ -143,13 +143,15 @@ def _prepare_start(
     with engine.isolating_members() as isolation:
         _undo_all(engine, report, progress, isolation.id)
         with engine.journal.locked(tr("healing")):
-            offline = [item for item in survey(driver).leftovers if item.kind in OFFLINE or _is_unresponsive(item)]
+            offline = [item for item in survey(driver).leftovers if item.kind in _AWAITED]
             _repair_once(driver, offline, repairs)
         latest = survey(driver)
         if latest.is_restoring or not latest.members:
             return None, []
         stopped = [item for item in latest.leftovers if item.detail == driver.topology.patroni_unit]
-        return OrderedStart.prepare(driver, latest.members), stopped
+        start = OrderedStart(driver, latest.members, driver.cluster.wal_ends())
+        start.stop_others()
+        return start, stopped
 
 
 def _start_in_order(
@@ -215,24 +217,16 @@ def _repair_all(
 
 def _repair_once(driver: LabDriver, leftovers: Sequence[Leftover], repairs: dict[Leftover, str]) -> None:
     """Try each repair once. Nodes are awaited in parallel."""
-    offline = [leftover for leftover in leftovers if leftover.kind in OFFLINE]
-    unresponsive = [leftover for leftover in leftovers if _is_unresponsive(leftover)]
-    for group, start in ((offline, actions.start_or_thaw), (unresponsive, _start)):
-        if group:
-            nodes = tuple(dict.fromkeys(leftover.place for leftover in group))
-            repairs |= dict.fromkeys(group, "")
-            with _noting_attempt(repairs, group[0]):
-                start(driver, nodes)
-                actions.wait_until_reachable(driver.nodes, *nodes)
+    if offline := [leftover for leftover in leftovers if leftover.kind in _AWAITED]:
+        nodes = tuple(dict.fromkeys(leftover.place for leftover in offline))
+        repairs |= dict.fromkeys(offline, "")
+        with _noting_attempt(repairs, offline[0]):
+            actions.start_or_thaw(driver, nodes)
+            actions.wait_until_reachable(driver.nodes, *nodes)
     for leftover in leftovers:
-        if leftover not in (*offline, *unresponsive) and (repair := KINDS[leftover.kind].repair):
+        if repair := KINDS[leftover.kind].repair:
             with _noting_attempt(repairs, leftover):
                 repair(driver, leftover)
-
-
-def _is_unresponsive(leftover: Leftover) -> bool:
-    """Return whether the node runs but accepts no commands, because an interrupted goto has suspended its init."""
-    return leftover.kind == "unreachable" or (leftover.kind == "suspended" and leftover.pid == INIT)
 
 
 def _survey_when_settled(look: Callable[[], Survey]) -> Survey:
@@ -271,7 +265,3 @@ def _noting_attempt(repairs: dict[Leftover, str], leftover: Leftover) -> Iterato
         yield
     except Exception as error:
         repairs[leftover] = str(error)
-
-
-def _start(driver: LabDriver, nodes: Sequence[str]) -> None:
-    driver.containers.start(*nodes)

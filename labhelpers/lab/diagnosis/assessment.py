@@ -19,7 +19,7 @@ from labhelpers.lab.diagnosis.log_messages import patroni_stopped, why_it_fails,
 from labhelpers.lab.diagnosis.node_reports import Runs, reports
 from labhelpers.lab.diagnosis.problem import Problem, silent_node
 from labhelpers.lab.diagnosis.restore import RESTORE_IN_PROGRESS
-from labhelpers.lab.diagnosis.start_order import with_start_order
+from labhelpers.lab.diagnosis.start_advice import with_start_order
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 

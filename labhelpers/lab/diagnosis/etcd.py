@@ -293,7 +293,15 @@ def _unreachable_problem(
     elif needs_correction:
         remedy = tr("correct the error in this log line, then: systemctl restart {unit}", unit="--no-block etcd")
     return Problem(
-        "etcd-down", node, text, log, report.line, remedy, endangers_failover=True, is_permanent=needs_correction
+        "etcd-down",
+        node,
+        text,
+        log,
+        report.line,
+        remedy,
+        endangers_failover=True,
+        is_permanent=needs_correction,
+        starts=None if report.is_outside else "etcd",
     )
 
 

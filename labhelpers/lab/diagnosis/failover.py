@@ -138,4 +138,6 @@ def _test_from_nodes(members: Sequence[Member], nodes: Runs, topology: Topology)
         text = tr("the Patroni that answers is not the process of {unit} ({active})", unit=unit, active=report.active)
         remedy = tr("end that process (ss -ltnp shows it), then: systemctl restart {unit}", unit=unit)
         failure = patroni_stopped(report, topology)
-        yield replace(_warning("outside-unit", node, text, remedy), log=failure.log, line=failure.line)
+        yield replace(
+            _warning("outside-unit", node, text, remedy), log=failure.log, line=failure.line, starts="patroni"
+        )

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.tls_errors import TLS_ERROR, tls_remedy
 from labhelpers.lab.diagnosis.node_reports import MAX_LINE_AGE_SECONDS, LogLine, NodeReport
-from labhelpers.lab.diagnosis.problem import Problem
+from labhelpers.lab.diagnosis.problem import Problem, Service
 from labhelpers.lab.nodes.topology import Topology
 
 
@@ -30,12 +30,14 @@ class LogPattern:
         regex: The pattern that matches the log line.
         text: The explanation.
         remedy: The repair. It may contain ``{file}``, ``{unit}``, ``{scope}`` and ``{tls}``.
+        starts: The service that the remedy starts.
     """
 
     kind: str
     regex: re.Pattern[str]
     text: LazyText
     remedy: LazyText
+    starts: Service | None = "patroni"
 
 
 LOG_PATTERNS = (
@@ -74,6 +76,7 @@ LOG_PATTERNS = (
         "etcd-unreached", re.compile("Failed to get list of machines from"),
         LazyText("Patroni does not reach etcd"),
         LazyText("compare hosts and protocol below etcd3 in {file} with ETCD_ADVERTISE_CLIENT_URLS on the etcd nodes"),
+        starts=None,
     ),
     LogPattern(
         "own-login",
@@ -98,6 +101,7 @@ LOG_PATTERNS = (
             "run the script of postgresql.pre_promote in {file} as postgres, and correct what makes it fail. It may "
             "be refusing because the former primary is not fenced"
         ),
+        starts=None,
     ),
     LogPattern(
         "other-system", re.compile("system ID mismatch"),
@@ -106,6 +110,7 @@ LOG_PATTERNS = (
             "once another member leads, stop its PostgreSQL, move its data directory away and start its Patroni, which "
             "copies the leader. If this is the only data, forget the other instance instead: patronictl remove {scope}"
         ),
+        starts=None,
     ),
     LogPattern(
         "no-valid-data", re.compile("data dir for the cluster is not empty|exists but is not empty"),
@@ -114,6 +119,7 @@ LOG_PATTERNS = (
             "check data_dir and bin_dir in {file}, and that postgres owns every file of the data directory. Only if "
             "all that is right, move the directory away: Patroni then copies the leader"
         ),
+        starts=None,
     ),
     LogPattern(
         "waits-for-bootstrap", re.compile("waiting for (standby_)?leader to bootstrap"),
@@ -122,6 +128,7 @@ LOG_PATTERNS = (
             "start Patroni on the node that has the data. Only if no node and no backup has it: save patronictl "
             "show-config, then forget the old cluster with patronictl remove {scope}"
         ),
+        starts=None,
     ),
 )  # fmt: skip
 WHILE_RUNNING = frozenset(
@@ -167,7 +174,16 @@ def known_problem(report: NodeReport, topology: Topology, ignored: Container[str
     for pattern in LOG_PATTERNS:
         if pattern.kind not in ignored and (line := report.find(pattern.regex, max_age_seconds)):
             text, remedy = str(pattern.text), pattern.remedy.translate(**names, tls=tls_remedy(line.text))
-            return Problem(pattern.kind, report.node, text, line.log, _message_of(line), remedy, is_permanent=True)
+            return Problem(
+                pattern.kind,
+                report.node,
+                text,
+                line.log,
+                _message_of(line),
+                remedy,
+                is_permanent=True,
+                starts=pattern.starts,
+            )
     return None
 
 
@@ -191,7 +207,9 @@ def patroni_stopped(report: NodeReport, topology: Topology) -> Problem:
 
 def _why_stopped(report: NodeReport, topology: Topology) -> Problem:
     unit, text = topology.patroni_unit, tr("Patroni does not run ({active})", active=report.active)
-    stopped = Problem("patroni-stopped", report.node, text, remedy=f"systemctl start {unit}", is_permanent=True)
+    stopped = Problem(
+        "patroni-stopped", report.node, text, remedy=f"systemctl start {unit}", is_permanent=True, starts="patroni"
+    )
     if report.enabled == "masked":
         text = tr("Patroni does not run and can't be started: systemd has it masked")
         return replace(stopped, text=text, remedy=f"systemctl unmask {unit}; systemctl enable --now {unit}")

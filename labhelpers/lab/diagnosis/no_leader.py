@@ -5,7 +5,6 @@ The conditions for a leader are in ``is_healthiest_node`` and ``_is_healthiest_n
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Mapping, Sequence
 
@@ -15,6 +14,7 @@ from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.lab.diagnosis.members import NOT_UP, failed_start_line
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, joined
+from labhelpers.lab.diagnosis.start_order import sync_members
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.settings import Settings
 
@@ -48,7 +48,8 @@ def why_nobody_leads(
         return [paused(cluster)]
     nodes_by_reason: dict[str, list[str]] = {}
     proofs: dict[str, tuple[str, LogLine]] = {}
-    candidates = _synchronous(settings, sync_key)
+    # In quorum mode, any member that has enough votes may be promoted.
+    candidates = sync_members(sync_key) if settings.synchronous == "on" else []
     for node in topology.postgres:
         for reason, line in _obstacles(node, members.get(node), states, reports.get(node), settings, candidates):
             nodes_by_reason.setdefault(reason, []).append(node)
@@ -56,7 +57,7 @@ def why_nobody_leads(
                 proofs.setdefault(reason, (node, line))
     eligible = [node for node in topology.postgres if not any(node in nodes for nodes in nodes_by_reason.values())]
     return [
-        _problem_for(reason, nodes, proofs.get(reason), settings, candidates or (), not eligible, topology)
+        _problem_for(reason, nodes, proofs.get(reason), settings, candidates, not eligible, topology)
         for reason, nodes in nodes_by_reason.items()
     ]
 
@@ -78,7 +79,7 @@ def _obstacles(
     states: Mapping[str, str],
     report: NodeReport | None,
     settings: Settings,
-    candidates: Sequence[str] | None,
+    candidates: Sequence[str],
 ) -> list[tuple[str, LogLine | None]]:
     """Return the reasons why a member can't be the leader, each with its log line, if any."""
     state = states.get(node, "absent")
@@ -90,7 +91,7 @@ def _obstacles(
     if member is not None:
         if not member.may_lead:
             reasons.append(("nofailover", None))
-        if candidates is not None and member.name not in candidates:
+        if candidates and member.name not in candidates:
             reasons.append(("sync", None))
         if member.state not in NOT_UP and (member.lag_bytes or 0) > settings.maximum_lag_bytes:
             reasons.append(("lag", None))
@@ -104,20 +105,6 @@ def _obstacles(
             reasons = [entry for entry in reasons if entry[0] != reason]
             reasons.append((reason, line))
     return reasons
-
-
-def _synchronous(settings: Settings, sync_key: str | None) -> list[str] | None:
-    """Return the only members that synchronous mode may promote, or None if any member may be promoted."""
-    if settings.synchronous != "on":
-        return None  # in quorum mode any member that has enough votes may
-    try:
-        sync = json.loads(sync_key or "")
-    except ValueError:
-        return None
-    if not isinstance(sync, Mapping) or not isinstance(sync.get("leader"), str):
-        return None  # it was never active: Patroni chooses as without it
-    standby = sync.get("sync_standby")
-    return [sync["leader"], *(standby.split(",") if isinstance(standby, str) and standby else ())]
 
 
 def _problem_for(

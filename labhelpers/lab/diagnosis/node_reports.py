@@ -137,6 +137,11 @@ class NodeReport:
         return self.enabled == "disabled" and not self.patroni_runs and bool(self.system) and not self.has_other_scope
 
     @property
+    def is_member(self) -> bool:
+        """Whether the node has a Patroni for this cluster, enabled or not."""
+        return (self.is_set_up or self.is_disabled_member) and not self.has_other_scope
+
+    @property
     def system(self) -> str:
         """The system identifier, which all copies of one PostgreSQL instance share; empty if unknown."""
         return self.control.get("Database system identifier", "")
@@ -174,11 +179,28 @@ def log_path(topology: Topology) -> str:
     return f"/var/log/postgresql/postgresql-{topology.instance}.log"
 
 
-_SCRIPT = """\
+_STATE = """\
 export LC_ALL=C
 echo "unit $(systemctl is-active $unit) $(systemctl is-enabled $unit 2>/dev/null)"
 echo "started $(systemctl show --timestamp=unix -P ExecMainStartTimestamp $unit)"
 control=$(timeout 5 $bin/pg_controldata -D $data 2>/dev/null) && is_not_cloning && sed 's/^/control /' <<<"$control"
+if [ -e $patroni_file ]; then
+  python3 -c 'import sys, yaml
+print("setting scope", yaml.safe_load(open(sys.argv[1]))["scope"])' $patroni_file 2>/dev/null
+fi
+if port=$(sed -n 4p $data/postmaster.pid 2>/dev/null); then
+  ask() { runuser -u postgres -- timeout 2 psql -wXAtp "$port" "$@"; }
+  if [ -e $data/standby.signal ]; then
+    echo setting replayed $(ask -d replication=database -c 'select pg_last_wal_replay_lsn()' -c IDENTIFY_SYSTEM)
+  else
+    echo "setting in_recovery $(ask -c 'select pg_is_in_recovery()')"
+  fi
+fi
+"""
+"""A standby tells its position, and then its timeline, in one session. Both only grow, so it has reached that position
+on that timeline. Patroni's ``/patroni`` pairs a current position with a cached timeline, which may have ended before.
+"""
+_LOGS = """\
 journalctl -qu $unit -n $lines -o short-unix | sed 's/^/journal /'
 setting() { timeout 2 $bin/postgres -C $1 -D $data --config-file=$configuration 2>/dev/null; }
 file() { echo "file $1 $2"; if [ -f "$2" ]; then tail -n $lines "$2" | sed 's/^/log /'; echo; else echo missing; fi; }
@@ -199,34 +221,21 @@ if grep -qsE "^[\\"']?log\\W" $patroni_file; then
 log = yaml.safe_load(open(sys.argv[1]))["log"]
 print(log.get("level") or "", log.get("dir") or "", sep="\\n")' $patroni_file 2>/dev/null)
 fi
-if [ -e $patroni_file ]; then
-  python3 -c 'import sys, yaml
-print("setting scope", yaml.safe_load(open(sys.argv[1]))["scope"])' $patroni_file 2>/dev/null
-fi
 from_environment=$(sed -n 's/^PATRONI_LOG_DIR=//p' /etc/patroni/env.conf 2>/dev/null | tr -d \\"\\')
 directory=${from_environment:-$directory}
 echo "setting log.level $level"
 [ -z "$directory" ] || file patroni "$directory/patroni.log"
-if port=$(sed -n 4p $data/postmaster.pid 2>/dev/null); then
-  ask() { runuser -u postgres -- timeout 2 psql -wXAtp "$port" "$@"; }
-  if [ -e $data/standby.signal ]; then
-    echo setting replayed $(ask -d replication=database -c 'select pg_last_wal_replay_lsn()' -c IDENTIFY_SYSTEM)
-  else
-    echo "setting in_recovery $(ask -c 'select pg_is_in_recovery()')"
-  fi
-fi
 date '+now %s.%N %z'
 exit 0
 """
-"""``current_logfiles`` names the files of the logging collector. Without the collector, the journal has the lines.
-
-A standby tells its position, and then its timeline, in one session. Both only grow, so it has reached that position
-on that timeline. Patroni's ``/patroni`` pairs a current position with a cached timeline, which may have ended before.
-"""
+"""``current_logfiles`` names the files of the logging collector. Without the collector, the journal has the lines."""
 
 
-def script(topology: Topology) -> str:
+def script(topology: Topology, rest: str = _LOGS) -> str:
     """Return the script that prints a node's report. It changes nothing on the node.
+
+    Args:
+        rest: What follows the state of the service and the data, in place of the logs.
 
     Returns:
         A bash script, whose output ``read`` parses.
@@ -236,7 +245,7 @@ def script(topology: Topology) -> str:
         f"unit={topology.patroni_unit} patroni_file={topology.patroni_config} data={topology.data_directory}\n"
         f"bin=/usr/lib/postgresql/{version}/bin default_log={log_path(topology)} lines={LINES}\n"
         f"is_not_cloning() {{ {IS_NOT_CLONING}; }}\n"
-        f"configuration=/etc/postgresql/{version}/{topology.instance_name}/postgresql.conf\n{_SCRIPT}"
+        f"configuration=/etc/postgresql/{version}/{topology.instance_name}/postgresql.conf\n{_STATE}{rest}"
     )
 
 

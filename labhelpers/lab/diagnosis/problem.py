@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from typing import Literal
 
 from labhelpers.common.i18n import tr
+
+type Service = Literal["patroni", "etcd"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +29,7 @@ class Problem:
         prevents_leader: The problem is the reason why there is no leader.
         affects_clients: The members may look healthy, but a client can't commit, or a replica does not replay.
         is_warning: An administrator should know of it, but the cluster is healthy in spite of it.
+        starts: The service that the remedy starts or restarts, which can decide who leads (``start_advice``).
     """
 
     kind: str
@@ -40,6 +44,7 @@ class Problem:
     prevents_leader: bool = False
     affects_clients: bool = False
     is_warning: bool = False
+    starts: Service | None = None
 
     @property
     def halts_patroni(self) -> bool:

@@ -5,6 +5,7 @@ A method changes only containers that carry the lab's mark (``lxc.group``).
 
 from __future__ import annotations
 
+import uuid
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -25,6 +26,16 @@ _NOT_THE_LABS = LazyText(
     "The container {name} in {parent} does not belong to the lab (it is not in the LXC group {group}), so it was not "
     "changed."
 )
+_WITHOUT_UNIT = """\
+wants=/run/systemd/system.control/multi-user.target.wants last=/var/lib/systemd/workshop-boot
+if ! grep -qs {boot} $last; then
+  echo {boot} >$last
+  mount -t tmpfs -o nosuid,nodev,mode=755 tmpfs /run && mkdir -p $wants && : >$wants/{unit}.service || exit
+fi
+exec /sbin/init
+"""
+"""A node's first process. The empty file masks the dependency by which the boot would start the unit, and nothing else.
+LXC runs the same command when the node reboots itself, so the command remembers that it has acted."""
 
 
 class NodesRefusedError(HostError):
@@ -164,39 +175,12 @@ class Containers:
                 self._lxc("lxc-freeze", name)
                 self._lxc("lxc-unfreeze", name)
 
-    def hold(self, *names: str) -> None:
-        """Suspend the nodes' init: the network answers and running processes continue, but nothing new is started.
+    def start(self, *names: str, without_patroni: bool = False) -> None:
+        """Start nodes, without waiting for their services.
 
         Args:
-            *names: Nodes or groups.
-
-        Raises:
-            UnknownNodeError: A name is unknown.
-            LabNotFoundError: The lab does not exist.
-            HostError: A container is not the lab's.
-        """
-        for name in self._verified_names(names):
-            self._signal_init(name, "STOP")
-
-    def release(self, *names: str) -> None:
-        """Resume the nodes' init after ``hold``.
-
-        Args:
-            *names: Nodes or groups. A node whose init runs stays as it is.
-
-        Raises:
-            UnknownNodeError: A name is unknown.
-            LabNotFoundError: The lab does not exist.
-            HostError: A container is not the lab's.
-        """
-        for name in self._verified_names(names):
-            self._signal_init(name, "CONT")
-
-    def start(self, *names: str) -> None:
-        """Start nodes, or resume those that ``hold`` suspended, without waiting for their services.
-
-        Args:
-            *names: Nodes or groups.
+            *names: Nodes or groups. Those that are not stopped stay as they are.
+            without_patroni: True if this boot shall not start Patroni. Its unit stays enabled, and can be started.
 
         Raises:
             UnknownNodeError: A name is unknown.
@@ -204,12 +188,12 @@ class Containers:
             NodesRefusedError: A node's disk could not be mounted.
             HostError: A container is not the lab's, or LXC failed.
         """
+        init = _WITHOUT_UNIT.format(unit=self._topology.patroni_unit, boot=uuid.uuid4().hex)
+        command = ("--", "/bin/sh", "-c", init) if without_patroni else ()
         for name in self._verified_names(names):
-            if self.state(name) != "stopped":
-                self._signal_init(name, "CONT")
-            else:
+            if self.state(name) == "stopped":
                 try:
-                    self._lxc("lxc-start", name, "-o", str(self._paths.log / f"{name}.log"), "-l", "WARN")
+                    self._lxc("lxc-start", name, "-o", str(self._paths.log / f"{name}.log"), "-l", "WARN", *command)
                 except RootCommandFailedError:
                     self.require_not_refused(name)
                     raise
@@ -282,10 +266,6 @@ class Containers:
 
     def _wait_until_stopped(self, name: str, timeout: float, *, check: bool = True) -> bool:
         return self._lxc("lxc-wait", name, "-s", "STOPPED", "-t", f"{timeout:.0f}", timeout=timeout + 10, check=check)
-
-    def _signal_init(self, name: str, signal: str) -> None:
-        if (pid := self.pid(name)) is not None:
-            as_root(["kill", f"-{signal}", str(pid)], check=False)  # it may have exited meanwhile
 
     def _run_on_each(self, command: str, names: tuple[str, ...], *, unless: State) -> None:
         for name in self._verified_names(names):

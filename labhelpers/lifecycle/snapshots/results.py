@@ -25,7 +25,7 @@ class RestoreResult:
             any state.
         automatic: The automatic snapshot of the former state; None if none was taken, as for an unchanged lab.
         ready_seconds: The time from the call until the lab was as healthy as in the snapshot.
-        parts: The seconds of each phase: look, build, stop, start, leader, others, etcd, streaming, listed.
+        parts: The seconds of each phase: look, build, stop, start, etcd, streaming, listed.
     """
 
     snapshot: Snapshot | None

@@ -9,23 +9,22 @@ Restoring a snapshot (``workshop goto``) has these phases:
 - build: creates the next generation, with empty writable directories above the snapshot's layers. The nodes still run.
 - stop: kills the nodes.
 - switch: points ``current`` to the new generation. The old disks are deleted later, unless a snapshot keeps them.
-- start: starts etcd, the leader and its replicas, and waits until the lab is as healthy as in the snapshot.
+- start: boots the nodes in order (``boot``), and waits until the lab is as healthy as in the snapshot.
 
 Taking a snapshot (``workshop snapshot``) stops the nodes cleanly first, because they write to their disks until then.
 Their writable directories become the snapshot's top layer, and build, switch and start follow as above.
 
 The switch is atomic, so after an interruption the lab is in the old state or in the new one, and the nodes only have to
-be started. The former leader starts before its replicas, because they may lack its last commits.
+be started.
 """
 
 from __future__ import annotations
 
 import os
-import socket
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -38,12 +37,12 @@ from labhelpers.common.paths import STATE
 from labhelpers.common.state_files import write
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients.patroni_responses import streamed_to
-from labhelpers.lab.clients.transport import ETCD_PORT
 from labhelpers.lab.cluster import WRITABLE_ROLES
 from labhelpers.lab.configuration.baseline import record_baseline
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
+from labhelpers.lifecycle.boot import boot, prevent_election
 from labhelpers.lifecycle.playbook import ProgressCallback, ensure_network, no_progress
 from labhelpers.lifecycle.snapshots import compatibility, generations, records
 from labhelpers.lifecycle.snapshots.changes import expectations, fingerprint, is_kept
@@ -56,7 +55,7 @@ from labhelpers.lifecycle.snapshots.results import (
     naming_left_state,
     notify,
 )
-from labhelpers.lifecycle.snapshots.starter import POLL_SECONDS, READY_SECONDS, NodeStarter
+from labhelpers.lifecycle.starter import POLL_SECONDS, READY_SECONDS
 from labhelpers.lifecycle.unlogged_tables import warn_of_unlogged_tables
 from labhelpers.recording.lock import end_recording
 
@@ -148,6 +147,7 @@ class Transition:
                 warn_of_unlogged_tables(lab)
             snapshot = new_snapshot(lab, name, kind, expectations(lab), state=state)
             step = tr("Taking the snapshot {name}", name=name)
+            prevent_election(lab)
             self._stop(command, snapshot.expected, partial(self._shut_down, step))
             try:
                 generation = self._build(command, snapshot, snapshot)
@@ -185,7 +185,6 @@ class Transition:
         # If a state does not become healthy, it must still be possible to leave it.
         with suppress_and_log(LabError), self._failure_is_final():
             self._start()
-            self._confirm()
         self._note_settled(None)  # somebody may have changed the nodes since the interruption
         self._parts.clear()
         return message
@@ -270,7 +269,6 @@ class Transition:
             jobs: list[Future[Any]] = []
             with self._failure_is_final():
                 self._start(lambda: jobs.append(pool.submit(call, lab.paths, "collect", {})))
-                self._confirm()
             if is_good:
                 jobs.append(pool.submit(self._record_baseline))
             self._note_settled(fingerprint(lab))
@@ -280,60 +278,41 @@ class Transition:
             _prune(lab)
 
     def _start(self, while_waiting: Callable[[], None] = lambda: None) -> None:
-        """Start the nodes, and wait until SSH answers on each.
+        """Start the nodes, and wait until the lab is as healthy as when the snapshot was taken.
 
         Args:
-            while_waiting: Starts background work. Called when the processor becomes free, during etcd's election.
+            while_waiting: Starts background work. Called when the leader no longer needs the processor.
 
         Raises:
             WaitTimeoutError: A node or a service does not come up.
             NodesRefusedError: A node can't start; raised at once.
         """
-        lab = self._lab
+        lab, expected = self._lab, self._expected()
+        with self._timed("start"):
+            has_leader = boot(lab, self._report, expected.first)
         self._report(tr("Waiting for the nodes"), lab.containers.states())
-        leader = self._expected().first
-        replicas = lab.topology.replicas(leader) if leader else ()
-        with NodeStarter(lab) as nodes:
-            first = lab.topology.etcd if leader else lab.topology.names
-            with self._timed("start"):
-                nodes.start(first)
-                if leader and lab.containers.state(leader) == "stopped":
-                    # A Patroni that etcd refuses asks again only five seconds later (get_etcd_client in
-                    # https://github.com/patroni/patroni/blob/master/patroni/dcs/etcd.py). Once a starting etcd
-                    # listens, it keeps the request until its election is over.
-                    if self._expected().etcd:
-                        nodes.start_until(first, lambda: _etcd_listens(lab), tr("etcd to have a quorum"))
-                    nodes.start([leader])
-                    nodes.hold(replicas)
-                nodes.start(lab.topology.backup)
-            while_waiting()
-            if self._expected().etcd:
-                with self._timed("etcd"):
-                    nodes.start_until(first, lab.etcd.has_quorum, tr("etcd to have a quorum"))
-            if leader:
-                with self._timed("leader"):
-                    _connect(lab, [*first, leader])
-                    description = tr("{leader} to hold the leader key", leader=leader)
-                    nodes.start_until([leader], lambda: _leader_key_holder(lab) == leader, description)
-                lab.containers.release(*replicas)
-            with self._timed("others"):
-                nodes.start_until_ssh_answers()
-
-    def _confirm(self) -> None:
-        """Wait until the lab is as healthy as when the snapshot was taken."""
-        lab, replicas = self._lab, self._expected().replicas
-        if replicas is not None:
-            goal = plural(
-                "{count} replica in the leader's pg_stat_replication",
-                "{count} replicas in the leader's pg_stat_replication",
-                replicas,
-            )
-            with self._timed("streaming"):
-                _connect(lab, lab.topology.names)
-                wait_until(lambda: _streaming(lab) >= replicas, goal=goal, timeout=READY_SECONDS, every=POLL_SECONDS)
-            with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
-                lab.patroni.wait_for_replicas(replicas, READY_SECONDS)
+        while_waiting()
+        if expected.etcd:
+            with self._timed("etcd"):
+                goal = tr("etcd to have a quorum")
+                wait_until(lab.etcd.has_quorum, goal=goal, timeout=READY_SECONDS, every=POLL_SECONDS)
+        if has_leader and expected.replicas is not None:
+            self._await_replicas(expected.replicas)
         self._ready_at = time.monotonic()
+
+    def _await_replicas(self, replicas: int) -> None:
+        lab = self._lab
+        goal = plural(
+            "{count} replica in the leader's pg_stat_replication",
+            "{count} replicas in the leader's pg_stat_replication",
+            replicas,
+        )
+        with self._timed("streaming"):
+            # This opens the SSH connections that the fingerprint and the baseline will need.
+            lab.nodes.try_run(lab.topology.names, "true", timeout=OPTIONAL_STEP_SECONDS)
+            wait_until(lambda: _streaming(lab) >= replicas, goal=goal, timeout=READY_SECONDS, every=POLL_SECONDS)
+        with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
+            lab.patroni.wait_for_replicas(replicas, READY_SECONDS)
 
     # --- helpers of the phases ----------------------------------------------------------------------------------------
 
@@ -356,7 +335,6 @@ class Transition:
         try:
             yield
         except LabError:
-            self._lab.containers.release(*self._lab.topology.postgres)
             self._note_settled(None)
             raise
 
@@ -388,18 +366,6 @@ def _stop_order(lab: Lab) -> list[list[str]]:
     leader = lab.patroni.known_leader()
     groups = (lab.topology.replicas(leader), [leader] if leader else [], [*lab.topology.etcd, *lab.topology.backup])
     return [list(group) for group in groups if group]
-
-
-def _connect(lab: Lab, nodes: Sequence[str]) -> None:
-    """Use a wait to open the SSH connections that the fingerprint and the baseline will need."""
-    lab.nodes.try_run(nodes, "true", timeout=OPTIONAL_STEP_SECONDS)
-
-
-def _etcd_listens(lab: Lab) -> bool:
-    for node in lab.topology.etcd:
-        with suppress(OSError), socket.create_connection((lab.topology.node(node).address, ETCD_PORT), timeout=1):
-            return True
-    return False
 
 
 def _leader_key_holder(lab: Lab) -> str | None:

@@ -26,7 +26,7 @@ from labhelpers.common.output_buffer import OutputStream
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lifecycle.ansible_io import JSON_LINES, event_in, extra_variables
 from labhelpers.lifecycle.playbook import ansible_playbook
-from labhelpers.lifecycle.unlogged_tables import WARNING_MARK
+from labhelpers.lifecycle.warnings import WARNING_MARK
 from labhelpers.trainer.classroom.inventory import SSH_PORT, Classroom, TraineeHost
 from labhelpers.trainer.classroom.ssh_command import ssh_line
 from labhelpers.trainer.classroom.suggestions import class_command

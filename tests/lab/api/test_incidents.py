@@ -160,17 +160,6 @@ def test_crashed_postgresql_is_started_again_by_patroni(lab: Lab, kind: str) -> 
     came_out_as_predicted(lab, incident, former_lead)
 
 
-def test_heal_releases_a_replica_held_at_startup(lab: Lab) -> None:
-    """As a ``goto`` that was cut off leaves it."""
-    replica = cluster_lab.replica_of(lab)
-    lab.containers.kill(replica)
-    lab.containers.start(replica)
-    lab.containers.hold(replica)
-    assert [residue.node for residue in incidents.leftovers(lab)] == [replica]
-    assert incidents.heal(lab).ok
-    is_clean(lab)
-
-
 @pytest.mark.parametrize("kind", ["patroni-crash"])
 def test_crashed_patroni_leaves_postgresql_writable(lab: Lab, kind: str) -> None:
     [node] = incidents.inject(lab, kind).nodes

@@ -17,15 +17,14 @@ from pathlib import Path
 import pytest
 
 from labhelpers.common import schemas
+from labhelpers.common.errors import HostError
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
-from labhelpers.lab.nodes.containers import NodesRefusedError
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lifecycle.down import destroy
 from labhelpers.lifecycle.playbook import is_up, no_progress, play
-from labhelpers.lifecycle.snapshots.starter import NodeStarter
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.dice import dice
 from tests.support.documents import read_document
@@ -146,9 +145,9 @@ def test_a_node_that_stops_at_once_is_reported_with_its_first_error(lab: Lab) ->
     up = workshop("up", "--lab", LAB, timeout=60)
 
     assert up.returncode == 1
-    assert up.stderr.endswith("e2 does not start: Failed to mount the test\n")
-    with NodeStarter(lab) as starter, pytest.raises(NodesRefusedError, match=r"e2: Failed to mount the test\."):
-        starter.start_until_ssh_answers()
+    assert "Can't start e2: Failed to mount the test." in up.stderr
+    with pytest.raises(HostError, match=r"e2 does not start: Failed to mount the test$"):
+        play("setup.yml", lab.topology, no_progress)
     destroy(LAB)
 
 

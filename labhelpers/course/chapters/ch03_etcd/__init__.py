@@ -273,6 +273,7 @@ def _compaction_findings(lab: Lab, nodes: Sequence[str], *, in_service: bool) ->
                 hint=hint,
                 remedy=remedy,
                 command=on_cell(node, "systemctl restart etcd"),
+                starts="etcd",
             )
 
 
@@ -334,6 +335,7 @@ def cluster(lab: Lab) -> Findings:
             hint=tr("Is a majority running?"),
             remedy=tr("Start the three etcd members together."),
             command=on_cell("etcd", "systemctl restart --no-block etcd"),
+            starts="etcd",
         )
 
 
@@ -374,7 +376,14 @@ def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember], cl
     if state == "failed" and (error := last_error(log)):
         observed = tr("{state}; its last error: {error}", state=observed, error=error)
     return Finding(
-        "etcd-stopped", node, observed=observed, expected=expected, hint=hint, remedy=remedy, command=command
+        "etcd-stopped",
+        node,
+        observed=observed,
+        expected=expected,
+        hint=hint,
+        remedy=remedy,
+        command=command,
+        starts="etcd",
     )
 
 
@@ -390,6 +399,7 @@ def _old_data(lab: Lab, node: str, observed: str, hint: str = "") -> Finding:
         hint=first_hint,
         remedy=remedy,
         command=command,
+        starts="etcd",
     )
 
 

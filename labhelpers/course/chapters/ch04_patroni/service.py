@@ -217,6 +217,7 @@ def _service_findings(lab: Lab, nodes: Iterable[str]) -> Findings:
                 hint=tr("The service is called {unit}. Was it started on this node?", unit=unit),
                 remedy=tr("enable is for every boot, start is for now; --now does both."),
                 command=on_cell(node, start_commands(unit, fact["enabled"])),
+                starts="patroni",
             )
         if fact["enabled"] != "enabled":
             yield Finding(
@@ -227,6 +228,7 @@ def _service_findings(lab: Lab, nodes: Iterable[str]) -> Findings:
                 hint=tr("What happens to this member when its node restarts?"),
                 remedy=tr("start is for now, enable is for every boot."),
                 command=on_cell(node, start_commands(unit, fact["enabled"])),
+                starts="patroni",
             )
 
 
@@ -257,6 +259,7 @@ def _start_findings(lab: Lab, node: str, fact: Facts) -> Findings:
         hint=tr("A start takes a few seconds. If this lasts, read the log: journalctl -u {unit}", unit=unit),
         remedy=tr("Correct what the log reports, then restart Patroni: it does not start again by itself."),
         command=on_cell(node, f"journalctl -u {unit} -n 20 --no-pager\nsystemctl restart {unit}"),
+        starts="patroni",
     )
 
 
@@ -282,4 +285,5 @@ def _initialised_elsewhere(lab: Lab, node: str) -> Finding:
             f"{ssh} {lab.topology.etcd[0]} etcdctl del --prefix {patroni_key(lab.topology.scope, '')}\n"
             f"{ssh} {node} systemctl enable --now {unit}"
         ),
+        starts="patroni",
     )

@@ -303,17 +303,6 @@ def test_service_that_keeps_starting_is_not_up(engine: Engine, driver: ScriptedD
     assert report.ok and report.repaired == [], "it came up by itself"
 
 
-def test_heal_resumes_a_held_init_from_the_host(engine: Engine, driver: ScriptedDriver) -> None:
-    driver.nodes.answers["pg-2"] += "suspended 1 systemd\n"
-
-    def let_go(_: str) -> None:
-        driver.nodes.answers["pg-2"] = f"has patroni@{driver.topology.instance}\n"
-
-    report = heal(engine, progress=let_go)
-    assert report.ok and len(report.repaired) == 1
-    assert not any("kill -CONT" in script for script in driver.nodes.scripts_on("pg-2"))
-
-
 def test_grace_period_restarts_when_a_recovered_member_fails_again(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:

@@ -19,7 +19,7 @@ from click.testing import CliRunner
 from labhelpers.cli.classroom.common import host_steps, hosts_argument
 from labhelpers.cli.printing import print_table
 from labhelpers.common.errors import HostError, UsageError
-from labhelpers.lifecycle.unlogged_tables import WARNING_MARK
+from labhelpers.lifecycle.warnings import WARNING_MARK
 from labhelpers.trainer.classroom import preflight
 from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
 from labhelpers.trainer.classroom.playbook import PLAYBOOKS, HostResult, answer_of, play, task_count

@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
-import pytest
-
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import run_check
@@ -17,23 +13,6 @@ from tests.support.instance import BIN, CONFIG, DATA, UNIT, VERSION
 from tests.support.writing_client import TABLE, WritingClient
 
 START_BY_HAND = f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main start"
-
-
-@pytest.fixture(scope="module")
-def trial() -> Iterator[Lab]:
-    lab = cluster_lab.trial_lab()  # where a rewind works, a wrong leader leaves no copy of the lost commits
-    yield lab
-    incidents.heal(lab)
-    incidents.auto_undo.stop(lab)
-    lab.close()
-
-
-@pytest.fixture
-def lab(trial: Lab) -> Lab:
-    heal(trial)
-    leader = trial.patroni.wait_for_leader()
-    trial.postgres.query(leader, f"drop table if exists {TABLE}; create table {TABLE} (id int)")
-    return trial
 
 
 def heal(lab: Lab) -> incidents.HealReport:
