@@ -15,7 +15,7 @@ from typing import Literal
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import SECRET_NAME, LabPaths
-from labhelpers.common.state_files import StateFileTooNewError, report_once, try_read, write
+from labhelpers.common.state_files import StateFileTooNewError, report_once, try_read, valid_time, write
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.edition import DEFAULT_EDITION
 from labhelpers.lab.lock import is_held
@@ -97,7 +97,7 @@ class Snapshot:
     edition: str = DEFAULT_EDITION.name
 
     def __post_init__(self) -> None:
-        datetime.datetime.fromisoformat(self.created_at)
+        valid_time(datetime.datetime.fromisoformat(self.created_at))
 
 
 @dataclass(frozen=True, slots=True)
