@@ -196,7 +196,7 @@ def _wait(outage: Outage) -> str:
     waited = outage.waited_words or NOTHING
     is_program = (outage.client or "").startswith(PROGRAM)
     if outage.recovered is False:
-        return tr("{waited}, not recovered", waited=waited)
+        return tr("{waited}, not recovered", waited=waited) if outage.interrupted else tr("not recovered")
     return tr("{waited}, until undone", waited=waited) if is_program and outage.resumed_after_undo else waited
 
 

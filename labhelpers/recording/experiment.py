@@ -102,7 +102,7 @@ def start(
 
     One client is always started. It connects through libpq to whichever node accepts writes. Inject an incident only
     after this function returns, because a client that has never committed cannot measure an outage. A program is then
-    observed for about six seconds, or until it has made several batches, to learn its pace.
+    observed for about seven seconds, or until it has made several batches, to learn its pace.
 
     Args:
         lab: The lab to record. A lab has one recording at a time: an earlier one of this process is stopped.
@@ -191,9 +191,8 @@ def _observe_programs(session: Session) -> None:
         baseline = baseline_of(recording, name, recording.end - MARK_DELAY_SECONDS)
         paces[name] = replace(with_pace(recording.client_named(name), baseline), at=recording.end)
         # A pause that has not recurred yet may be the first between two batches.
-        return baseline.seconds > seconds_for_rate(
-            replace(paces[name], usual_pause=baseline.longest_silence(baseline.times))
-        )
+        slowest = replace(paces[name], usual_pause=baseline.longest_silence(baseline.times))
+        return baseline.seconds > seconds_for_rate(slowest) + MARK_DELAY_SECONDS
 
     def are_known() -> bool:
         _check_programs(session)
