@@ -63,6 +63,8 @@ def start(lab: str, edition: Edition | None, language: Language | None, port: in
     from labhelpers.lifecycle.requirements import missing_requirement
     from labhelpers.lifecycle.up import is_ready
 
+    if language:
+        os.environ[server_extension.CHOSEN] = os.environ["WORKSHOP_LANGUAGE"] = language
     first_chapter = chapter_files()[0]
     opens_browser = not no_browser and _has_desktop()
     paths = LabPaths(lab)
@@ -98,8 +100,6 @@ def start(lab: str, edition: Edition | None, language: Language | None, port: in
     os.environ.clear()
     os.environ.update(kernel_environment)
     os.environ["SHELL"] = "/bin/bash"
-    if language:
-        os.environ[server_extension.CHOSEN] = language
     shell = ["/bin/bash", "--rcfile", str(settings.terminal_files(paths, directory)), "-i"]
 
     options: dict[str, object] = {

@@ -9,6 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from playwright.sync_api import Browser, expect
 
 from labhelpers.common.waiting import wait_until
@@ -18,7 +19,9 @@ from tests.support.sshd import free_port
 TOKEN = "secret0123456789"
 
 
-def test_browser_gets_a_private_page_that_a_snap_can_read(browser: Browser, tmp_path: Path) -> None:
+def test_browser_gets_a_private_page_that_a_snap_can_read(
+    browser: Browser, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     home, calls = tmp_path / "Ada's home", tmp_path / "calls"
     home.mkdir()
     calls.touch()
@@ -34,6 +37,7 @@ def test_browser_gets_a_private_page_that_a_snap_can_read(browser: Browser, tmp_
         "WORKSHOP_NOTEBOOKS": str(tmp_path / "notebooks"),
     }
     argv = [sys.executable, "-m", "labhelpers.cli", "start", "--lab", "test-absent", "--port", str(free_port())]
+    argv += ["--language", "fr"]
     with subprocess.Popen(argv, env=environment) as server:
         try:
             wait_until(calls.read_text, goal="the browser", timeout=90)
@@ -47,3 +51,6 @@ def test_browser_gets_a_private_page_that_a_snap_can_read(browser: Browser, tmp_
         finally:
             server.terminate()
     assert not file.exists()
+    printed = capfd.readouterr().err
+    assert printed.count("Le cours est ouvert") == 2
+    assert not re.search(r"\b(the|is|has)\b", printed), printed
