@@ -13,6 +13,7 @@ from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.waiting import timeout_factor
+from labhelpers.jupyter.flow import current_step
 from labhelpers.jupyter.magics.arguments import (
     HOST,
     duration,
@@ -52,6 +53,7 @@ def watch(
     until: str | None = None,
     timeout: float = 60.0,
     every: float = 1.0,
+    must_succeed: bool = False,
 ) -> None:
     """Run a command repeatedly and show its latest output, until a condition holds or the time is up.
 
@@ -67,10 +69,11 @@ def watch(
         until: The condition, as for ``--until``. Without one, the watch ends after ``timeout``.
         timeout: Seconds to watch at most. With a condition, it is multiplied by the slow-machine factor.
         every: Seconds between the starts of two runs.
+        must_succeed: Without a condition, the last run must have the exit status 0, and not just any.
 
     Raises:
         LabError: The condition did not hold in time, or cannot come true. The message has the cause, or else the last
-            state of the cluster.
+            state of the cluster. Without a condition: the last run gave no result.
         CellInterruptedError: A person stopped the cell.
         UsageError: ``until`` is not a condition.
     """
@@ -93,7 +96,7 @@ def watch(
             unmet = [condition for condition in conditions if observation and not condition.holds(observation)]
             elapsed = time.monotonic() - started_at
             if conditions and not unmet:
-                if only_last_run or not failed:  # the shown output is older than the condition: show what made it true
+                if not block.failure_expected:  # the shown output is older than the condition: show what made it true
                     block = _frame(lab, node, command, user)
                 _draw(canvas, command, block)
                 return
@@ -105,6 +108,8 @@ def watch(
                     block = _frame(lab, node, command, user)
                 if observation is None:
                     _draw(canvas, command, block)
+                    if block.exited is None or (must_succeed and block.failed):
+                        raise LabError(tr("The command's last run gave no result."))
                     return
                 missing = _goal_of(unmet)
                 message = tr("Gave up after {took} of waiting until {goal}.", took=in_seconds(elapsed, 0), goal=missing)
@@ -126,10 +131,11 @@ def _goal_of(conditions: Sequence[Condition]) -> str:
 
 def _frame(lab: Any, node: str, command: str, user: str | None) -> Block:
     block = Block(node, colour_of(node, lab.topology))
+    timeout = COMMAND_TIMEOUT_SECONDS * timeout_factor()
     if node == host_name():
-        result: Any = run_on_host(command, name=node, lab=lab.topology.lab, timeout=COMMAND_TIMEOUT_SECONDS)
+        result: Any = run_on_host(command, name=node, lab=lab.topology.lab, timeout=timeout)
     else:
-        (result,) = lab.nodes.try_run([node], command, user=user, login=True, timeout=COMMAND_TIMEOUT_SECONDS)
+        (result,) = lab.nodes.try_run([node], command, user=user, login=True, timeout=timeout)
     for line in result.stdout.splitlines():
         block.add(line)
     for line in result.stderr.splitlines():
@@ -181,4 +187,6 @@ class WatchMagics(WorkshopMagics):
         lab = self.session.lab()
         node = host_name() if args.node == HOST else nodes_of(lab, interpolate([args.node], self.names))[0]
         timeout = args.timeout if args.timeout is not None else (60.0 if args.until else 10.0)
-        watch(lab, node, command, NotebookCanvas(), user=args.user, until=args.until, timeout=timeout, every=args.every)
+        settings = {"user": args.user, "until": args.until, "timeout": timeout, "every": args.every}
+        # The text below a step describes its output.
+        watch(lab, node, command, NotebookCanvas(), must_succeed=current_step(self.shell) is not None, **settings)

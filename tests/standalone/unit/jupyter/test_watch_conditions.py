@@ -202,6 +202,18 @@ def test_watch_without_a_condition_ends_at_its_timeout() -> None:
     assert "watch" not in canvas.plain
 
 
+@pytest.mark.parametrize("batch", ["0", "1"])
+def test_watch_fails_if_its_last_run_did_not_finish(monkeypatch: pytest.MonkeyPatch, batch: str) -> None:
+    monkeypatch.setenv("WORKSHOP_BATCH", batch)
+    with pytest.raises(LabError, match="no result"):
+        watch(lab({"pg-1": (None, "", "")}), "pg-1", "x", RecordingCanvas(), timeout=0.05, every=0.01)
+
+
+def test_watch_of_a_step_fails_with_its_command() -> None:
+    with pytest.raises(LabError, match="no result"):
+        watch(lab({"pg-1": (1, "", "")}), "pg-1", "x", RecordingCanvas(), timeout=0.05, must_succeed=True)
+
+
 @pytest.mark.parametrize(
     ("until", "state", "pg_1", "seconds_since_dcs", "running_incidents", "cause"),
     [
