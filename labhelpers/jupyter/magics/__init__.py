@@ -34,6 +34,7 @@ def load(ipython: Any) -> None:
     from labhelpers.jupyter.magics.completion import make_matcher
     from labhelpers.jupyter.magics.errors import explain_cell_errors
     from labhelpers.jupyter.magics.failed_step import explain_failed_steps
+    from labhelpers.jupyter.variables import KeptVariables
     from labhelpers.lab import progress
 
     configure_logging()
@@ -44,7 +45,7 @@ def load(ipython: Any) -> None:
     remember_steps(ipython)
     ipython.input_transformers_cleanup.append(_without_loading)
     if not hasattr(ipython, "workshop_session"):
-        ipython.workshop_session = NotebookSession()
+        ipython.workshop_session = NotebookSession(variables=KeptVariables(ipython))
         explain_failed_steps(ipython, ipython.workshop_session)
     session = ipython.workshop_session
     magics_by_name: dict[str, Any] = {}

@@ -13,6 +13,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.lab import progress
 
 if TYPE_CHECKING:
+    from labhelpers.jupyter.variables import KeptVariables
     from labhelpers.jupyter.widgets.question import Quiz
     from labhelpers.lab.lab import Lab
 
@@ -37,6 +38,7 @@ class NotebookSession:
         answers: The trainee's last answer to each question, by the name of its check.
         predictions: The questions of ``%%predict``, by key.
         hints_given: The level of the last ``%hint``, by the name of its check.
+        variables: Keeps what the steps have measured for a new kernel; None outside IPython.
         lab: Returns the lab that ``%chapter`` opened, or else opens the default one. Raises ``LabNotFoundError``.
     """
 
@@ -47,6 +49,7 @@ class NotebookSession:
     answers: dict[str, str] = field(default_factory=dict)
     predictions: dict[str, Quiz] = field(default_factory=dict)
     hints_given: dict[str, int] = field(default_factory=dict)
+    variables: KeptVariables | None = None
     lab: Callable[[], Lab] = _current_lab
 
     def lab_name(self) -> str:

@@ -15,7 +15,7 @@ from markupsafe import Markup
 
 from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError, WaitTimeoutError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import language, tr
 from labhelpers.common.locks import await_release, is_locked
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import LabPaths
@@ -211,6 +211,9 @@ class CourseMagics(WorkshopMagics):
         canvas = NotebookCanvas()
         lab = self._open_lab(number, canvas) if load_chapter(number).needs_lab else None
         self.session.chapter = number
+        if self.session.variables and (step := current_step(self.shell)):
+            file = LabPaths(self.session.lab_name()).jupyter / f"variables-{number}-{language()}.yaml"
+            self.session.variables.begin(file, is_resumed=step.is_resumed)
         if progress.is_kept():
             progress.begin(number)
         name = tr("Chapter {number}", number=number)
