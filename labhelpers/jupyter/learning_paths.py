@@ -30,6 +30,7 @@ class Place:
         tasks: The number of tasks in the chapter.
         is_end: True if the chapter is finished there.
         language: The language of the notebook, which has the finished steps and their outputs.
+        has_skipped: True if the trainee has skipped a task.
     """
 
     chapter: str
@@ -37,6 +38,7 @@ class Place:
     tasks: int = 0
     is_end: bool = False
     language: Language = "en"
+    has_skipped: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,16 +49,22 @@ class Bookmark:
         path: The name of the chosen learning path; empty if there is none.
         done: The numbers of the finished chapters, in order.
         place: The latest place since the path was chosen.
+        skipped: Those of ``done`` in which a task was skipped.
     """
 
     path: str = ""
     done: tuple[str, ...] = ()
     place: Place | None = None
+    skipped: tuple[str, ...] = ()
 
     def moved_to(self, place: Place) -> Bookmark:
         """Return the bookmark after the trainee has done something at a place."""
-        done = tuple(sorted({*self.done, place.chapter})) if place.is_end else self.done
-        return replace(self, done=done, place=place)
+        if not place.is_end:
+            return replace(self, place=place)
+        skipped = {*self.skipped, place.chapter} if place.has_skipped else {*self.skipped} - {place.chapter}
+        return replace(
+            self, done=tuple(sorted({*self.done, place.chapter})), place=place, skipped=tuple(sorted(skipped))
+        )
 
     def next_place(self) -> Place | None:
         """Return where to continue; None before the trainee has begun, and when the whole path is done."""
@@ -71,8 +79,10 @@ class Bookmark:
     def describe(self) -> str:
         """Return the progress in a line, such as "Two hours · Done: 05 · Chapter 07, task 3 of 4", or nothing."""
         parts = [str(PATH_TITLES[self.path])] if self.path in PATHS else []
-        if self.done:
-            parts.append(tr("Done: {chapters}", chapters=", ".join(self.done)))
+        if complete := [number for number in self.done if number not in self.skipped]:
+            parts.append(tr("Done: {chapters}", chapters=", ".join(complete)))
+        if self.skipped:
+            parts.append(tr("With skipped tasks: {chapters}", chapters=", ".join(self.skipped)))
         place = self.next_place()
         if place and place.tasks_done < place.tasks:
             chapter = place.chapter

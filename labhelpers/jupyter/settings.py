@@ -146,7 +146,7 @@ patronictl() {
 """
 """The host has a ``patronictl`` for the simulator's sake, which would only say "No cluster names were provided"."""
 PATRONICTL_ADVICE = LazyText("Run patronictl on a PostgreSQL node, as postgres: type ssh pg-2, then sudo -iu postgres")
-GREETING = LazyText("You are on the host. To reach a node, type ssh and its name: {nodes}")
+GREETING = LazyText("You are on the host. To reach a node, type ssh and its name: {nodes}. To come back, type exit.")
 
 
 def _echo(text: LazyText, **values: str) -> str:

@@ -18,6 +18,8 @@ def ends(*chapters: str) -> list[Place]:
     [
         ("", [], ""),
         ("", ends("05"), "Done: 05 · Chapter 06"),
+        ("", [*ends("05"), Place("06", 2, 2, True, "en", True)], "Done: 05 · With skipped tasks: 06 · Chapter 07"),
+        ("", [Place("05", 2, 2, True, "en", True), *ends("05")], "Done: 05 · Chapter 06"),
         ("two-hours", [], "Two hours · Chapter 05"),
         ("two-hours", [Place("05", 4, 4)], "Two hours · Chapter 05"),
         ("two-hours", ends("05"), "Two hours · Done: 05 · Chapter 07"),

@@ -37,6 +37,7 @@ function placeIn(panel) {
     tasks: tasks.length,
     is_end: steps.isAtEnd,
     language: languageOf(panel),
+    has_skipped: tasks.some(cell => steps.finished[cell.model.id]?.action === "skip"),
   };
 }
 
