@@ -55,6 +55,8 @@ TEXTS = {
     "restarted": LazyText(
         "The kernel has restarted, which ends any experiment and discards its results. You can continue here."
     ),
+    "incidentOver": LazyText("The incident has already been undone. The outputs above show the lab as it was."),
+    "continue": LazyText("Continue"),
     "startAgain": LazyText("Start the chapter again"),
     "startAgainText": LazyText(
         "This restores the course's cells, and restarts the kernel. It resets all outputs, your predictions, the "

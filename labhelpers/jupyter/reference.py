@@ -27,6 +27,7 @@ from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.course.authoring.source import read_chapter
 from labhelpers.course.authoring.updates import restarted_cells
 from labhelpers.course.chapters.loader import load_chapter
+from labhelpers.incidents.journal import Journal
 from labhelpers.lab.edition import DEFAULT_EDITION, EDITIONS, Edition
 
 CLAIM_KEYS = ("chapter", "language", "edition")
@@ -123,9 +124,11 @@ class LabStateHandler(APIHandler):
 
     @web.authenticated
     def get(self) -> None:
-        """Answer with the ``id`` of the lab's state, which is null if the chapter does not depend on that state."""
+        """Answer with ``has_incident``, and the ``id`` of the lab's state, or null if the chapter needs none."""
         number = self.get_argument("chapter", "")
         if number not in chapter_numbers():
             raise web.HTTPError(404)
         depends_on_state = number >= FIRST_THAT_CHANGES and load_chapter(number).needs_lab
-        self.finish({"id": ensure_state_id(LabPaths(default_lab())) if depends_on_state else None})
+        paths = LabPaths(default_lab())
+        state_id = ensure_state_id(paths) if depends_on_state else None
+        self.finish({"id": state_id, "has_incident": paths.exists and bool(Journal(paths.journal).entries())})

@@ -67,7 +67,7 @@ def _show_cell_error(
         name = error.name or str(error)
         advice = first_line_advice(line) or first_line_advice(name)
         if current_step(ipython) and not advice:
-            show_missing_result()
+            _show_missing_result()
             return []
         message = advice or tr(
             "NameError: this notebook has no {name} yet. A cell above defines it: run that one first, then this one.",
@@ -84,7 +84,7 @@ def _show_cell_error(
     return [message]
 
 
-def show_missing_result() -> None:
+def _show_missing_result() -> None:
     """Say that a step lacks a variable. Its name would tell the trainee nothing, because its cell is hidden."""
     NotebookCanvas().draw_card(
         tr("This step needs the result of an earlier step, which was skipped or ran before the kernel restarted.")

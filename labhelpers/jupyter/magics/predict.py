@@ -16,7 +16,6 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.jupyter.flow import current_step
 from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_comment
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.errors import show_missing_result
 from labhelpers.jupyter.widgets import question
 from labhelpers.jupyter.widgets.display import WARN, NotebookCanvas, card
 
@@ -62,10 +61,9 @@ class PredictionMagics(WorkshopMagics):
         try:
             measured = evaluate(args.expression, self.names)
         except LabError as error:
-            if not (isinstance(error.__cause__, NameError) and current_step(self.shell)):
-                raise
-            show_missing_result()
-            return
+            if isinstance(error.__cause__, NameError) and current_step(self.shell):
+                raise error.__cause__ from None  # the notebook then skips this step, and says why
+            raise
         if must is not None and not must.is_right(measured):
             _report_unplanned_run(args, measured)
             return

@@ -183,7 +183,7 @@ def test_short_cut_ends_the_failover_chapter_and_prepares_chapter_11(begin: Begi
     recalled = experiment.recall(lab, "07-freeze")
     assert recorded and recalled and recalled.accounts == recorded.accounts
     command(page, "docmanager:open", path="en/00_welcome.ipynb")
-    expect(page.locator(".workshop-bookmark")).to_contain_text(re.compile(r"Done: (\d\d, )*07"))
+    expect(page.locator(".workshop-bookmark")).to_contain_text(re.compile(r"With skipped tasks: (\d\d, )*07"))
 
 
 def test_switchover_chapter_survives_mistakes_a_closed_tab_and_a_restart(begin: Begin, lab: Lab) -> None:
@@ -230,6 +230,32 @@ def test_switchover_chapter_survives_mistakes_a_closed_tab_and_a_restart(begin: 
     trainee.give_up(trainee.task(4))
     trainee.run("patronictl flush")
     assert_complete(trainee)
+
+
+def test_prediction_gets_its_verdict_after_a_restart_between_the_measurements(begin: Begin) -> None:
+    trainee = begin("05_switchover")
+    trainee.finish(trainee.task(1), "Skip")
+    trainee.predict("by 1")
+    trainee.task(2)
+    trainee.restart_kernel()
+    trainee.give_up(trainee.task(2))
+    trainee.stop("due", "create table tick")
+    expect(verdict := trainee.notebook.get_by_text("✓ as predicted")).to_be_visible()
+    photograph(verdict, "05-verdict")
+
+
+def test_step_does_not_offer_to_thaw_what_a_restart_has_thawed(begin: Begin, lab: Lab) -> None:
+    trainee = begin("06_dcs_loss")
+    trainee.finish(trainee.stop("due"), "Skip")
+    trainee.finish(trainee.stop("open"), "Skip")
+    trainee.press("Start the client")
+    trainee.press("Freeze one etcd member")
+    trainee.finish(trainee.stop("due", "patronictl list"), "Run")
+    trainee.stop("due", "Thaw the member")
+    trainee.restart_kernel()
+    photograph(step := trainee.stop("due", "The incident has already been undone"), "06-restarted")
+    assert {lxc_state(lab, node) for node in lab.topology.etcd} == {"RUNNING"}
+    expect(step).not_to_contain_text("Thaw")
 
 
 def test_failover_chapter_survives_a_reload_and_a_restart_while_the_leader_is_frozen(begin: Begin, lab: Lab) -> None:

@@ -100,7 +100,7 @@ export async function createPlugin(importShared) {
       this.#texts = texts;
       this.#reference = reference;
       this.isRecognised = reference.recognise();
-      const readLabState = async () => (await requestLabState("GET", { chapter: reference.chapter.chapter })).id;
+      const readLabState = () => requestLabState("GET", { chapter: reference.chapter.chapter });
       this.#flow = new Flow(panel, CodeCell.execute, readLabState);
       this.#flow.addEventListener("changed", () => this.#drawWarning());
       this.#view = new FlowView(notebook, this.#flow, texts, () => this.#startAgain());
@@ -179,7 +179,8 @@ export async function createPlugin(importShared) {
       // preparation.js runs the first step again. Below another one, that class can only come from the file.
       const offersPreparation = cell === flow.steps.all[0] && cell.node.querySelector(".workshop-prepare");
       if (isAutomatic(cell) && !hasButton && !offersPreparation && !this.#view.showsAll) return true;
-      if (this.#queued.has(cell) || cell === flow.running?.cell) return true;
+      // The offer appears before its cell ends, and that run will not see the preparation.
+      if (!offersPreparation && (this.#queued.has(cell) || cell === flow.running?.cell)) return true;
       this.#queued.add(cell);
       cell.model.executionState = "running";
       try {

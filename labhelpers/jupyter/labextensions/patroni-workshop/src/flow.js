@@ -10,6 +10,7 @@ import { Steps, hasTag, isAutomatic, isQuestion, isStep, needsTrainee, runsByIts
 
 const REQUEST_MIME = "application/vnd.patroni-workshop.request+json";
 const SUBMISSION_KEY = "workshop_submission";
+const INCIDENT_POLL_MILLISECONDS = 2000;
 const KERNEL_STEPS = "getattr(get_ipython(), 'workshop_steps', None)";
 
 /**
@@ -48,6 +49,11 @@ export class Flow extends EventTarget {
    * @type {Cell | null}
    */
   resumedAt = null;
+  /**
+   * The step that is to undo an incident which has ended without it, for example with the kernel.
+   * @type {Cell | null}
+   */
+  needlessUndo = null;
   /** Whether the lab was reset or replaced since the chapter began. No step runs until the trainee has decided. */
   isLabReplaced = false;
 
@@ -55,7 +61,7 @@ export class Flow extends EventTarget {
    * `executeCell` is JupyterLab's `CodeCell.execute`.
    * @param {NotebookPanel} panel
    * @param {typeof import("@jupyterlab/cells").CodeCell.execute} executeCell
-   * @param {() => Promise<string | null>} readLabState Asks the server for the ID of the lab's state.
+   * @param {() => Promise<{id: string | null, has_incident: boolean}>} readLabState Asks the server.
    */
   constructor(panel, executeCell, readLabState) {
     super();
@@ -76,6 +82,8 @@ export class Flow extends EventTarget {
   async start() {
     const session = this.#panel.sessionContext;
     void this.enqueue();
+    const timer = setInterval(() => this.#checkIncident().catch(console.warn), INCIDENT_POLL_MILLISECONDS);
+    this.#panel.disposed.connect(() => clearInterval(timer));
     await session.ready;
     session.iopubMessage.connect((_, message) => this.#onMessage(message), this.#panel);
     session.kernelChanged.connect(() => this.#onKernelLost(), this.#panel);
@@ -121,14 +129,14 @@ export class Flow extends EventTarget {
   async checkLab() {
     const { all, labState } = this.steps;
     const hasStarted = all.length > 0 && this.steps.isFinished(all[0]);
-    this.isLabReplaced = hasStarted && labState !== (await this.#readLabState());
+    this.isLabReplaced = hasStarted && labState !== ((await this.#readLabState()).id);
     return !this.isLabReplaced;
   }
 
   /** Continue the chapter on a lab that was reset. */
   async acceptLab() {
     await this.enqueue(async () => {
-      this.steps.labState = await this.#readLabState();
+      this.steps.labState = (await this.#readLabState()).id;
       this.steps.replace(this.steps.finished);
       this.isLabReplaced = false;
       this.open = null; // its card may have closed already
@@ -170,7 +178,7 @@ export class Flow extends EventTarget {
     if (!canGoOn) {
       if (cell === this.steps.current) this.failed = cell;
     } else if (isQuestion(cell)) this.open = cell;
-    else this.steps.finish(cell, { action: "run" });
+    else this.steps.finish(cell, { action: status === "ok" ? "run" : "skip" });
     return canGoOn;
   }
 
@@ -239,6 +247,14 @@ export class Flow extends EventTarget {
     }
   }
 
+  async #checkIncident() {
+    const undo = this.steps.pendingUndo;
+    const needlessUndo = undo && !(await this.#readLabState()).has_incident ? undo : null;
+    if (needlessUndo === this.needlessUndo || this.#panel.isDisposed) return;
+    this.needlessUndo = needlessUndo;
+    this.dispatchEvent(new Event("changed"));
+  }
+
   #stop() {
     if (this.#panel.isDisposed) return;
     this.#setRunning(null);
@@ -266,7 +282,7 @@ export class Flow extends EventTarget {
     const workshop = { finished: Object.fromEntries(confirmed), finishes: {}, submission, ...request };
     const reply = await this.#executeCell(/** @type {CodeCell} */ (cell), this.#panel.sessionContext, { workshop });
     if (cell === this.steps.all[0] && !this.steps.isBegun) {
-      this.steps.labState = await this.#readLabState();
+      this.steps.labState = (await this.#readLabState()).id;
       this.isLabReplaced = false;
     }
     this.running = null;
@@ -290,7 +306,7 @@ export class Flow extends EventTarget {
     for (const id in kernelSteps) {
       if (!(steps.isUpdated && id === lastFinished)) this.#unconfirmed.delete(id); // the trainee starts a new step
     }
-    if (kernelSteps && !steps.isBegun) steps.labState = await this.#readLabState(); // the file has none yet
+    if (kernelSteps && !steps.isBegun) steps.labState = (await this.#readLabState()).id; // the file has none yet
     steps.replace({ ...kernelSteps, ...steps.finished });
     if (!steps.isBegun) {
       // Its outputs were not saved. The trainee may have changed the lab for the first task, though.

@@ -219,7 +219,7 @@ export class FlowView {
     const state = this.#stateOf(cell);
     cell.node.dataset.step = state;
     const limitItems = cell === limit ? this.#limitItems(state) : [];
-    const rows = [[...this.#stepRow(cell, state), ...limitItems], this.#resumeRow(cell)];
+    const rows = [[...this.#stepRow(cell, state), ...limitItems], this.#incidentRow(cell), this.#resumeRow(cell)];
     // A button that is replaced loses the focus, and a click that has begun.
     const key = JSON.stringify(rows);
     const previous = this.#controls.get(cell);
@@ -249,7 +249,7 @@ export class FlowView {
   #stepRow(cell, state) {
     const flow = this.#flow;
     const texts = this.#texts;
-    const label = buttonLabel(cell);
+    const label = state === "due" && cell === flow.needlessUndo ? texts.continue : buttonLabel(cell);
     const run = {
       style: "workshop-primary",
       onClick: () => {
@@ -287,6 +287,13 @@ export class FlowView {
   #stepAbove(cell) {
     const cells = this.#notebook.widgets;
     return cells.slice(0, cells.indexOf(cell)).findLast(isStep);
+  }
+
+  /** @param {Cell} cell */
+  #incidentRow(cell) {
+    const { steps, needlessUndo, resumedAt, failed } = this.#flow;
+    const isAffected = needlessUndo && cell === steps.current && [needlessUndo, resumedAt, failed].includes(cell);
+    return isAffected ? [{ text: this.#texts.incidentOver }] : [];
   }
 
   /** @param {Cell} cell */

@@ -99,6 +99,7 @@ export async function createPlugin(importShared) {
           if (hadFailed && status.kind !== "build-failed") retryFailedStarts();
         }
         announce(status);
+        if (status.kind === "ready") retryStart(awaitedChapter); // a cell that was already checking the lab
       } finally {
         isFollowing = false;
         awaitedChapter = "";

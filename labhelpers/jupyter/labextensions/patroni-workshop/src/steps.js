@@ -32,6 +32,11 @@ export const needsTrainee = cell => !runsByItself(cell) || isQuestion(cell);
 /** @param {Cell} cell */
 export const isStep = cell =>
   originalOf(cell)?.cell_type === "code" && !hasTag(cell, "exercise") && !hasTag(cell, "solution");
+/**
+ * Return what a step does to incidents, in order: "inject", "undo" or "heal".
+ * @param {Cell} cell
+ */
+const incidentCalls = cell => originalOf(cell).source.match(/(?<=\b(?:panel|incidents)\.)(?:inject|undo|heal)(?=\()/g);
 
 /**
  * Return the well-formed endings in a notebook's metadata, which may be anything.
@@ -74,6 +79,15 @@ export class Steps {
   /** The last finished step that needed the trainee. */
   get latestOfTrainee() {
     return this.all.findLast(cell => this.isFinished(cell) && needsTrainee(cell));
+  }
+
+  /** The step that is to undo the incident that a finished step has injected. */
+  get pendingUndo() {
+    const steps = this.all.filter(incidentCalls);
+    const index = steps.findIndex(cell => !this.isFinished(cell));
+    if (index < 1 || this.finished[steps[index - 1].model.id].action === "skip") return undefined;
+    const isPending = incidentCalls(steps[index - 1]).at(-1) === "inject" && incidentCalls(steps[index])[0] !== "inject";
+    return isPending ? steps[index] : undefined;
   }
 
   /** Whether an update has changed the steps below the finished ones, and none has been finished since. */

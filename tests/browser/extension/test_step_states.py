@@ -1,0 +1,79 @@
+"""A step says what is true now. The server's answers about the lab are scripted."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from playwright.sync_api import Browser, expect
+
+from tests.support.jupyterlab import JupyterLab, open_notebook, page_of
+from tests.support.small_chapter import NAME, SETUP, code, install_chapter, task
+from tests.support.trainee import Trainee
+
+PATH = f"en/{NAME}.ipynb"
+OFFER = """from IPython.display import HTML
+from labhelpers.jupyter.magics.errors import WrongStateError
+if not os.path.exists('prepared'):
+    display(HTML('<button class="workshop-prepare" value="90">Prepare the lab</button>'))
+    wait_for('checked')
+    raise WrongStateError('not ready')"""
+
+
+@pytest.fixture
+def trainee(browser: Browser, jupyterlab: JupyterLab) -> Iterator[Trainee]:
+    with page_of(browser) as page:
+        yield Trainee(page)
+    jupyterlab.close_kernels()
+
+
+def test_offer_that_is_accepted_while_its_cell_runs_starts_the_chapter(
+    trainee: Trainee, jupyterlab: JupyterLab
+) -> None:
+    folder = install_chapter(jupyterlab, code(f"{SETUP}\n{OFFER}"), code("note('next')")).parent
+    ready = {"kind": "ready", "chapter": "90", "text": "It is ready."}
+    trainee.page.goto(jupyterlab.url(f"lab/workspaces/busy/tree/{PATH}"))  # its kernel stays busy
+    button = trainee.page.get_by_role("button", name="Prepare the lab")
+    expect(button).to_be_visible()
+    trainee.page.route("**/workshop/preparation?*", lambda route: route.fulfill(json=ready))
+    (folder / "prepared").touch()
+    button.click()
+    expect(trainee.page.get_by_text("It is ready.")).to_be_visible()
+    (folder / "checked").touch()
+    expect(trainee.cells("due")).to_contain_text("note('next')")
+    expect(button).to_have_count(0)
+
+
+def test_step_without_a_result_counts_as_skipped(trainee: Trainee, jupyterlab: JupyterLab) -> None:
+    steps = code("print(measured)", "hide-input"), code("%outcome count measured"), code("note('next')")
+    install_chapter(jupyterlab, code(SETUP), code("measured = 1"), *steps)
+    open_notebook(trainee.page, jupyterlab, PATH)
+    trainee.finish(trainee.stop("due", "measured = 1"), "Skip")
+    trainee.stop("due", "note('next')")
+    without_result = trainee.cells("finished").filter(has_text="This step needs the result of an earlier step")
+    expect(without_result).to_contain_text(["Skipped", "Skipped"])
+
+
+def test_step_offers_to_undo_an_incident_only_while_it_lasts(trainee: Trainee, jupyterlab: JupyterLab) -> None:
+    panel = "from unittest.mock import Mock; panel = Mock()"
+    freeze, thaw = code("panel.inject('x');", "hide-input", "Freeze"), code("panel.undo('x');", "hide-input", "Thaw")
+    install_chapter(jupyterlab, code(f"{SETUP}\n{panel}"), freeze, thaw)
+    state: dict[str, object] = {"id": None}
+    trainee.page.route("**/workshop/lab-state?*", lambda route: route.fulfill(json=state))
+    open_notebook(trainee.page, jupyterlab, PATH)
+    trainee.press("Freeze")
+    step = trainee.stop("due")
+    for has_incident, label in ((False, "Continue"), (True, "Thaw"), (False, "Continue")):
+        state["has_incident"] = has_incident
+        expect(step.locator(".workshop-primary")).to_have_text(label)
+        expect(step.get_by_text("The incident has already been undone")).to_have_count(0 if has_incident else 1)
+    trainee.finish(step)
+
+
+def test_first_page_does_not_call_a_chapter_with_a_skipped_task_done(trainee: Trainee, jupyterlab: JupyterLab) -> None:
+    install_chapter(jupyterlab, code(SETUP), task("first"))
+    open_notebook(trainee.page, jupyterlab, PATH)
+    trainee.task(1).get_by_role("button", name="Show solution").click()
+    with trainee.page.expect_request(lambda request: '"is_end":true' in (request.post_data or "")) as place:
+        trainee.finish(trainee.task(1), "Skip")
+    assert (place.value.post_data_json or {})["has_skipped"]
