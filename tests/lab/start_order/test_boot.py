@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from labhelpers.common.waiting import wait_until
-from tests.support.cluster_lab import inside, sql
+from tests.support.cluster_lab import inside
 from tests.support.instance import DATA, UNIT
 from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, workshop
 from tests.support.writing_client import TABLE
@@ -32,7 +32,7 @@ def commit_without_replicas(lab):
 
 
 def has_the_commit(lab):
-    return sql(lab, lab.patroni.wait_for_leader(timeout=60), f"table {TABLE}") == "1"
+    return lab.postgres.query(lab.patroni.wait_for_leader(timeout=60), f"table {TABLE}")[1] == [(1,)]
 
 
 @pytest.mark.parametrize(

@@ -13,8 +13,8 @@ from tests.support.cluster_lab import inside, sql
 from tests.support.dice import dice
 from tests.support.instance import DATA, SCOPE, UNIT
 from tests.support.this_machine import take_down_like_a_reboot, workshop
-from tests.support.writing_client import TABLE
 
+TABLE = "numbers"
 MODES = (False, True, "quorum")
 COMMANDS = ("heal", "snapshot", "stop and up", "goto", "reboot and up")
 KEYS = f"/postgresql-common/{SCOPE}"
@@ -103,6 +103,7 @@ def test_new_leader_has_every_acknowledged_row_that_a_member_still_had(lab, numb
     trial = Trial(lab, mode)
     lab.patroni.patch_config({"synchronous_mode": mode})
     print("synchronous_mode:", mode)
+    sql(lab, trial.primary(), f"set synchronous_commit = local; create table {TABLE} (id int)")
     trial.settle(primary := trial.await_primary())
     if draw.random() < 0.5:
         successor = sql(
