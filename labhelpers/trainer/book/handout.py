@@ -120,7 +120,7 @@ def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
 
 def _measurements(prediction: Tag) -> list[Tag]:
     """Return the outputs up to a prediction's outcome if no text comes between: they would answer it at a glance."""
-    outputs = []
+    outputs: list[Tag] = []
     for cell in prediction.find_next_siblings(True):
         if cell.css.match(".code:not(.reveals)"):
             outputs += cell.select(":scope > .outputs")
