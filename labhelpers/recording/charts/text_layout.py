@@ -11,8 +11,9 @@ FONT_PIXELS = 12
 LINE_HEIGHT = 1.3
 """Plotly's distance between two lines, as a multiple of the font's size."""
 
-_BREAK = re.compile(r" (?![^<]*>)(?!(?<=\d )(?:m?s|min|h|[kMGT]?[Bo]|%)(?![\w'’]))")
-"""A space that is neither in a tag nor between a number and its unit."""
+_BEFORE_UNIT = re.compile(r"(?<=\d) (?=(?:m?s|min|h|[kMGT]?[Bo]|%)(?![\w'’]))")
+_BREAK = re.compile(rf"(?!{_BEFORE_UNIT.pattern}) (?![^<]*>)")
+"""A space that is neither between a number and its unit nor in a tag."""
 _EMS = {
     **dict.fromkeys(" \u00a0\u202f.,:;·'’ijlI", 0.33),
     **dict.fromkeys("-()frt", 0.42),
@@ -53,6 +54,11 @@ def wrap(phrases: Iterable[str], pixels: float, font_pixels: float = FONT_PIXELS
         else:
             lines.append(phrase)
     return lines
+
+
+def with_joined_units(text: str) -> str:
+    """Return a text that a browser does not break between a number and its unit."""
+    return _BEFORE_UNIT.sub("\u00a0", text)
 
 
 def spread(positions: list[float], distance: float, low: float, high: float) -> list[float]:

@@ -10,9 +10,10 @@ from pathlib import Path
 
 from labhelpers.recording.charts.embedding import CONFIG, PLOTLY_MIME, has_picture, script_json
 from labhelpers.recording.charts.svg import picture
+from labhelpers.recording.charts.text_layout import with_joined_units
 
-HEADING = re.compile(r"^```.*?^```|^#+ ([^\n]+)", re.M | re.S)
-"""The first alternative skips the comments in a block of commands."""
+HEADING = re.compile(r"^```.*?^```|^##+ ([^\n]+)", re.M | re.S)
+"""A heading below the chapter's. The first alternative skips the comments in a block of commands."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +24,7 @@ class Chart:
         data: Plotly's JSON, escaped for a script element.
         still: The same figure as SVG, for printing and for browsers that run no script; empty for a user's own figure.
         caption: The figure's plain-text form.
-        title: The nearest heading above it; empty if there is none.
+        title: The heading of its section; empty if there is none.
     """
 
     data: str
@@ -55,8 +56,8 @@ def _read(notebook: Path, changed_ns: int, size: int) -> tuple[Chart, ...]:
         for forms in (output.get("data", {}) for output in cell.get("outputs", [])):
             if figure := forms.get(PLOTLY_MIME):
                 still = picture(figure, f"{notebook.stem}-{len(charts) + 1}") if has_picture(forms) else ""
-                data = script_json(figure | {"config": CONFIG})
-                charts.append(Chart(data, still, "".join(forms.get("text/plain", "")), title))
+                caption = with_joined_units("".join(forms.get("text/plain", "")))
+                charts.append(Chart(script_json(figure | {"config": CONFIG}), still, caption, title))
     return tuple(charts)
 
 

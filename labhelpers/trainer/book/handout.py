@@ -103,7 +103,10 @@ def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
             prediction_count += 1
             title.string = heading = tr("Prediction {number}", number=prediction_count)
             question = _tag(soup, "p", place.select("legend")[0].get_text())
-            parts = [question, *place.select(".result"), *_measurements(place), *_reveals(place)]
+            moved = [*_spoilers(place), *_reveals(place)]
+            parts = [question, *place.select(".result"), *moved]
+            if moved:
+                place.append(_tag(soup, "p", tr("What happened is at the end of the chapter."), "measured"))
         elif summary and "case-answer" in classes:
             heading, parts = tr("Case study"), summary.find_next_siblings(True)
             place.extract()
@@ -118,17 +121,27 @@ def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
         yield answer
 
 
-def _measurements(prediction: Tag) -> list[Tag]:
-    """Return the outputs up to a prediction's outcome if no text comes between: they would answer it at a glance."""
+def _spoilers(prediction: Tag) -> list[Tag]:
+    """Return what would answer a prediction at a glance, because its outcome follows without any text between.
+
+    These are the outputs up to the outcome, and the paragraph that explains them.
+    """
     outputs: list[Tag] = []
+    has_outcome = False
     for cell in prediction.find_next_siblings(True):
         if cell.css.match(".code:not(.reveals)"):
             outputs += cell.select(":scope > .outputs")
-        elif cell.select(":scope > :not(details)") and not cell.css.match(".reveals"):
-            break
-        if cell.select(".outcome"):
-            return outputs
-    return []
+            has_outcome = has_outcome or bool(cell.select(".outcome"))
+        elif not cell.css.match(".code") and cell.select(":scope > :not(details)"):
+            return [*outputs, *_explanation(cell)] if has_outcome else []
+    return outputs if has_outcome else []
+
+
+def _explanation(cell: Tag) -> list[Tag]:
+    """Return the paragraph with which a text begins, and the figure above it. A question leads on, and stays."""
+    parts = cell.select(":scope > p:first-child, :scope > .workshop-figure:first-child + p")
+    is_question = bool(parts) and parts[-1].get_text().endswith("?")
+    return parts if cell.css.match(".prose:not(.reveals)") and not is_question else []
 
 
 def _reveals(prediction: Tag) -> Iterator[Tag]:

@@ -12,6 +12,7 @@ from markupsafe import Markup
 
 from labhelpers.common.i18n import tr
 from labhelpers.recording.charts.embedding import CONFIG, PLOTLY_MIME, script_json, with_inline_picture
+from labhelpers.recording.charts.text_layout import with_joined_units
 
 PICTURES = ("image/png", "image/jpeg", "image/gif")
 PLAIN_FIGURE = '<figure class="chart plain">'
@@ -87,7 +88,7 @@ def _chart(figure: Mapping[str, Any], html: str, summary: str) -> str:
     return Markup(
         '<figure class="{}"><div class="canvas"><div class="drawn"></div>{}</div>'
         '<figcaption>{}</figcaption><script type="application/json">{}</script></figure>'
-    ).format(classes, picture, summary, script_json(figure))
+    ).format(classes, picture, with_joined_units(summary), script_json(figure))
 
 
 def _joined(value: Any) -> str:

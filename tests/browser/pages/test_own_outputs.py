@@ -109,5 +109,5 @@ def test_search_finds_the_program_and_the_contents_lead_to_the_runbooks(browser:
 def test_report_titles_its_charts_and_its_pages_lead_back(browser: Browser, folder: Path) -> None:
     with reading(browser, (folder / REPORT_PAGE).as_uri()) as page:
         page.get_by_role("link", name="Report").click()
-        expect(page.locator("figure.chart")).to_have_count(3)
+        expect(page.locator("figure.chart").first.get_by_role("heading")).to_have_text("Who waited")
     assert broken(folder / "run") == broken(folder / "mine/book") == []

@@ -548,8 +548,10 @@ def test_handout_has_no_output_right_below_the_prediction_that_it_answers(tmp_pa
     nbformat.write(notebook, tmp_path / "11.ipynb")
     book = build_book(Selection(["11"], ["en"]), [tmp_path], tmp_path / "book")
     lesson, _, answers = first(soup(book, "en/handout.html"), "#c11").get_text().partition("Solutions and answers")
-    assert "Writes stopped." not in lesson and "All rows counted." in lesson
-    assert answers.index("Prediction 2") < answers.index("Writes stopped.") < answers.index("Prediction 3")
+    assert "All rows counted." in lesson
+    for spoiler in ("Writes stopped.", "so the lease had to expire"):
+        assert spoiler not in lesson
+        assert answers.index("Prediction 2") < answers.index(spoiler) < answers.index("Prediction 3")
 
 
 @pytest.mark.parametrize(
