@@ -7,7 +7,9 @@ a log line, and a log line's key may stand alone. Where that shows, the key is r
 from __future__ import annotations
 
 import re
+from collections import deque
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from labhelpers.recording.records import FIRST_COMMITS, Attempt, ProgramEnd
 
@@ -15,17 +17,30 @@ LINE_BYTES = 1 << 16
 KEY_CHARACTERS = 1000
 TAIL_CHARACTERS = 2000
 ERROR_CHARACTERS = 400
+NEAR_LINES, NEAR_SECONDS = 8, 0.5
+"""The pieces of one mixed line lie so close together."""
 CURRENT_ERROR_SECONDS = 5.0
 """An error is out of date once the log has gone on for this long without another one."""
 
 _UUID = r"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"
 _KEY = re.compile(f"(?P<key>{_UUID})")
 _ONLY_KEYS = re.compile(rf"\s*(?:{_UUID}\s*)+")
-_QUOTED_KEY = re.compile(rf"""(?<![^\s=(\[{{<'"`:,/#_-])({_UUID})(?![^\s)\]}}>'"`:,.;/\\])""")
+_QUOTED_KEY = re.compile(rf"""(?<![^\s=(\[{{<'"`:,/#|_-])({_UUID})(?![^\s)\]}}>'"`:,.;/|&?!\\])""")
 """A key that is set off from the text around it, as in a message. Any other was written by another thread."""
+_CUT = re.compile(r"^ (?! )| $")
+"""A line that begins or ends between two arguments of ``print``."""
 _WORD = re.compile(r"[\w.:-]*\d[\w.:-]*")
 _COLOUR = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 _ERROR = re.compile(r'(Error|Exception)\b|\b(ERROR|FATAL|cannot|could not|failed|refused)\b|\b(error|panic)[:"]')
+
+
+class _Line(NamedTuple):
+    """A recent line, with the keys that a mixed line nearby would put in doubt."""
+
+    at: float
+    keys: list[str]
+    is_log: bool
+    is_mixed: bool
 
 
 class Stream:
@@ -33,14 +48,13 @@ class Stream:
 
     Attributes:
         tail: The end of its log lines.
-        at_edge: The keys that are in doubt if an empty line follows: that is the newline of a line that was mixed in.
-        was_mixed: Whether its last line was visibly mixed, so that the next one may be the rest of it.
+        last_keys: The keys of its last line that are in doubt if an empty line follows.
     """
 
     def __init__(self) -> None:
         self.tail = ""
-        self.at_edge: list[str] = []
-        self.was_mixed = False
+        self.last_keys: list[str] = []
+        self._recent: deque[_Line] = deque(maxlen=NEAR_LINES)
         self._unfinished = b""
 
     def lines(self, output: bytes) -> list[str]:
@@ -49,9 +63,22 @@ class Stream:
         self._unfinished = unfinished[:LINE_BYTES]
         return [_text(line[:LINE_BYTES]) for line in lines]
 
+    def in_doubt(self, line: _Line) -> list[str]:
+        """Add a line, and return the keys near it if they are now near both a mixed line and a log line."""
+        self._recent.append(line)
+        near = [other for other in self._recent if line.at - other.at <= NEAR_SECONDS]
+        is_disturbed = any(other.is_mixed for other in near) and any(other.is_log for other in near)
+        return [key for other in near for key in _take(other.keys)] if is_disturbed else []
+
     def last_characters(self) -> str:
         """Return the end of the log, with an unfinished line."""
         return (self.tail + _text(self._unfinished))[-TAIL_CHARACTERS:]
+
+
+def _take(keys: list[str]) -> list[str]:
+    """Empty a list, so that each key is reported once."""
+    taken, keys[:] = keys[:], []
+    return taken
 
 
 def _text(line: bytes) -> str:
@@ -92,7 +119,7 @@ class Output:
                 self.commit_count += 1
                 key, worker = match["key"].strip()[:KEY_CHARACTERS], match.groupdict().get("worker")
                 yield Attempt(at, at, self._client, self.commit_count, 1, "acknowledged", key=key, worker=worker)
-            for key in self._in_doubt(stream, line, [match["key"].strip() for match in matches]):
+            for key in self._in_doubt(stream, line, [match["key"].strip() for match in matches], at):
                 yield Attempt(at, at, self._client, 0, 1, "unknown", key=key[:KEY_CHARACTERS])
             if not matches and line.strip():
                 self._log(stream, line)
@@ -104,21 +131,18 @@ class Output:
             return [match for match in self._pattern.finditer(line) if (match["key"] or "").strip()]
         return list(_KEY.finditer(line)) if stream is self.stdout and _ONLY_KEYS.fullmatch(line) else []
 
-    def _in_doubt(self, stream: Stream, line: str, keys: list[str]) -> list[str]:
+    def _in_doubt(self, stream: Stream, line: str, keys: list[str], at: float) -> list[str]:
         """Return the keys of which this line shows that they may be commits or not."""
-        if not line.strip():
-            doubtful, stream.at_edge = stream.at_edge, []
-        elif self._pattern is not None:
-            doubtful, stream.at_edge = [], keys
-        elif keys:
-            doubtful, stream.at_edge = keys if stream.was_mixed else [], []
-        else:
-            found = _KEY.findall(line) if stream is self.stdout else []
-            quoted = _QUOTED_KEY.findall(line) if found else []
-            doubtful = [key for key in found if key not in quoted]
-            stream.at_edge = [key for key in quoted if line.startswith(key) or line.endswith(key)]
-        stream.was_mixed = bool(doubtful) and not keys and bool(line.strip())
-        return doubtful
+        if not line:  # the newline of a line that was written into the one before
+            return _take(stream.last_keys)
+        is_log, glued = not keys and not line.isspace(), []
+        if is_log and self._pattern is None and stream is self.stdout:
+            quoted = _QUOTED_KEY.findall(line)
+            glued = [key for key in _KEY.findall(line) if key not in quoted]
+            keys = [key for key in quoted if line.startswith(key) or line.endswith(key)]
+        stream.last_keys = keys if is_log or self._pattern is not None else []
+        is_cut = _CUT.search(line) and (is_log or self._pattern is None)  # a pattern's own line may have any form
+        return [*glued, *stream.in_doubt(_Line(at, keys, is_log, bool(glued or is_cut)))]
 
     def _log(self, stream: Stream, line: str) -> None:
         self._log_count += 1

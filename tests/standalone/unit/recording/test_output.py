@@ -32,13 +32,23 @@ def read(text: str, pattern: str | None = None, stream: str = "stdout") -> tuple
         (f"12345\nfailed {A}\nKey (key)=({B}) exists.\n{C}\n", [C], []),
         (f'{{"level":"error","key":"{A}"}}\n', [], []),
         (f"{A}failed {B}: timeout\n\n", [], [A]),
-        (f"failed {B}: timeout{A}\n\n{C}\n", [C], [A]),
+        (f"failed {B}: timeout{A}\n\n{C}\n", [C], [A, C]),
         (f'failed: no table "t"{A}\n\n', [], [A]),
-        (f"{A}failed \n{B}\n{C}\n", [B, C], [A, B]),
+        (f"{A}failed \n{B}\n{C}\n", [B, C], [A, B, C]),
+        (f"{A}{B}\n failed\n\n", [A, B], [A, B]),
+        (f"{A}\nError: failed {B}\n    at main\n\tat run\n{C}\n", [A, C], []),
+        (f"timeoutfailed \n{A}\n", [A], [A]),
     ],
 )
 def test_only_a_line_of_uuids_is_a_commit(text: str, commits: list[str], doubtful: list[str]) -> None:
     assert read(text) == (commits, doubtful)
+
+
+def test_mixed_line_casts_no_doubt_on_a_commit_of_another_time() -> None:
+    output = Output("program:shop", None)
+    lines = [(f"{A}\n", 1.0), (f"{B}failed\n", 2.0), (f"{C}\n", 3.0)]
+    attempts = [attempt for line, at in lines for attempt in output.attempts(output.stdout, line.encode(), at)]
+    assert [attempt.key for attempt in attempts if attempt.outcome == "unknown"] == [B]
 
 
 def test_uuid_on_standard_error_is_no_commit() -> None:
