@@ -101,6 +101,7 @@ def _cluster_wide_findings(lab: Lab, problems: Sequence[Problem]) -> Findings:
                 hint=tr("Which member name does this node's Patroni configuration set?"),
                 remedy=problem.remedy,
                 command=command,
+                starts="patroni",
             )
         elif problem.kind == "postgres-hangs":
             yield check_helpers.hanging(problem)
@@ -230,6 +231,7 @@ def _patroni_stopped(lab: Lab, node: str, fact: Facts) -> Finding:
         hint=tr("Was it started here? Its log says how it stopped."),
         remedy=tr("Start Patroni on this node."),
         command=on_cell(node, check_helpers.start_commands(unit, fact["enabled"])),
+        starts="patroni",
     )
 
 
@@ -248,6 +250,7 @@ def not_wiped(lab: Lab, node: str) -> Finding:
             f"systemctl stop {unit}\ncd /var/lib/postgresql/{version}\nmv main main.$(date +%s)\n"
             f"install -d -o postgres -g postgres -m 700 main\nsystemctl start {unit}",
         ),
+        starts="patroni",
     )
 
 

@@ -104,6 +104,7 @@ def _no_primary(lab: Lab, facts: dict[str, Facts]) -> Finding:
             f"systemctl stop {unit}\nrm -f {lab.topology.data_directory}/standby.signal\n{control} start\n"
             f"sudo -iu postgres psql {statements}\n{control} stop\nsystemctl start {unit}",
         ),
+        starts="patroni",
     )
 
 
