@@ -40,7 +40,7 @@ def test_progress_log_reports_the_line_with_an_impossible_time(stored, time, cap
     assert "1 unreadable line is skipped" in output_of("progress", capsys).err
 
 
-@pytest.mark.parametrize("time", EDITS[:3])
+@pytest.mark.parametrize("time", EDITS)
 def test_snapshot_is_listed_or_reported(stored, time, capsys, monkeypatch):  # noqa: F811
     monkeypatch.setattr("labhelpers.lifecycle.snapshots.operations.call", lambda *_: {})  # the sizes need root
     edit(stored / "lab/snapshots/5935807c.json", time)

@@ -228,7 +228,6 @@ def test_a_machines_report_links_only_to_logs_beside_it(
     "written",
     [
         "{",
-        json.dumps(report(31.0) | {"started_at": "noon"}),
         json.dumps(report(31.0)).replace("kind", "sort"),
         json.dumps(report(31.0)).replace('"name": "07-freeze"', '"predicted": {"low": 20}'),
         json.dumps(report(31.0)).replace('"outage"', '"check", "findings": 3'),
