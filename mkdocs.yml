@@ -39,6 +39,7 @@ nav:
       - By symptom or alert: runbooks/index.md
       - Responding to alerts: runbooks/alerts.md
       - From a message to its cause: runbooks/messages.md
+      - Tested settings for drivers: runbooks/drivers.md
       - Manual failover: runbooks/manual-failover.md
       - Split brain: runbooks/split-brain.md
       - Promote the standby site: runbooks/promote-standby-site.md

@@ -16,7 +16,7 @@ from labhelpers.course.authoring.runbook_pages import RUNBOOKS, documentation_pa
 NOTEBOOKS = Path(__file__).parents[1] / "notebooks"
 MARKER = re.compile(r"^<!-- docstrings: (?P<heading>\S+) (?P<location>\S+) -->$", re.MULTILINE)
 SPHINX_ROLE = re.compile(r":(?:attr|class|data|exc|func|meth|mod):(?=<code>)")
-FILE_LINK = re.compile(r"\.\./notebooks/(?:en/)?(?=(?:pictures|monitoring|production|runbooks)/[^\s)]*\))")
+FILE_LINK = re.compile(r"\.\./notebooks/(?:en/)?(?=(?:pictures|monitoring|production|drivers|runbooks)/[^\s)]*\))")
 CHAPTER_LINK = re.compile(r"\[(?P<text>[^]]+)\]\([./]+notebooks/en/\w+\.ipynb\)")
 
 
@@ -33,7 +33,7 @@ def on_files(files: Files, config: Any) -> None:
     """Add the runbooks, the pictures and the other files that the documents share with the notebooks."""
     for name, text in documentation_pages(NOTEBOOKS).items():
         files.append(File.generated(config, f"{RUNBOOKS}/{name}.md", content=text))
-    paths = [path for folder in (NOTEBOOKS / "pictures", *LINKED_FOLDERS) for path in folder.iterdir()]
+    paths = [path for folder in (NOTEBOOKS / "pictures", *LINKED_FOLDERS) for path in folder.glob("*.*")]
     for path in paths:
         files.append(File.generated(config, path.relative_to(NOTEBOOKS).as_posix(), abs_src_path=str(path)))
 

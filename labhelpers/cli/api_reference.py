@@ -130,7 +130,7 @@ def _recording_sections() -> list[str]:
         HAPROXY,
         _table({"client_routing.set_up": resolve_name("labhelpers.chapter_tools:client_routing.set_up")}),
         "## Sessions",
-        "`start` returns a session. One from `recall` has only `outage`, `commits` and `members`.",
+        "`start` returns a session. One from `recall` or `load` has only `outage`, `commits` and `members`.",
         _table(_methods({"session": resolve_name("labhelpers:experiment.Session")})),
         "## Tables",
     ]

@@ -11,7 +11,7 @@ from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.course.authoring.runbook_pages import read_runbook, runbook_sources
 from tests.support.instance import EDITION
 
-GUIDES = ("alerts", "index", "messages")
+GUIDES = ("alerts", "drivers", "index", "messages")
 """The pages that lie among the runbooks, but are none."""
 HEADING_OR_BLOCK = re.compile(
     r"^(?P<level>#{2,4}) (?:\d+\. )?(?P<heading>[^\n]+)$|^(?P<caption>[^\n]+)\n\n```bash\n(?P<script>.*?)^```$",
