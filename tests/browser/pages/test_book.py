@@ -187,11 +187,12 @@ def test_long_output_is_folded_until_asked_for(page: Page) -> None:
     assert settled(lambda: extent(long, "height") > 900, True)
 
 
-def test_folded_cell_opens_by_keyboard(page: Page) -> None:
-    expect(page.get_by_text("rec.show()")).not_to_be_visible()
-    page.locator(".folded summary").first.focus()
+def test_fold_opens_by_keyboard(page: Page) -> None:
+    fold = page.locator("article details").first
+    expect(fold.locator("pre")).not_to_be_visible()
+    fold.locator("summary").focus()
     page.keyboard.press("Enter")
-    page.get_by_text("rec.show()").wait_for()
+    expect(fold.locator("pre")).to_be_visible()
 
 
 def test_other_language_opens_at_the_same_place(page: Page) -> None:
