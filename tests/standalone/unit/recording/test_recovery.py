@@ -13,7 +13,7 @@ from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.summary import summary_sentences
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.collectors.output import Output
-from labhelpers.recording.records import ClientInfo, ProgramEnd
+from labhelpers.recording.records import Awake, ClientInfo, Mark, ProgramEnd
 from tests.support.dice import dice
 from tests.support.services import END, FAULT, PROMOTED, SHOP, UNDO, Z, samples, service, ticks
 
@@ -143,3 +143,42 @@ def test_node_that_was_not_seen_or_is_a_primary_without_the_key_may_commit(state
     kept = (s for s in samples() if state or s.member != "pg-1" or s.at < Z + FAULT + 1)
     nodes = [replace(sample, **state) if state and sample.member == "pg-1" else sample for sample in kept]
     assert row(service({None: ticks(0, END, 0.1)}, nodes=nodes)).outage_seconds == 0
+
+
+@pytest.mark.parametrize(
+    "state", [{"node_state": "frozen"}, {"node_state": "absent"}, {"node_state": "running", "state": "stopped"}]
+)
+def test_frozen_node_or_stopped_postgres_confirms_nothing(state: Any) -> None:
+    nodes = [replace(sample, **state) if sample.node_state == "stopped" else sample for sample in samples()]
+    assert service({None: [*BEFORE, FAULT + 4, *AFTER]}, nodes=nodes).outage().is_contradicted
+
+
+def test_commit_just_before_the_sample_that_shows_a_promotion_is_no_contradiction() -> None:
+    assert row(service({None: [*BEFORE, PROMOTED - 1, *AFTER]}, nodes=samples())).outage_seconds == pytest.approx(24.1)
+
+
+def test_line_that_a_stalled_recording_read_late_is_no_contradiction() -> None:
+    awake = [Awake(Z + FAULT, Z, SHOP), Awake(Z + END, Z + FAULT + 8, SHOP)]
+    assert not service({None: [*BEFORE, FAULT + 8, *AFTER]}, *awake, nodes=samples()).outage().is_contradicted
+
+
+@pytest.mark.parametrize(
+    ("last_commit_at", "end", "resumed", "recovered"),
+    [
+        (FAULT, ProgramEnd(Z + FAULT + 1, SHOP, 0), False, False),
+        (PROMOTED - 2, ProgramEnd(Z + PROMOTED - 2, SHOP, 1), False, False),
+        (UNDO + 5, ProgramEnd(Z + UNDO + 5, SHOP, 1), True, True),
+        (70, ProgramEnd(Z + END, SHOP), False, False),
+    ],
+)
+def test_exit_counts_only_until_the_undo(
+    last_commit_at: float, end: ProgramEnd, resumed: bool, recovered: bool
+) -> None:
+    outage = service({None: ticks(0, last_commit_at, 0.1)}, end).outage()
+    assert (outage.is_over, outage.recovered, outage.program_end) == (resumed, recovered, end)
+
+
+def test_baseline_of_a_later_incident_is_the_time_before_the_first() -> None:
+    second = Mark(Z + 105, "m2", "replica-frozen", ("pg-3",))
+    recovery = service({None: BEFORE + ticks(RESUMED, END, 0.5)}, second).outage().recovery
+    assert (round(recovery.rate_before), round(recovery.rate_after), recovery.is_complete) == (10, 2, False)
