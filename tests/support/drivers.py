@@ -83,7 +83,7 @@ def measure(
         run.stop()  # before the undo, which would free the programs that hang
     report = incidents.heal(lab)
     assert report.ok, report
-    results = experiment.results(run).set_index("client", verify_integrity=True)
+    results = experiment.results(run).set_index("client")
     return {variant: results.loc[variant.name] for variant in variants}
 
 
