@@ -67,6 +67,11 @@ def test_patronictl_says_where_to_run_it_unless_it_has_a_configuration(page: Pag
     await_in_page(page, TERMINAL_SAYS, f"answer: {answer}")
 
 
+@pytest.mark.parametrize("user", ["root", "postgres"])
+def test_workshop_on_a_node_says_how_to_get_back(lab: Lab, user: str) -> None:
+    assert "Type exit" in lab.nodes["pg-3"].try_run(f"sudo -u {user} bash -lic workshop").stderr
+
+
 @pytest.mark.parametrize("width", [1280, 800])
 def test_welcome_fits_narrow_windows(page: Page, width: int) -> None:
     page.set_viewport_size({"width": width, "height": 800})
