@@ -88,7 +88,7 @@ def versions(directory: Path) -> str:
         f"SQLAlchemy {sqlalchemy.version}, psycopg {metadata.version('psycopg')}, Python {platform.python_version()}. "
         f"node-postgres {pg}, Node.js {output('node', '--version').removeprefix('v')}. "
         f"pgJDBC {debian('libpostgresql-jdbc-java')}, HikariCP {debian('libhikaricp-java')}, "
-        f"Java {output('java', '--version').split()[1]} (Debian {platform.freedesktop_os_release()['VERSION_ID']})."
+        f"Java {output('java', '--version').split()[1]} (Debian)."
     )
 
 
