@@ -1,6 +1,6 @@
 "use strict";
 // plotly.js is large: it is loaded when the first chart comes near, and each chart is drawn when it does.
-// A plain figure has no picture for paper, so it is drawn at once. Where this script is inline, plotly.js is too.
+// A plain figure has no picture for paper, so it is drawn on load. Where this script is inline, plotly.js is too.
 (() => {
   const script = document.currentScript;
   const colours = JSON.parse(script.dataset.colours ?? "{}");
@@ -51,6 +51,6 @@
   if (script.src) {
     document.querySelectorAll("figure.chart:not(.plain) .drawn").forEach((place) => near.observe(place));
   }
-  document.querySelectorAll("figure.chart.plain").forEach(draw);
+  addEventListener("load", () => document.querySelectorAll("figure.chart.plain").forEach(draw));
   addEventListener("workshop-theme", () => drawn.forEach(draw));
 })();
