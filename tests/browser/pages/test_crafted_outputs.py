@@ -99,12 +99,12 @@ def test_crafted_outputs_run_and_fetch_nothing(browser: Browser, attack: Attack,
         page = context.new_page()
         page.set_default_timeout(PATIENCE_MILLISECONDS)
         page.goto(address)
-        if name == "book/en/50_crafted.html":
+        if name.startswith("book/"):
             page.wait_for_selector("figure.chart.live", state="attached")
         expect(page.get_by_text("link").first).to_be_attached()
         page.evaluate("document.querySelector('#crafted')?.click()")
         page.keyboard.press("PageDown")
-        page.wait_for_load_state("networkidle")
+        page.wait_for_timeout(1000)  # "networkidle" may never come once the policy has refused a figure's picture
         assert attack.requests == []
         assert page.evaluate("window.ran") is None
         assert [frame.url.partition("#")[0] for frame in page.frames] == [address]
