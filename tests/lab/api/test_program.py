@@ -63,18 +63,24 @@ for options in sys.argv[2].split("|"):
     threading.Thread(target=work, args=[options]).start()
 """
 NODE = """
-const { execFileSync } = require("node:child_process"), { appendFileSync } = require("node:fs");
+const { spawn } = require("node:child_process"), { appendFileSync } = require("node:fs");
 const [log, options] = process.argv.slice(1);
-setInterval(() => {
-  const key = crypto.randomUUID();
-  try {
-    execFileSync("psql", ["-Xq", options, "-c", `insert into baskets values ('${key}')`], { stdio: "pipe" });
+(function connect() {
+  const psql = spawn("psql", ["-XAtq", "-v", "ON_ERROR_STOP=1", options], { stdio: ["pipe", "pipe", "inherit"] });
+  let key;
+  const order = () => psql.stdin.write(`insert into baskets values ('${(key = crypto.randomUUID())}') returning 1;\\n`);
+  psql.stdout.on("data", () => {
     appendFileSync(log, `${Number(process.hrtime.bigint()) / 1e9} ${key}\\n`);
     console.log("order %s saved in", key, 1, "attempt");
-  } catch (error) {
-    console.log(`order ${key} failed: ${error.stderr}`);
-  }
-}, 400);
+    setTimeout(order, 100);
+  });
+  psql.stdin.on("error", console.error);
+  psql.on("close", () => {
+    console.log(`order ${key} failed`);
+    setTimeout(connect, 500);
+  });
+  order();
+})();
 """
 
 
