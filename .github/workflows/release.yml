@@ -16,7 +16,7 @@ jobs:
     name: The tag and the settings
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: |
@@ -41,7 +41,7 @@ jobs:
     env:
       ARCHITECTURE: ${{ matrix.architecture }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Build the image, and run a chapter in it
@@ -80,14 +80,14 @@ jobs:
       matrix:
         language: [en, fr]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - run: ./workshop run --language ${{ matrix.language }} --output executed
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: executed-${{ matrix.language }}
           path: executed
@@ -103,13 +103,13 @@ jobs:
       id-token: write
     environment: github-pages
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: executed-*
           path: runs
@@ -118,7 +118,7 @@ jobs:
           .venv/bin/uv pip install -r docs/requirements.lock
           .venv/bin/mkdocs build
           mv book build/docs/book
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/docs
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5

@@ -22,13 +22,13 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/tools
       - run: sudo env PATH="$PATH" WORKSHOP_CHROMIUM="$(command -v google-chrome)" .ci/run
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: checks
           path: |
@@ -40,7 +40,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/test
@@ -64,7 +64,7 @@ jobs:
           - machine
           - lifecycle jupyterlab failover browser standalone coverage
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/test
@@ -83,7 +83,7 @@ jobs:
       matrix:
         part: [reader_pace, wrong_states]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: date
@@ -109,10 +109,10 @@ jobs:
           - { os: macos-latest, python: "3.15", patroni: locked }
           - { os: windows-latest, python: "3.15", patroni: locked }
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version: ${{ matrix.python }}
       - run: grep -A2 '^setuptools==' labhelpers/requirements-simulate.lock > setuptools.txt

@@ -22,7 +22,7 @@ runs:
         read -ra arguments <<<"$ARGUMENTS"
         sudo env PATH="$PATH" WORKSHOP_TEST_SEED="$SEED" WORKSHOP_CHROMIUM="$(command -v google-chrome)" ./workshop test "${arguments[@]}" --require-lab
     - if: failure()
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: ${{ github.job }}-${{ strategy.job-index }}
         path: |
