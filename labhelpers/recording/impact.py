@@ -2,6 +2,14 @@
 
 from __future__ import annotations
 
+__lazy_modules__ = [
+    "labhelpers.recording.analysis.audit",
+    "labhelpers.recording.analysis.pauses",
+    "labhelpers.recording.collectors.workload_launcher",
+    "labhelpers.recording.records",
+    "labhelpers.recording.stalls",
+]  # status needs only Cost, to look for a challenge
+
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -18,9 +26,6 @@ from labhelpers.recording.stalls import Stall
 
 if TYPE_CHECKING:
     from labhelpers.recording.session import Session
-
-LEAST_SECONDS = least_gap_seconds(RATE)
-"""A shorter pause between two commits is normal at the client's rate."""
 
 
 def _sum[Number: (int, float)](left: Number | None, right: Number | None) -> Number | None:
@@ -67,12 +72,14 @@ def pauses(attempts: Sequence[Attempt], until: float, stalls: Sequence[Stall] = 
         stalls: The client's own stalls, which are subtracted.
 
     Returns:
-        The length in seconds of each pause of at least ``LEAST_SECONDS``, by its start in monotonic seconds.
+        The length in seconds of each pause that the client's rate does not explain, by its monotonic start.
     """
     commit_times = [attempt.finished for attempt in attempts if attempt.outcome == "acknowledged"]
     commits = sorted(at for at in commit_times if at <= until)
     moments = [min((attempt.at for attempt in attempts), default=until), *commits, until]
-    return {moments[position]: seconds for position, seconds in pauses_between(moments, LEAST_SECONDS, stalls)}
+    return {
+        moments[position]: seconds for position, seconds in pauses_between(moments, least_gap_seconds(RATE), stalls)
+    }
 
 
 def pauses_of(session: Session, until: float) -> dict[float, float]:

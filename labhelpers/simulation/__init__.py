@@ -25,6 +25,8 @@ To read the code, start with ``model`` (the input), then ``run`` and ``trace`` (
 
 from __future__ import annotations
 
+__lazy_modules__ = ["labhelpers.simulation.outcomes", "labhelpers.simulation.trace"]  # --help needs only the model
+
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 

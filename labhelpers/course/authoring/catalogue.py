@@ -2,6 +2,12 @@
 
 from __future__ import annotations
 
+__lazy_modules__ = [
+    "labhelpers.course.authoring.figures",
+    "labhelpers.course.authoring.own_chapters",
+    "labhelpers.course.authoring.source",
+]  # --help needs only the learning paths
+
 import os
 import re
 from collections.abc import Iterable, Mapping, Sequence
