@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+__lazy_modules__ = ["labhelpers.common.locks", "labhelpers.common.processes"]  # for --help
+
 import os
 import sys
 from contextlib import ExitStack
@@ -82,6 +84,7 @@ def start(lab: str, edition: Edition | None, language: Language | None, port: in
     if server := _running_server(directory):
         is_port_chosen = click.get_current_context().get_parameter_source("port") is not ParameterSource.DEFAULT
         _require_same_server(server, root, port if is_port_chosen else None)
+        _require_same_python(server)
         warn(tr("JupyterLab is already running."))
         warn(server_extension.address_message(server))
         if opens_browser:
@@ -196,6 +199,15 @@ def _require_same_server(server: dict[str, Any], notebooks: Path, port: int | No
             folder=server["root_dir"],
         )
         raise LabError(message)
+
+
+def _require_same_python(server: dict[str, Any]) -> None:
+    """After a reinstallation with another Python, the running JupyterLab has lost its packages and its kernels."""
+    python = Path("/proc", str(server["pid"]), "exe")
+    if python.exists() and not python.samefile(sys.executable):
+        raise LabError(
+            tr("This lab's JupyterLab runs on another Python than this command. Close it with Ctrl-C, and start again.")
+        )
 
 
 def _has_desktop() -> bool:

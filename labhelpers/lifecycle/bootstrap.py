@@ -113,7 +113,7 @@ def _install(command: str, arguments: Sequence[str], fingerprint: str) -> None:
             print("workshop:", tr("another ./workshop is setting up this clone; waiting for it …"), file=sys.stderr)
             fcntl.flock(lock_file, fcntl.LOCK_EX)
         os.set_inheritable(lock_file.fileno(), True)  # if this process is killed, pip continues
-        if venv.has_stamp(stamp) or venv.has_stamp(fingerprint):
+        if (venv.has_stamp(stamp) or venv.has_stamp(fingerprint)) and not venv.has_wrong_python():
             return
         venv.remove_if_unusable()
         if not find_spec("ensurepip") and not venv.has_pip():
@@ -134,10 +134,12 @@ def _require_run_bits() -> None:
 
 
 def _install_venv_module(command: str) -> None:
+    package = "python{}.{}-venv".format(*sys.version_info)  # python3-venv serves only the system's default Python
     if command == "simulate":  # this may be a production server
         message = tr(
-            "simulate needs python3-venv, and installs no system package itself. Type: {command}",
-            command="sudo apt-get update && sudo apt-get install python3-venv",
+            "simulate needs {package}, and installs no system package itself. Type: {command}",
+            package=package,
+            command=f"sudo apt-get update && sudo apt-get install {package}",
         )
         raise HostError(message)
     try:
@@ -146,11 +148,12 @@ def _install_venv_module(command: str) -> None:
         as_root(["true"])
     except RootNeedsPasswordError:
         message = tr(
-            "python3-venv must be installed, and {user} can't become root. As root: apt-get install python3-venv",
+            "{package} must be installed, and {user} can't become root. As root: apt-get install {package}",
+            package=package,
             user=user_name(),
         )
         raise HostError(message) from None
-    step(apt.installing_text(["python3-venv"]), lambda: apt.install(["python3-venv"]))
+    step(apt.installing_text([package]), lambda: apt.install([package]))
 
 
 def _prepare_lab(packages: Sequence[str], arguments: Sequence[str]) -> None:

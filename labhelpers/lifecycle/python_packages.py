@@ -1,6 +1,6 @@
 """Installs Python packages from the locally configured package index, ignoring all other pip settings.
 
-``python -m labhelpers.lifecycle.python_packages install ARGUMENT…`` installs into that Python's environment. It
+``python -m labhelpers.lifecycle.python_packages ARGUMENT…`` installs into that Python's environment. It
 uses uv if uv is installed, which takes a fifth of the time. If uv fails, pip tries: it supports more ways to reach an
 index, and ``apt.failure_cause`` understands its error messages.
 
@@ -145,7 +145,7 @@ def uv_installs(arguments: Sequence[str], settings: Mapping[str, str]) -> bool:
 
 
 if __name__ == "__main__":
-    verb, *arguments = sys.argv[1:]
+    arguments = sys.argv[1:]
     settings = network_settings()
     try:
         check_addresses({"pip config": settings.get("PIP_PROXY", "")})
@@ -153,5 +153,5 @@ if __name__ == "__main__":
         sys.exit(str(error))
     if "--no-index" not in arguments:
         settings |= apt_proxy_for_pypi(settings)
-    if not (verb == "install" and UV.exists() and uv_installs(arguments, settings)):
-        os.execve(sys.executable, [*PIP, verb, *arguments], {**other_variables(), **settings, **PIP_OVERRIDES})
+    if not (UV.exists() and uv_installs(arguments, settings)):
+        os.execve(sys.executable, [*PIP, "install", *arguments], {**other_variables(), **settings, **PIP_OVERRIDES})

@@ -68,19 +68,31 @@ class Venv:
         is_complete = self._stamp.exists() and not self._unfinished.exists() and (self.path / "bin/workshop").exists()
         return is_complete and self.python.exists() and self._stamp.read_bytes() == self._stamp_text(fingerprint)
 
+    def has_wrong_python(self) -> bool:
+        """Return whether ``WORKSHOP_PYTHON`` has chosen this process's Python, and the environment has another."""
+        is_same = f"import sys; sys.exit(sys.version != {sys.version!r})"
+        return bool(os.environ.get("WORKSHOP_PYTHON")) and self.python.exists() and not self._runs("-c", is_same)
+
     def remove_if_unusable(self) -> None:
-        """Remove an environment that is incomplete, has lost its Python or its packages, or has moved.
+        """Remove an environment that is incomplete, has lost its packages, has moved, or has the wrong Python or none.
 
         Raises:
             HostError: It is unusable, and may be the user's own.
         """
         if self._created.exists() and not self.path.is_symlink():
-            if self._unfinished.exists() or not self._is_usable():
+            if self._unfinished.exists() or self.has_wrong_python() or not self._is_usable():
                 shutil.rmtree(self.path)
         elif not self._is_absent() and not self._is_usable():
             message = tr(
                 "{path} is not a working environment of Python 3.13 to 3.15, and may be your own. Remove or rename "
                 "that folder, and run the command again.",
+                path=self.path,
+            )
+            raise HostError(message)
+        elif self.has_wrong_python():
+            message = tr(
+                "{path} has another Python than WORKSHOP_PYTHON, and may be your own. Remove or rename that folder, or "
+                "unset the variable.",
                 path=self.path,
             )
             raise HostError(message)
@@ -135,7 +147,7 @@ class Venv:
 
     def _pip_failure(self, *options: str | Path) -> str | None:
         # An isolated build would download its tools, which are then neither pinned nor hashed.
-        installer = (self.python, "-P", "-s", "-B", "-m", "labhelpers.lifecycle.python_packages", "install")
+        installer = (self.python, "-P", "-s", "-B", "-m", "labhelpers.lifecycle.python_packages")
         return self._failure_of(*installer, "--no-deps", "--no-build-isolation", *options)
 
     def _failure_of(self, *argv: str | Path) -> str | None:

@@ -60,7 +60,7 @@ def test_help_works_on_a_fresh_machine_and_installs_nothing(machine: FreshMachin
     start = machine.run("./workshop start", cwd=COURSE)
     machine.let_sudo(f"{USER} ALL=(ALL) NOPASSWD: ALL")
     assert "sudo rm /etc/sudoers.d/workshop" in process.stdout, "how to take back what is asked for"
-    assert start.stdout.endswith("apt-get install python3-venv\n"), "without a lab, it needs no other package"
+    assert start.stdout.endswith("apt-get install python3.13-venv\n"), "without a lab, it needs no other package"
     assert machine.run("command -v lxc-start || ls -d .venv", cwd=COURSE).returncode != 0
 
 

@@ -68,7 +68,7 @@ def fake_environment(clone: Path, installer: str = "exit 1") -> None:
     """Give the clone an empty environment of the launcher's, in which a shell command stands for pip."""
     python = clone / ".venv/bin/python"
     python.parent.mkdir(parents=True)
-    python.write_text(f"#!/bin/sh\ncase $* in *' install '*) {installer} ;; esac\n")
+    python.write_text(f"#!/bin/sh\ncase $* in *python_packages*) {installer} ;; esac\n")
     python.chmod(0o755)
     (clone / ".venv/.workshop-created").touch()
 
@@ -100,6 +100,27 @@ def test_newest_python_on_the_path_is_used(clone: Path) -> None:
     assert set(result.stdout.split()) == {"python3.15"}
 
 
+@pytest.mark.parametrize("is_ours", [True, False])
+def test_chosen_python_replaces_only_the_launchers_own_environment(clone: Path, is_ours: bool) -> None:
+    fake_environment(clone, "true")
+    program = clone / ".venv/bin/workshop"
+    program.write_text("#!/bin/sh\necho ran\n")
+    program.chmod(0o755)
+    assert typed(clone / "workshop", "notebooks").stdout == "ran\n"
+    (clone / ".venv/bin/python").write_text("#!/bin/sh\ncase $* in *'sys.version !='*) exit 1 ;; esac\n")
+    assert typed(clone / "workshop", "notebooks", WORKSHOP_PYTHON="").stdout == "ran\n"
+    if not is_ours:
+        (clone / ".venv/.workshop-created").unlink()
+    result = typed(clone / "workshop", "notebooks", PIP_NO_INDEX="1")
+    assert ("Making the Python environment" if is_ours else "another Python than WORKSHOP_PYTHON") in result.stderr
+    assert program.exists() != is_ours
+
+
+def test_ansible_starts_without_a_warning() -> None:
+    result = typed(Path(sys.executable).with_name("ansible-playbook"), "--version")
+    assert result.returncode == 0 and "DSA" not in result.stderr
+
+
 def test_systems_python_can_import_what_the_playbook_runs() -> None:
     """On Debian 12, it is older than the course's."""
     modules = "labhelpers.lab.playbook.files.preflight, labhelpers.lifecycle.snapshots.disks.__main__"
@@ -118,7 +139,9 @@ def test_simulate_installs_no_system_package_and_names_the_one_that_python_lacks
         file.write("import sys; sys.modules['ensurepip'] = None\n")
     result = typed(clone / "workshop", "simulate", "patroni.yml", PATH=without_lxc(clone))
     assert result.returncode == 1
-    assert result.stderr.endswith("Type: sudo apt-get update && sudo apt-get install python3-venv\n")
+    assert result.stderr.endswith(
+        f"sudo apt-get update && sudo apt-get install python3.{sys.version_info.minor}-venv\n"
+    )
     assert not (clone.parent / "tools/apt-get.ran").exists()
 
 
@@ -253,7 +276,7 @@ def install_fake_command(clone: Path, command: str) -> None:
 @pytest.mark.parametrize("change", ["python", "lock"])
 def test_environment_is_used_until_its_python_or_the_lock_changes(change: str, clone: Path) -> None:
     install_fake_command(clone, "notebooks")
-    assert typed(clone / "workshop", "simulate", WORKSHOP_PYTHON="/bin/false").stdout == "environment\n"
+    assert typed(clone / "workshop", "simulate", WORKSHOP_PYTHON=f"{clone}/python3.13").stdout == "environment\n"
     if change == "python":
         (clone / ".venv/bin/python").unlink()
         (clone / ".venv/bin/python").symlink_to(shutil.copy(clone / "python3.13", clone / "python3.15"))
@@ -264,7 +287,10 @@ def test_environment_is_used_until_its_python_or_the_lock_changes(change: str, c
 
 def test_simulators_environment_serves_no_other_command(clone: Path) -> None:
     install_fake_command(clone, "simulate")
-    assert typed(clone / "workshop", "--debug", "simulate", WORKSHOP_PYTHON="/bin/false").stdout == "environment\n"
+    assert (
+        typed(clone / "workshop", "--debug", "simulate", WORKSHOP_PYTHON=f"{clone}/python3.13").stdout
+        == "environment\n"
+    )
     assert typed(clone / "workshop", "--version").stdout.startswith("workshop ")
 
 
@@ -359,8 +385,13 @@ def test_pip_inherits_only_index_and_network_settings(variables: dict[str, str],
         f"[global]\nindex-url = https://site.example/simple\ncert = /etc/site.pem\n{file}\n"
     )
     environ = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "XDG_"))}
+    with_pip_config_list = (  # uv fails without a package, and pip gets its turn
+        "import os, runpy; execve = os.execve\n"
+        "os.execve = lambda python, _, env: execve(python, [python, '-m', 'pip', 'config', 'list'], env)\n"
+        "runpy.run_module('labhelpers.lifecycle.python_packages', run_name='__main__')"
+    )
     success = subprocess.run(
-        [sys.executable, "-m", "labhelpers.lifecycle.python_packages", "config", "list"],
+        [sys.executable, "-c", with_pip_config_list],
         cwd=ROOT,
         text=True,
         check=True,
@@ -429,7 +460,6 @@ def site_install(package: str, home: Path, **variables: str) -> subprocess.Compl
         sys.executable,
         "-m",
         "labhelpers.lifecycle.python_packages",
-        "install",
         "--no-deps",
         "--target",
         str(home / "site"),

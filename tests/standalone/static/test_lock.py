@@ -163,7 +163,6 @@ def test_packages_without_a_wheel_are_built_from_a_directory_and_no_index(tmp_pa
     install = [
         "-m",
         "labhelpers.lifecycle.python_packages",
-        "install",
         "--no-deps",
         "--no-build-isolation",
         "--target",

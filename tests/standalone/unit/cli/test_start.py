@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 from dataclasses import replace
@@ -10,8 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.cli.start import SERVER, _running_server
+from labhelpers.cli.start import SERVER, _require_same_python, _running_server
 from labhelpers.common import state_files
+from labhelpers.common.errors import LabError
 from labhelpers.common.processes import Owner
 
 STUBBORN_COURSE = """
@@ -44,6 +46,12 @@ def test_reused_pid_is_not_mistaken_for_a_running_server(tmp_path: Path, monkeyp
     assert _running_server(tmp_path) == {"pid": process.pid}
     state_files.write(tmp_path / SERVER, replace(process, start_ticks=process.start_ticks - 1))
     assert _running_server(tmp_path) is None
+
+
+def test_server_of_another_python_is_not_passed_off_as_running() -> None:
+    _require_same_python({"pid": os.getpid()})
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other, pytest.raises(LabError, match="another Python"):
+        _require_same_python({"pid": other.pid})
 
 
 def test_the_container_stops_the_lab_although_jupyterlab_ignores_sigterm(tmp_path: Path) -> None:
