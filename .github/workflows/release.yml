@@ -1,4 +1,4 @@
-# Publishes the container image, the documentation and the book for a tag such as v1.0.0: docs/contributing/release.md.
+# Publishes the container image and the book for a tag such as v1.0.0: docs/contributing/release.md.
 name: Release
 
 on:
@@ -93,7 +93,7 @@ jobs:
           path: executed
 
   site:
-    name: Documentation and book
+    name: Book
     needs: chapters
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -113,12 +113,8 @@ jobs:
         with:
           pattern: executed-*
           path: runs
-      - run: |
-          ./workshop book --from runs --output book
-          .venv/bin/uv pip install -r docs/requirements.lock
-          .venv/bin/mkdocs build
-          mv book build/docs/book
+      - run: ./workshop book --from runs --output book
       - uses: actions/upload-pages-artifact@v5
         with:
-          path: build/docs
+          path: book
       - uses: actions/deploy-pages@v5

@@ -1,7 +1,4 @@
-"""Generates the committed pages of the Python API: a table of each module's signatures, with their summaries.
-
-A comment ``<!-- docstrings: … -->`` marks where the documentation site adds the whole docstrings (``docs/hooks.py``).
-"""
+"""Generates the committed pages of the Python API: a table of each module's names, and then their docstrings."""
 
 from __future__ import annotations
 
@@ -95,8 +92,8 @@ network partitions, `quorum` the explorer of etcd majorities, and `simulator` a 
 
 def api_pages() -> dict[str, str]:
     """Return the pages by name. The incidents' texts are in this process's language."""
-    errors = [name for name in resolve_name("labhelpers:__all__") if name.endswith("Error")]
-    pages = {"lab": _lab_page(), "errors": [ERRORS, *_section(_members(errors))]}
+    errors = _members(name for name in resolve_name("labhelpers:__all__") if name.endswith("Error"))
+    pages = {"lab": _lab_page(), "errors": [ERRORS, _table(errors), *_docstrings(errors)]}
     for module, introduction in INTRODUCTIONS.items():
         names = WIDGETS if module == "widgets" else sorted(resolve_name(f"labhelpers:{module}.__all__"), key=_order)
         members = _members(f"{module}.{name}" for name in names)
@@ -104,7 +101,7 @@ def api_pages() -> dict[str, str]:
         if module == "incidents":
             pages[module] += ["## Catalogue", _catalogue(), "## Names"]
         details = _recording_sections() if module == "experiment" else []
-        pages[module] += [HELP.format(name=next(iter(members))), _table(members), *details, *_markers(members)]
+        pages[module] += [HELP.format(name=next(iter(members))), _table(members), *details, *_docstrings(members)]
     return {name: "\n\n".join(paragraphs) + "\n" for name, paragraphs in pages.items()}
 
 
@@ -112,7 +109,7 @@ def _lab_page() -> list[str]:
     members = _members(["open_lab", "current_lab", "Lab"])
     classes = {name: resolve_name(location) for name, location in CLIENTS.items()}
     methods = _methods({"lab": members["Lab"]} | classes)
-    return [LAB, HELP.format(name="lab.nodes.run"), _table(members | methods), *_markers(members | classes)]
+    return [LAB, HELP.format(name="lab.nodes.run"), _table(members | methods), *_docstrings(members | classes)]
 
 
 def _methods(classes: dict[str, type]) -> dict[str, Any]:
@@ -152,16 +149,18 @@ def _members(names: Iterable[str]) -> dict[str, Any]:
     return {name: resolve_name(f"labhelpers:{name}") for name in names}
 
 
-def _section(members: dict[str, Any]) -> list[str]:
-    return [_table(members), *_markers(members)]
-
-
-def _markers(members: dict[str, Any]) -> list[str]:
-    locations = {
-        name: f"labhelpers.{name}" if name in CONSTANTS else f"{member.__module__}.{member.__name__}"
-        for name, member in members.items()
-    }
-    return ["\n".join(f"<!-- docstrings: {name} {location} -->" for name, location in locations.items())]
+def _docstrings(members: dict[str, Any]) -> list[str]:
+    """Return a section for each name whose docstring says more than the table, and for the members of classes."""
+    paragraphs = []
+    for name, member in members.items():
+        attributes = vars(member).items() if inspect.isclass(member) else ()
+        own = {f"{name}.{key}": value for key, value in attributes if not key.startswith("_")}
+        for title, value in ({name: member} | own).items():
+            is_code = inspect.isfunction(value) or inspect.isclass(value) or isinstance(value, property)
+            text = SPHINX_ROLE.sub("", inspect.getdoc(value) or "").replace("``", "`") if is_code else ""
+            if "\n" in text or (text and title in own):
+                paragraphs += [f"### `{title}{_parameters(title, value)}`", f"```text\n{text}\n```"]
+    return ["## Parameters, results and errors", *paragraphs] if paragraphs else []
 
 
 def _table(members: dict[str, Any]) -> str:

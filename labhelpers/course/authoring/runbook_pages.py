@@ -17,12 +17,10 @@ from labhelpers.course.authoring.terminal import written_block
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
 RUNBOOKS = "runbooks"
-"""The name of the folder, among the sources, the notebooks and the documentation."""
+"""The name of the folder, among the sources and the notebooks."""
 PART_START = re.compile(r"^(?=\+\+\+|```\{)", re.M)
 TEXT = re.compile(r'\+\+\+ \{"lang": "(?P<language>en|fr)"\}\n(?P<text>.*)', re.S)
 TERMINAL = re.compile(r"```\{terminal\}(?P<arguments>[^\n]*)\n(?P<script>(?:(?!\n```).)*)\n```\s*", re.S)
-PREFIXES_IN_DOCUMENTATION = {"../../": "../../notebooks/", "../": "../../notebooks/en/"}
-LINK_PREFIX = re.compile(rf"(?<=\]\()({'|'.join(map(re.escape, PREFIXES_IN_DOCUMENTATION))})")
 
 
 def runbook_sources(notebooks: Path) -> list[Path]:
@@ -70,12 +68,4 @@ def course_pages(notebooks: Path, edition: Edition = DEFAULT_EDITION) -> dict[Pa
         Path(language, RUNBOOKS, source.name): text
         for source in runbook_sources(notebooks)
         for language, text in read_runbook(source, edition).items()
-    }
-
-
-def documentation_pages(notebooks: Path) -> dict[str, str]:
-    """Return the English pages for the documentation site, by a name such as ``split-brain``."""
-    return {
-        source.stem: LINK_PREFIX.sub(lambda prefix: PREFIXES_IN_DOCUMENTATION[prefix[0]], read_runbook(source)["en"])
-        for source in runbook_sources(notebooks)
     }

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from labhelpers.course.authoring.errors import InvalidSourcesError
-from labhelpers.course.authoring.runbook_pages import course_pages, documentation_pages
+from labhelpers.course.authoring.runbook_pages import course_pages
 from labhelpers.lab.edition import NEXT_EDITION
 
 ENGLISH, FRENCH = '+++ {"lang": "en"}\n', '+++ {"lang": "fr"}\n'
@@ -28,14 +28,11 @@ def test_each_language_gets_its_text_and_the_blocks_for_the_edition(tmp_path: Pa
         assert page.endswith(f"name={NEXT_EDITION.postgres_version}-main  # {comment}\n```\n")
 
 
-def test_links_fit_the_course_and_the_documentation(tmp_path: Path) -> None:
+def test_links_stay_as_they_are_written(tmp_path: Path) -> None:
     in_course = "[a](a.md) [b](../05_b.ipynb) [c](../../production/c)"
     with_source(tmp_path, f"{ENGLISH}{in_course}\n{FRENCH}Texte\n")
     page = course_pages(tmp_path)[Path("en/runbooks/drill.md")]
     assert page == f"{in_course}\n"
-    assert documentation_pages(tmp_path) == {
-        "drill": "[a](a.md) [b](../../notebooks/en/05_b.ipynb) [c](../../notebooks/production/c)\n"
-    }
 
 
 @pytest.mark.parametrize(
