@@ -14,10 +14,10 @@ dependencies:
   - ansible-core>=2.19
   - anywidget
   - beautifulsoup4
+  - certifi
   - click
   - fabric>=3.2
   - greenlet
-  - httpx
   - ipykernel>=7.4
   - ipywidgets>=8.1
   - jinja2
@@ -50,6 +50,7 @@ dependencies:
   - uv
   - pip:
       - axe-playwright-python
+      - httpx2
       - import-linter
       - jupyterlab>=4.7,<4.8
       - jupyterlab-language-pack-fr-FR

@@ -7,7 +7,7 @@ import threading
 import time
 from typing import Any
 
-import httpx
+import httpx2
 
 from benchmarks.dcs_trials.machines import UNPRIVILEGED, Machines, run
 from labhelpers.common.waiting import wait_until
@@ -17,14 +17,14 @@ START_SECONDS = 120
 SCOPE = "trial"
 TOKEN = "trial"
 SERVICE_ADDRESS = "10.96.0.1"
-_http = httpx.Client(verify=False, trust_env=False, timeout=2)
+_http = httpx2.Client(verify=False, trust_env=False, timeout=2)
 
 
 def get_json(url: str, method: str = "GET", **options: Any) -> Any:
     """Return the body of a successful response, or None if there is none."""
     try:
         return _http.request(method, url, **options).raise_for_status().json()
-    except httpx.HTTPError:
+    except httpx2.HTTPError:
         return None
 
 

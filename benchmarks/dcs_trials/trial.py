@@ -9,7 +9,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-import httpx
+import httpx2
 import psycopg
 
 from benchmarks.dcs_trials.machines import UNPRIVILEGED, Machines, run
@@ -143,7 +143,7 @@ class RealCluster:
                     machines.start(name, "patroni", f"{name}.yml")
                 case "switchover":
                     request = {"leader": LEADER, "candidate": name}
-                    httpx.post(self._api("switchover"), json=request, timeout=30, trust_env=False).raise_for_status()
+                    httpx2.post(self._api("switchover"), json=request, timeout=30, trust_env=False).raise_for_status()
                 case _:
                     raise NotImplementedError(fault.kind)
 

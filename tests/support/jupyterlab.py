@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
-import httpx
+import httpx2
 import nbformat
 from playwright.sync_api import Browser, Locator, Page, Playwright, expect, sync_playwright
 from playwright.sync_api import TimeoutError as PageTimeout
@@ -99,13 +99,13 @@ class JupyterLab:
         return sorted(paths.get(kernel["id"], "") for kernel in self._api("GET", "kernels").json())
 
     def answers(self) -> bool:
-        with suppress(httpx.HTTPError):
+        with suppress(httpx2.HTTPError):
             return self._api("GET", "status").is_success
         return False
 
-    def _api(self, method: str, path: str) -> httpx.Response:
+    def _api(self, method: str, path: str) -> httpx2.Response:
         headers = {"Authorization": f"token {self.token}"}
-        return httpx.request(
+        return httpx2.request(
             method, f"{self.address}/api/{path}", headers=headers, timeout=30 * timeout_factor(), trust_env=False
         )
 

@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-import httpx
+import httpx2
 
 from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError, LabError
 from labhelpers.common.i18n import LazyText, in_seconds, tr
@@ -26,7 +26,7 @@ TIMEOUT = 1.5
 """Seconds for one answer; etcd answers in a millisecond or not at all."""
 MAINTENANCE_TIMEOUT = 20.0
 """Seconds to defragment a member's file."""
-NOT_READY = (httpx.codes.SERVICE_UNAVAILABLE, httpx.codes.GATEWAY_TIMEOUT)
+NOT_READY = (httpx2.codes.SERVICE_UNAVAILABLE, httpx2.codes.GATEWAY_TIMEOUT)
 """The HTTP statuses of an etcd that is starting or holding an election."""
 _ALARM = re.compile(r"alarm:(\w+)")
 _NO_USER_MESSAGE = "user name is empty"
@@ -408,18 +408,18 @@ class Etcd:
         document: dict[str, Any] = self._send(node, "POST", f"v3/{call}", body, timeout).json()
         return document
 
-    def _send(self, node: str, method: str, path: str, body: dict[str, Any] | None, timeout: float) -> httpx.Response:
+    def _send(self, node: str, method: str, path: str, body: dict[str, Any] | None, timeout: float) -> httpx2.Response:
         lab = self._topology.lab
         if not may_send(self._topology):
             raise EtcdUnreachableError(node, tr("the lab's network is down"), lab)
         try:
             answer = etcd_service(self._topology, node).ask(method, path, json=body, timeout=timeout)
-        except httpx.TimeoutException as error:
+        except httpx2.TimeoutException as error:
             reason = tr("no answer within {timeout}", timeout=in_seconds(timeout))
             raise EtcdUnreachableError(node, reason, lab) from error
-        except httpx.HTTPError as error:
+        except httpx2.HTTPError as error:
             raise (EtcdRefusedError if is_of_tls(error) else EtcdUnreachableError)(node, str(error), lab) from error
-        if answer.status_code != httpx.codes.OK:
+        if answer.status_code != httpx2.codes.OK:
             error_class = EtcdUnreachableError if answer.status_code in NOT_READY else EtcdRefusedError
             raise error_class(node, answer.text.strip()[:200], lab)
         return answer

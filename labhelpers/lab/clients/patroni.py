@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-import httpx
+import httpx2
 
 from labhelpers.common.errors import LabError, PatroniRefusedError, PatroniUnreachableError
 from labhelpers.common.i18n import tr
@@ -80,7 +80,7 @@ class Patroni:
             return None
         try:
             return responses.read_status(self._service(node).ask("GET", "patroni", timeout=timeout).json())
-        except (httpx.HTTPError, ValueError):
+        except (httpx2.HTTPError, ValueError):
             return None
 
     def health(self, cluster: Cluster, expected: Collection[str] = ()) -> Health:
@@ -259,7 +259,7 @@ class Patroni:
             answer = self._service(node).ask(
                 "PATCH", "config", content=iter(()), timeout=TIMEOUT, sender=self._service(sender or node)
             )
-        except httpx.HTTPError as error:
+        except httpx2.HTTPError as error:
             return str(error) if is_of_tls(error) else None
         return _status_and_body(answer) if answer.status_code in REFUSED else None
 
@@ -307,7 +307,7 @@ class Patroni:
                 self._write("POST", "switchover", body, timeout=timeout)
             except PatroniUnreachableError as error:
                 last_refusal = error.reason
-                if error.status != httpx.codes.SERVICE_UNAVAILABLE:
+                if error.status != httpx2.codes.SERVICE_UNAVAILABLE:
                     raise
                 return False
             return True
@@ -509,15 +509,15 @@ class Patroni:
         except ValueError:
             return {}
 
-    def _request(self, method: str, node: str, path: str, body: object, timeout: float) -> httpx.Response:
+    def _request(self, method: str, node: str, path: str, body: object, timeout: float) -> httpx2.Response:
         lab = self._topology.lab
         if not may_send(self._topology):
             raise PatroniUnreachableError(node, tr("the lab's network is down"), lab)
         try:
             answer = self._service(node).ask(method, path, json=body, timeout=timeout)
-        except httpx.TimeoutException as error:
+        except httpx2.TimeoutException as error:
             raise PatroniUnreachableError(node, tr("no answer within {timeout:g} s", timeout=timeout), lab) from error
-        except httpx.HTTPError as error:
+        except httpx2.HTTPError as error:
             raise PatroniUnreachableError(node, str(error), lab) from error
         if answer.status_code in REFUSED:
             raise PatroniRefusedError(node, _status_and_body(answer), lab)
@@ -526,7 +526,7 @@ class Patroni:
         return answer
 
 
-def _status_and_body(answer: httpx.Response) -> str:
+def _status_and_body(answer: httpx2.Response) -> str:
     # Where Patroni gives no explanation, Python's HTTP server sends its standard error page.
     body = answer.reason_phrase if answer.text.startswith("<!DOCTYPE") else answer.text.strip()[:200]
     return f"{answer.status_code} {body}".strip()

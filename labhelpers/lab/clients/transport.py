@@ -24,7 +24,7 @@ from itertools import chain
 from typing import Any, Literal
 from urllib.parse import urlsplit
 
-import httpx
+import httpx2
 import yaml
 
 from labhelpers.common.logs import suppress_and_log
@@ -91,14 +91,14 @@ class Identity:
         return context
 
     @cached_property
-    def client(self) -> httpx.Client:
+    def client(self) -> httpx2.Client:
         """The shared HTTP client for this identity.
 
         It keeps no connections open: one to a node that lost power would fail at its next use, although the service
         works again.
         """
-        limits = httpx.Limits(max_keepalive_connections=0)
-        return httpx.Client(trust_env=False, verify=self.tls, headers=self.headers, limits=limits)
+        limits = httpx2.Limits(max_keepalive_connections=0)
+        return httpx2.Client(trust_env=False, verify=self.tls, headers=self.headers, limits=limits)
 
 
 ANYBODY = Identity()
@@ -150,26 +150,26 @@ class Service:
 
     def ask(
         self, method: str, path: str, *, timeout: float, sender: Service | None = None, **request: Any
-    ) -> httpx.Response:
+    ) -> httpx2.Response:
         """Send a request, and repeat it once if the service refuses it and its endpoint has changed.
 
         Args:
             path: The path, without a leading slash.
             timeout: The HTTP timeout of each attempt, in seconds.
             sender: If given, use the credentials that ``patronictl`` has on that service's node.
-            **request: Further arguments of ``httpx.Client.request``.
+            **request: Further arguments of ``httpx2.Client.request``.
 
         Returns:
             The response, whatever its status.
 
         Raises:
-            httpx.TransportError: The service can't be reached, or does not answer in time.
+            httpx2.TransportError: The service can't be reached, or does not answer in time.
         """
         if sender and self.endpoint.url.startswith("https:"):
             sender.look_again(sender.endpoint)  # which certificates it trusts is only in its file
         endpoints = [(service, service.endpoint) for service in (self, sender) if service]
 
-        def send() -> httpx.Response:
+        def send() -> httpx2.Response:
             identity = sender.endpoint.patronictl if sender else self.endpoint.identity
             return identity.client.request(method, f"{self.endpoint.url}/{path}", timeout=timeout, **request)
 
@@ -182,10 +182,10 @@ class Service:
             answer = send()
             if answer.status_code not in REFUSED or not endpoint_changed():
                 return answer
-        except httpx.TimeoutException:
+        except httpx2.TimeoutException:
             self._forget_token()
             raise
-        except httpx.TransportError as error:
+        except httpx2.TransportError as error:
             if not endpoint_changed(_refusal(error)):
                 raise
         return send()
@@ -334,7 +334,7 @@ def wants_login(etcd: Endpoint) -> bool:
     Returns:
         True if etcd refuses to read a key; False if it reads it or does not answer.
     """
-    with suppress_and_log(httpx.HTTPError):
+    with suppress_and_log(httpx2.HTTPError):
         return not _post(etcd, "kv/range", {"key": base64.b64encode(b"/").decode()}).is_success
     return False
 
@@ -351,18 +351,18 @@ def logged_in(etcd: Endpoint, configs: Iterable[str]) -> Endpoint:
         The endpoint with etcd's token, or unchanged if no login succeeds.
     """
     for login in (_section(yaml_document(text), "etcd3") for text in configs):
-        with suppress_and_log(httpx.HTTPError, ValueError):
+        with suppress_and_log(httpx2.HTTPError, ValueError):
             body = {"name": _text(login, "username"), "password": _text(login, "password")}
             if token := _text(_post(etcd, "auth/authenticate", body).json(), "token"):
                 return replace(etcd, identity=replace(etcd.identity, authorization=token))
     return etcd
 
 
-def _post(etcd: Endpoint, call: str, body: Mapping[str, str]) -> httpx.Response:
+def _post(etcd: Endpoint, call: str, body: Mapping[str, str]) -> httpx2.Response:
     return etcd.identity.client.post(f"{etcd.url}/v3/{call}", json=body, timeout=ETCD_SECONDS)
 
 
-def is_of_tls(error: httpx.HTTPError) -> bool:
+def is_of_tls(error: httpx2.HTTPError) -> bool:
     """Recognize a TLS error: the service is reachable, but one side refused the other's certificate.
 
     Returns:
@@ -371,10 +371,10 @@ def is_of_tls(error: httpx.HTTPError) -> bool:
     return "[SSL: " in str(error)
 
 
-def _refusal(error: httpx.HTTPError) -> Refusal:
+def _refusal(error: httpx2.HTTPError) -> Refusal:
     if is_of_tls(error):
         return "tls"
-    return "connection" if isinstance(error, httpx.ConnectError) else "request"
+    return "connection" if isinstance(error, httpx2.ConnectError) else "request"
 
 
 def yaml_document(text: str) -> Mapping[str, Any]:

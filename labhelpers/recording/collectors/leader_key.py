@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import httpx
+import httpx2
 
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.eventlog import say
@@ -85,11 +85,11 @@ def parse_message(line: str) -> WatchMessage | None:
     )
 
 
-def _client(identity: Identity) -> httpx.AsyncClient:
-    limits = httpx.Limits(max_connections=None, max_keepalive_connections=0)
-    transport = httpx.AsyncHTTPTransport(verify=identity.tls, socket_options=KEEPALIVE, limits=limits)
-    timeout = httpx.Timeout(CONNECT_TIMEOUT_SECONDS, read=None)
-    return httpx.AsyncClient(transport=transport, headers=identity.headers, timeout=timeout, trust_env=False)
+def _client(identity: Identity) -> httpx2.AsyncClient:
+    limits = httpx2.Limits(max_connections=None, max_keepalive_connections=0)
+    transport = httpx2.AsyncHTTPTransport(verify=identity.tls, socket_options=KEEPALIVE, limits=limits)
+    timeout = httpx2.Timeout(CONNECT_TIMEOUT_SECONDS, read=None)
+    return httpx2.AsyncClient(transport=transport, headers=identity.headers, timeout=timeout, trust_env=False)
 
 
 class KeyWatch:
@@ -134,15 +134,15 @@ class KeyWatch:
                 async with _client(endpoint.identity) as http:
                     await self._read_key(http, node, endpoint.url)
                     await self._follow(http, node, endpoint.url)
-            except httpx.TimeoutException:
+            except httpx2.TimeoutException:
                 pass  # the member is silent, not moved: reopen the watch at the same endpoint
-            except (httpx.HTTPError, OSError, ValueError, KeyError):
+            except (httpx2.HTTPError, OSError, ValueError, KeyError):
                 await asyncio.to_thread(service.look_again, endpoint)
             finally:
                 self.live.discard(node)
             await asyncio.sleep(REOPEN_SECONDS)
 
-    async def _read_key(self, http: httpx.AsyncClient, node: str, base: str) -> None:
+    async def _read_key(self, http: httpx2.AsyncClient, node: str, base: str) -> None:
         """Read the key. The watch continues from there at first, and when etcd's data has been replaced."""
         known_revision = self._last_revision
         answer = await http.post(f"{base}/v3/kv/range", json={"key": self._key}, timeout=CONNECT_TIMEOUT_SECONDS)
@@ -158,7 +158,7 @@ class KeyWatch:
             self._last_revision = revision
             self._report(holder, revision, node, exact=False)
 
-    async def _follow(self, http: httpx.AsyncClient, node: str, base: str) -> None:
+    async def _follow(self, http: httpx2.AsyncClient, node: str, base: str) -> None:
         request = {"create_request": {"key": self._key, "start_revision": str(self._last_revision + 1)}}
         opened_at_revision: int | None = None
         async with http.stream("POST", f"{base}/v3/watch", json=request) as stream:

@@ -22,7 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, cast
 
-import httpx
+import httpx2
 
 from labhelpers.lab.clients.etcd import REFUSED_LOGIN
 from labhelpers.lab.clients.transport import Service, etcd_service, patroni_service
@@ -269,7 +269,7 @@ class Sampler:
         while True:
             sample = EtcdSample(time.monotonic(), name, answered=False)
             if self._states.get(name) not in NOT_RUNNING and self._may_send():
-                with contextlib.suppress(httpx.HTTPError, OSError, ValueError, KeyError):  # recorded as not answered
+                with contextlib.suppress(httpx2.HTTPError, OSError, ValueError, KeyError):  # recorded as not answered
                     body = await request_json(etcd, "POST", ETCD_STATUS, json={}, timeout=ANSWER_TIMEOUT_SECONDS)
                     sample = read_etcd_status(body, name, time.monotonic())
             self._on_record(sample)
@@ -291,7 +291,7 @@ class Sampler:
 
         for _ in range(len(members)):
             if self._quorum.has_majority and self._states.get(members[0]) not in NOT_RUNNING and self._may_send():
-                with contextlib.suppress(httpx.HTTPError, OSError, ValueError):  # recorded as unknown if all fail
+                with contextlib.suppress(httpx2.HTTPError, OSError, ValueError):  # recorded as unknown if all fail
                     return await read_lease(post, self._scope)
             members.rotate(-1)
         return LeaseSample(time.monotonic())
@@ -320,7 +320,7 @@ class Sampler:
             body = await request_json(patroni, "GET", "patroni", timeout=ANSWER_TIMEOUT_SECONDS)
             now = time.monotonic()
             return read_answer(body, at=now, member=name, node_state=state, took_seconds=now - begin)
-        except (httpx.HTTPError, OSError, ValueError):
+        except (httpx2.HTTPError, OSError, ValueError):
             pass  # ask PostgreSQL directly, or record that the member did not answer
         state = self._states.get(name)
         probe = self._probes.get(name)
@@ -354,14 +354,14 @@ async def request_json(service: Service, method: str, path: str, *, timeout: flo
     """Send a request without blocking the event loop.
 
     Args:
-        timeout: Seconds for the whole request. The timeout of httpx alone applies to each phase separately.
-        **request: Further arguments for httpx.
+        timeout: Seconds for the whole request. The timeout of httpx2 alone applies to each phase separately.
+        **request: Further arguments for httpx2.
 
     Returns:
         The JSON object in the response, whatever its HTTP status.
 
     Raises:
-        httpx.HTTPError: The request failed.
+        httpx2.HTTPError: The request failed.
         TimeoutError: There was no response in time.
         ValueError: The response is not a JSON object.
     """

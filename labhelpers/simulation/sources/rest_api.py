@@ -12,6 +12,8 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+import certifi
+
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.allowlist import section
@@ -157,7 +159,8 @@ class RestApi:
         self.address = f"{parts.scheme.lower()}://{name}:{port}"
         if tls != TlsFiles() and self.address.startswith("http:"):
             raise UsageError(tr("--cacert, --cert and --key need an address that begins with https://."))
-        self._verify = tls.context() if tls != TlsFiles() else True
+        # Public authorities only, whatever SSL_CERT_FILE says: httpx2's default would take the system's.
+        self._verify = (tls if tls != TlsFiles() else TlsFiles(Path(certifi.where()))).context()
 
     def get(self, path: str) -> Mapping[str, Any]:
         """Return the JSON object at an endpoint.
@@ -168,14 +171,14 @@ class RestApi:
         Raises:
             LabError: The request fails, or the response is too long, too slow or not a JSON object with status 200.
         """
-        import httpx
+        import httpx2
 
         deadline = time.monotonic() + RESPONSE_TIMEOUT_SECONDS
         body = b""
         try:
             # No proxy, no .netrc, no redirection: the request goes to that address alone.
             with (
-                httpx.Client(
+                httpx2.Client(
                     timeout=RESPONSE_TIMEOUT_SECONDS, verify=self._verify, trust_env=False, follow_redirects=False
                 ) as client,
                 client.stream("GET", self.address + path, headers={"Accept-Encoding": "identity"}) as response,
@@ -185,9 +188,9 @@ class RestApi:
                     if len(body) > LARGEST_BYTES or time.monotonic() > deadline:
                         raise _no_answer(self.address, tr("the response is too large or too slow"))
                 status = response.status_code
-        except (httpx.HTTPError, httpx.InvalidURL, ssl.SSLError) as error:
+        except (httpx2.HTTPError, httpx2.InvalidURL, ssl.SSLError) as error:
             # With TLS 1.3, a server rejects a client's certificate after the handshake, and may just disconnect.
-            is_dropped = isinstance(error, httpx.ReadError | httpx.WriteError | httpx.RemoteProtocolError)
+            is_dropped = isinstance(error, httpx2.ReadError | httpx2.WriteError | httpx2.RemoteProtocolError)
             if "[SSL" in str(error) or (is_dropped and self.address.startswith("https:")):
                 raise LabError(
                     tr(

@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 
 import click
-import httpx
+import httpx2
 
 from labhelpers.common.environment import as_child
 from labhelpers.common.errors import HostError, LabError
@@ -124,7 +124,7 @@ def await_token() -> None:
         HostError: The service fails, or another JupyterLab has its port.
         WaitTimeoutError: JupyterLab has not answered after ``START_SECONDS``.
     """
-    if _await_answer() == httpx.codes.OK:
+    if _await_answer() == httpx2.codes.OK:
         return
     as_root(["systemctl", "restart", SERVICE])
     status = _await_answer()
@@ -132,7 +132,7 @@ def await_token() -> None:
         raise HostError(
             tr("JupyterLab does not start. To see why, run on that machine: sudo journalctl -u {unit}", unit=SERVICE)
         )
-    if status != httpx.codes.OK:
+    if status != httpx2.codes.OK:
         message = tr(
             "another program uses port {port}, perhaps a JupyterLab that was started by hand. Stop it, and try again.",
             port=JUPYTERLAB_PORT,
@@ -157,8 +157,8 @@ def _status() -> int | None:
     token = (Path.home() / SETTINGS / "token").read_text(encoding="ascii")
     url = f"http://localhost:{JUPYTERLAB_PORT}/api/status"
     try:
-        return httpx.get(url, headers={"Authorization": f"token {token}"}, timeout=30, trust_env=False).status_code
-    except httpx.TransportError:
+        return httpx2.get(url, headers={"Authorization": f"token {token}"}, timeout=30, trust_env=False).status_code
+    except httpx2.TransportError:
         return None
 
 

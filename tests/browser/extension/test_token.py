@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from unittest.mock import MagicMock
 
-import httpx
+import httpx2
 from tornado.web import RequestHandler
 
 from labhelpers.jupyter.server_extension import _load_jupyter_server_extension
@@ -27,14 +27,14 @@ def registered_requests() -> list[tuple[str, str]]:
     ]
 
 
-def is_refused(response: httpx.Response) -> bool:
+def is_refused(response: httpx2.Response) -> bool:
     return response.status_code == 403 or response.headers.get("Location", "").startswith("/login")
 
 
 def test_each_url_refuses_a_missing_or_wrong_token(jupyterlab: JupyterLab) -> None:
     requests = registered_requests()
     assert {("GET", "/workshop"), ("POST", "/workshop/preparation")} <= set(requests)
-    with httpx.Client(
+    with httpx2.Client(
         base_url=jupyterlab.address, headers=XSRF, timeout=PATIENCE_MILLISECONDS / 1000, trust_env=False
     ) as client:
         for method, path in [*requests, ("GET", "/nbconvert/workshop/en/00_welcome.ipynb")]:

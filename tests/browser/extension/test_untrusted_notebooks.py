@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-import httpx
+import httpx2
 import pytest
 from nbformat.sign import yield_everything
 from playwright.sync_api import Page, expect
@@ -274,8 +274,8 @@ def test_html_neither_covers_other_cells_nor_replaces_properties(page: Page, fol
     assert not page.evaluate("'forged' in document")
 
 
-def contents(jupyterlab: JupyterLab, method: str, path: str, body: Json | None = None) -> httpx.Response:
-    return httpx.request(method, jupyterlab.url(f"api/contents/{path}"), json=body, timeout=60, trust_env=False)
+def contents(jupyterlab: JupyterLab, method: str, path: str, body: Json | None = None) -> httpx2.Response:
+    return httpx2.request(method, jupyterlab.url(f"api/contents/{path}"), json=body, timeout=60, trust_env=False)
 
 
 def served(jupyterlab: JupyterLab, folder: Path) -> Json:
@@ -362,10 +362,10 @@ def test_export_does_not_import_a_module_that_the_notebook_names(
     (jupyterlab.clone / "named.py").write_text(f"open({str(folder / 'notes')!r}, 'w').write('imported')")
     chapter["metadata"]["language_info"]["nbconvert_exporter"] = "named.Exporter"
     write(folder, chapter)
-    response = httpx.get(jupyterlab.url(f"nbconvert/script/{folder.name}/received.ipynb"), timeout=60, trust_env=False)
+    response = httpx2.get(jupyterlab.url(f"nbconvert/script/{folder.name}/received.ipynb"), timeout=60, trust_env=False)
     assert response.status_code == 403 and "This export is disabled" in response.text
     assert notes(folder) == ""
-    assert list(httpx.get(jupyterlab.url("api/nbconvert"), timeout=60, trust_env=False).json()) == ["workshop"]
+    assert list(httpx2.get(jupyterlab.url("api/nbconvert"), timeout=60, trust_env=False).json()) == ["workshop"]
 
 
 def test_sources_cannot_be_changed_through_jupyterlab(jupyterlab: JupyterLab, folder: Path, chapter: Json) -> None:

@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-import httpx
+import httpx2
 import pytest
 
 from labhelpers.cli.start import SERVER
@@ -25,8 +25,8 @@ TOKEN = "only-for-this-test"
 
 def answers(port: int, token: str) -> int | None:
     try:
-        return httpx.get(f"http://127.0.0.1:{port}/api/contents?token={token}", timeout=2, trust_env=False).status_code
-    except httpx.HTTPError:
+        return httpx2.get(f"http://127.0.0.1:{port}/api/contents?token={token}", timeout=2, trust_env=False).status_code
+    except httpx2.HTTPError:
         return None
 
 

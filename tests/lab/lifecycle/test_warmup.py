@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import httpx
+import httpx2
 import pytest
 
 from labhelpers.lab.nodes.topology import PLAYBOOK
@@ -63,7 +63,7 @@ def mirror_that_goes_down(upstream: str) -> Iterator[str]:
             if len(served_paths) > PACKAGES_SERVED:
                 self.send_error(503)
                 return
-            answer = httpx.get(upstream.rstrip("/") + self.path, timeout=60, follow_redirects=True)
+            answer = httpx2.get(upstream.rstrip("/") + self.path, timeout=60, follow_redirects=True)
             self.send_response(answer.status_code)
             self.send_header("Content-Length", str(len(answer.content)))
             self.end_headers()

@@ -13,7 +13,7 @@ import time
 from dataclasses import dataclass, field
 from typing import Literal, get_args
 
-import httpx
+import httpx2
 from pexpect.fdpexpect import fdspawn
 
 from labhelpers import incidents
@@ -82,11 +82,11 @@ class WriteWatch:
 
     def _ask(self, node: str) -> None:
         url = f"http://{self._addresses[node]}:8008/primary"
-        with httpx.Client(timeout=0.5, trust_env=False) as client:
+        with httpx2.Client(timeout=0.5, trust_env=False) as client:
             while not self._stop.is_set():
                 try:
-                    serves = client.get(url).status_code == httpx.codes.OK
-                except httpx.HTTPError:
+                    serves = client.get(url).status_code == httpx2.codes.OK
+                except httpx2.HTTPError:
                     serves = False
                 self._note(node, serves)
                 self._stop.wait(0.1)

@@ -18,7 +18,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import httpx
+import httpx2
 import pytest
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
@@ -100,7 +100,7 @@ class Class:
         """Return the status of a request to the gateway, whose certificate must be from the CA that was fetched."""
         site = f"{name}.{DOMAIN}"
         trust = ssl.create_default_context(cafile=self.directory / "class" / "gateway-ca.crt")
-        with httpx.Client(verify=trust, trust_env=False, timeout=60) as client:
+        with httpx2.Client(verify=trust, trust_env=False, timeout=60) as client:
             url = f"https://{self.machines['gateway'].address}{path}"
             return client.get(url, headers={"Host": site, **headers}, extensions={"sni_hostname": site}).status_code
 
@@ -255,8 +255,8 @@ def test_one_token_does_not_open_the_other_machine(lesson: Class, browser: Brows
 
 def test_only_the_gateway_reaches_jupyterlab_and_it_reaches_nothing_else(lesson: Class) -> None:
     address = lesson.machines["ada"].address
-    with pytest.raises(httpx.ConnectError):
-        httpx.get(f"http://{address}:8888/api", trust_env=False)
+    with pytest.raises(httpx2.ConnectError):
+        httpx2.get(f"http://{address}:8888/api", trust_env=False)
     ssh = f"sudo ssh -i /var/lib/workshop-gateway/key -o StrictHostKeyChecking=no {USER}@{address}"
     gateway = lesson.machines["gateway"]
     assert gateway.run(f"{ssh} true").returncode == 1, "/bin/false runs instead; a refused login would be 255"

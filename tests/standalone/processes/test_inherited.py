@@ -369,8 +369,8 @@ def test_a_batch_runs_without_a_users_ipython_profile(tmp_path: Path, monkeypatc
 HAS_TO_SAY = {
     "subprocess.run": "env",
     "subprocess.Popen": "env",
-    "httpx.Client": "trust_env",
-    "httpx.AsyncClient": "trust_env",
+    "httpx2.Client": "trust_env",
+    "httpx2.AsyncClient": "trust_env",
 }
 """Arguments that each such call needs, directly or by ``**as_child(…)``, so as not to inherit the user's settings."""
 

@@ -84,4 +84,4 @@ def test_click_messages_are_translated_into_french() -> None:
 def test_the_list_of_commands_imports_no_slow_library() -> None:
     script = "import sys, labhelpers.cli.main as m; m.workshop(['-h'], standalone_mode=False); print(*sys.modules)"
     modules = set(in_language("en", "-c", script).splitlines()[-1].split())
-    assert not modules & {"IPython", "ansible", "fabric", "httpx", "nbformat", "pandas", "plotly", "psycopg", "rich"}
+    assert not modules & {"IPython", "ansible", "fabric", "httpx2", "nbformat", "pandas", "plotly", "psycopg", "rich"}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import Any
 
-import httpx
+import httpx2
 
 from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.incidents.cluster import LiveCluster
@@ -29,12 +29,12 @@ class SilentPatroni(Patroni):
         self.asked: list[str] = []
         self.members: list[dict[str, Any]] = []
 
-    def _request(self, method: str, node: str, path: str, *_: Any) -> httpx.Response:
+    def _request(self, method: str, node: str, path: str, *_: Any) -> httpx2.Response:
         assert (method, path) == ("GET", "cluster")
         self.asked.append(node)
         if node != self.answering:
             raise PatroniUnreachableError(node, "no answer")
-        return httpx.Response(200, json={"scope": self.scope, "members": self.members})
+        return httpx2.Response(200, json={"scope": self.scope, "members": self.members})
 
     def is_confirmed(self, cluster: Cluster) -> bool:
         return True

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from unittest.mock import Mock
 
-import httpx
+import httpx2
 import pytest
 
 from labhelpers.common.errors import PatroniUnreachableError
@@ -26,12 +26,12 @@ class RecoveringCluster(patroni.Patroni):
     def _service(self, node: str) -> Mock:
         return Mock(ask=lambda method, path, **_: self._answer(node, path))
 
-    def _answer(self, node: str, path: str) -> httpx.Response:
+    def _answer(self, node: str, path: str) -> httpx2.Response:
         if path == "config":
-            error_page = httpx.Response(502, html="<!DOCTYPE HTML>\n<h1>Error response</h1>")
-            return httpx.Response(200, json={"ttl": 20}) if self.has_config else error_page
+            error_page = httpx2.Response(502, html="<!DOCTYPE HTML>\n<h1>Error response</h1>")
+            return httpx2.Response(200, json={"ttl": 20}) if self.has_config else error_page
         role = {"role": "primary"} if node == "pg-2" else {"role": "replica", "replication_state": "streaming"}
-        return httpx.Response(200, json={"state": "running", "timeline": 5, "dcs_last_seen": time.time(), **role})
+        return httpx2.Response(200, json={"state": "running", "timeline": 5, "dcs_last_seen": time.time(), **role})
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from contextlib import nullcontext
 from dataclasses import replace
 from typing import Any
 
-import httpx
+import httpx2
 import pytest
 
 from labhelpers.common.errors import PatroniRefusedError, PatroniUnreachableError, WaitTimeoutError
@@ -30,21 +30,21 @@ class PartitionedCluster(Patroni):
         self.scopes: dict[str, str] = {}
         self.read: dict[str, str] = {}
 
-    def _request(self, method: str, node: str, path: str, *_: Any) -> httpx.Response:
+    def _request(self, method: str, node: str, path: str, *_: Any) -> httpx2.Response:
         if node not in self.seen:
             raise PatroniUnreachableError(node, "no answer")
         if self.seen[node] == "refused":
             raise PatroniRefusedError(node, "401")
         if path == "config":
-            return httpx.Response(200, json={"written under": self.read[node]})
+            return httpx2.Response(200, json={"written under": self.read[node]})
         if path == "history":
-            return httpx.Response(200, json=[[1, 4096, "no recovery target specified", None, self.read[node]]])
+            return httpx2.Response(200, json=[[1, 4096, "no recovery target specified", None, self.read[node]]])
         self.read[node] = self.seen[node]
         members = [
             {"name": name, "role": "leader" if name == self.seen[node] else "replica", "state": "running"}
             for name in self._topology.postgres
         ]
-        return httpx.Response(200, json={"scope": self.scopes.get(node, self.scope), "members": members})
+        return httpx2.Response(200, json={"scope": self.scopes.get(node, self.scope), "members": members})
 
     def node_status(self, node: str, timeout: float = 1) -> dict[str, Any] | None:
         if node not in self.roles:
@@ -139,8 +139,8 @@ def test_member_is_mapped_to_the_node_that_it_runs_on(
     addresses = {"api_url": f"http://{api_host}:8008/patroni", "host": topology.node(postgres_host).address}
 
     class OneMember(Patroni):
-        def _request(self, *_: Any) -> httpx.Response:
-            return httpx.Response(200, json={"members": [{"name": name, "role": "leader", **addresses}]})
+        def _request(self, *_: Any) -> httpx2.Response:
+            return httpx2.Response(200, json={"members": [{"name": name, "role": "leader", **addresses}]})
 
         def node_status(self, node: str, timeout: float = 1) -> dict[str, Any] | None:
             return {"patroni": {"name": name}} if node == "pg-2" and answers else None

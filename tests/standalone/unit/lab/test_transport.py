@@ -13,7 +13,7 @@ from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-import httpx
+import httpx2
 import pytest
 
 from labhelpers.lab.clients import transport
@@ -112,7 +112,7 @@ def test_configuration_is_not_read_while_the_service_responds(serve: Serve) -> N
 def test_etcd_token_from_before_a_restore_is_replaced(serve: Serve) -> None:
     url = f"http://{serve()}"
     service = Service(Endpoint(url, Identity("t.999")), Configuration(Endpoint(url, Identity("t.1"))))
-    with pytest.raises(httpx.TimeoutException):
+    with pytest.raises(httpx2.TimeoutException):
         service.ask("POST", "v3/kv/range", timeout=0.2, json={})
     assert service.ask("POST", "v3/kv/range", timeout=5, json={}).is_success
 
@@ -135,7 +135,7 @@ def test_transport_error_is_raised_and_configuration_read_only_once(serve: Serve
     configuration = Configuration(None)
     service = Service(Endpoint(f"http://{serve(self_signed())}"), configuration)
     for _ in range(3):
-        with pytest.raises(httpx.TransportError):
+        with pytest.raises(httpx2.TransportError):
             service.ask("GET", "patroni", timeout=5)
     assert configuration.times == 1
 
@@ -145,7 +145,7 @@ def test_client_follows_a_service_that_disables_tls(serve: Serve) -> None:
     with_tls, without = serve(self_signed()), serve()
     configuration = Configuration(Endpoint(f"https://{without}"))
     service = Service(Endpoint(f"http://{with_tls}"), configuration)
-    with pytest.raises(httpx.ConnectError, match="SSL"):
+    with pytest.raises(httpx2.ConnectError, match="SSL"):
         service.ask("GET", "patroni", timeout=5)
     configuration.endpoint = Endpoint(f"http://{without}")
     assert service.ask("GET", "patroni", timeout=5).json() == {"role": "primary"}
@@ -155,7 +155,7 @@ def test_configuration_is_not_read_after_a_timeout() -> None:
     with socket.create_server(("127.0.0.1", 0)) as deaf:
         configuration = Configuration(None)
         service = Service(Endpoint(f"http://127.0.0.1:{deaf.getsockname()[1]}"), configuration)
-        with pytest.raises(httpx.TimeoutException):
+        with pytest.raises(httpx2.TimeoutException):
             service.ask("GET", "patroni", timeout=0.1)
     assert configuration.times == 0
 
@@ -185,7 +185,7 @@ def test_expired_certificate_is_reported_and_the_service_still_queried(
     if is_trusted:
         assert service.ask("GET", "patroni", timeout=5, sender=service).is_success
     else:
-        with pytest.raises(httpx.ConnectError, match="certificate has expired"):
+        with pytest.raises(httpx2.ConnectError, match="certificate has expired"):
             service.ask("GET", "patroni", timeout=5, sender=service)
 
 

@@ -73,6 +73,12 @@ def test_tls_handshake_error_names_the_certificate_options(folder: Path, port: i
         RestApi(f"https://{host}:{port}", tls_files(folder, names)).get("/config")
 
 
+def test_only_an_option_adds_an_authority(folder: Path, port: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SSL_CERT_FILE", str(folder / "server.crt"))
+    with pytest.raises(LabError, match="CERTIFICATE_VERIFY_FAILED"):
+        RestApi(f"https://localhost:{port}", TlsFiles()).get("/config")
+
+
 def test_a_key_of_another_certificate_is_refused(folder: Path) -> None:
     with pytest.raises(UsageError, match="cannot be loaded"):
         RestApi("https://localhost", tls_files(folder, "server.crt client.crt stranger.key"))
