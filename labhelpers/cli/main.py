@@ -28,6 +28,7 @@ from labhelpers.common.logs import configure_logging
 from labhelpers.common.paths import STATE
 from labhelpers.common.suggested_commands import command_hint, program
 from labhelpers.common.typography import NO_BREAK_SPACE, french
+from labhelpers.course.authoring.errors import CHAPTERS
 
 INTERRUPTED = 130
 PASSTHROUGH_COMMANDS = ("ssh", "test")
@@ -152,6 +153,8 @@ def _introduction() -> str:
 def workshop(ctx: click.Context, debug: bool) -> None:
     configure_logging(debug=debug)
     logger.info("workshop %s", ctx.invoked_subcommand)
+    if chapters := os.environ.get(CHAPTERS):  # kernels and background processes start in other directories
+        os.environ[CHAPTERS] = str(Path(chapters).expanduser().absolute())
     if ctx.invoked_subcommand not in ("doctor", "simulate"):  # the others may pass the proxy on to another program
         from labhelpers.lifecycle.proxy import check_environment, inherit_from_sudo
 

@@ -10,12 +10,12 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from labhelpers.common.errors import UsageError, did_you_mean
-from labhelpers.common.yaml_text import YamlLimitError, YamlMistakeError, load_prose
 from labhelpers.course.authoring.catalogue import read_own_chapters, select_chapters
 from labhelpers.course.authoring.errors import InvalidSourcesError, SourceError
 from labhelpers.course.authoring.own_chapters import is_own
 from labhelpers.course.authoring.parameters import parameters_of
 from labhelpers.course.authoring.source import Chapter, read_source
+from labhelpers.course.quiz import read_quiz
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 
 CHAPTER_LINE = re.compile(r"^%chapter +(\d+)", re.M)
@@ -55,27 +55,11 @@ def _usable(chapters: Iterable[Chapter], errors: list[SourceError]) -> tuple[lis
 
 def _require_questions(chapter: Chapter) -> None:
     """The slides and the book read a question without executing its cell."""
-    for cell in (cell for cell in chapter.cells if cell.text.startswith("%%predict")):
-        head, _, body = cell.text.partition("\n")
+    for cell in chapter.cells:
         try:
-            document = load_prose(body)
-        except YamlLimitError as limit:
-            raise SourceError(chapter.path, cell.line, f"the question can't be read: {limit.reason}") from None
-        except YamlMistakeError:
-            document = None
-        match head.split(), document:
-            case [_, _, *_], {"question": str(), "answers": [_, _, *_] as answers} if all(map(_is_answer, answers)):
-                pass
-            case _:
-                reason = (
-                    "a question is %%predict NAME, then YAML with question: and two or more answers:. "
-                    "Put quotes around a text that has a colon"
-                )
-                raise SourceError(chapter.path, cell.line, reason)
-
-
-def _is_answer(item: object) -> bool:
-    return isinstance(item, str) or (isinstance(item, dict) and len(item) == 1)
+            read_quiz(cell.text)
+        except UsageError as error:
+            raise SourceError(chapter.path, cell.line, str(error).removesuffix(".")) from None
 
 
 def _require_checks(chapter: Chapter) -> None:

@@ -20,6 +20,7 @@ from traitlets import default
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.state_files import StateFileTooNewError, require_format
+from labhelpers.course.authoring.provenance import FORMAT
 from labhelpers.course.authoring.repairs import Json, delivered_claim, repaired, replace_unreadable
 from labhelpers.course.authoring.updates import updated
 from labhelpers.jupyter.copies import COPY, SEEN, keep_version, typed_texts
@@ -137,7 +138,7 @@ def _refuse_later_format(notebook: Any, path: str) -> None:
     """Refuse a later version's chapter, which an update would turn into this version's."""
     claim = notebook.metadata.get("workshop")
     try:
-        require_format(Path(path), claim.get("format") if isinstance(claim, dict) else None)
+        require_format(Path(path), claim.get("format") if isinstance(claim, dict) else None, FORMAT)
     except StateFileTooNewError as error:
         raise HTTPError(400, str(error)) from error
 

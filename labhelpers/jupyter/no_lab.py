@@ -17,6 +17,7 @@ from labhelpers.common.i18n import language, speaking, tr
 from labhelpers.common.installation import COURSE_FILES
 from labhelpers.course.authoring.catalogue import chapter_files
 from labhelpers.course.chapters.loader import load_chapter
+from labhelpers.course.quiz import parse_question
 from labhelpers.jupyter.learning_paths import page_language
 from labhelpers.jupyter.reference import CLAIM_KEYS, find_reference
 from labhelpers.lifecycle.requirements import MissingRequirement
@@ -61,8 +62,6 @@ class NoLabHandler(APIHandler):
 
 def _questions_of(claim: dict[str, str]) -> dict[str, list[str]]:
     """Return the text of each prediction, followed by its answers, by the ID of its cell."""
-    from labhelpers.jupyter.widgets.question import parse_question  # only here, because it loads slowly
-
     notebook, questions = find_reference(claim), {}
     for cell in notebook["cells"] if notebook else ():
         if "predict" in cell["metadata"].get("tags", ()):

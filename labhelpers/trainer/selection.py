@@ -20,7 +20,7 @@ from labhelpers.course.authoring.errors import SourceError
 from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.course.authoring.own_chapters import is_own
 from labhelpers.course.authoring.parameters import parameters_of
-from labhelpers.course.authoring.provenance import has_tag
+from labhelpers.course.authoring.provenance import FORMAT, has_tag
 from labhelpers.course.authoring.source import FILE_NAME, Chapter
 from labhelpers.course.authoring.updates import version_of
 from labhelpers.course.validation import select_usable
@@ -134,7 +134,7 @@ def collect(selection: Selection, sources: Iterable[Path]) -> Material:
             unreadable.append(path)
             continue
         claim = run.metadata.get("workshop", {})
-        require_format(path, claim.get("format"))
+        require_format(path, claim.get("format"), FORMAT)
         key = str(claim.get("chapter")), str(claim.get("language"))
         is_of_edition = claim.get("edition", DEFAULT_EDITION.name) == selection.edition.name
         is_of_chapter = is_of_edition and key in current and not _is_other_clients(path, current[key].chapter)

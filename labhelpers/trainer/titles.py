@@ -10,12 +10,10 @@ from dataclasses import dataclass
 from functools import cache
 
 from labhelpers.common.i18n import Language
-from labhelpers.common.yaml_text import load_prose
 from labhelpers.course.authoring.catalogue import chapter_files
 from labhelpers.course.authoring.own_chapters import is_own
+from labhelpers.course.quiz import read_quiz
 from labhelpers.course.validation import usable_own_chapters
-
-PREDICT = "%%predict "
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,12 +33,8 @@ class Question:
 
 def read_question(source: str) -> Question | None:
     """Return the question in a ``%%predict`` cell; None if the cell is of another kind."""
-    head, _, body = source.partition("\n")
-    if not head.startswith(PREDICT):
-        return None
-    document = load_prose(body)
-    labels = [next(iter(answer)) if isinstance(answer, dict) else answer for answer in document["answers"]]
-    return Question(head.split()[1], document["question"].strip(), tuple(label.strip() for label in labels))
+    quiz = read_quiz(source)
+    return Question(quiz.key, quiz.text, tuple(answer.label for answer in quiz.answers)) if quiz else None
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from labhelpers.jupyter.widgets.question import parse_question
+from labhelpers.course.quiz import parse_question
 
 DEVIATIONS = 2.0
 

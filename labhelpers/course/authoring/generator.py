@@ -22,7 +22,7 @@ from labhelpers.course.authoring.catalogue import MINE, PATH_TITLES, PATHS
 from labhelpers.course.authoring.figures import with_figures
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.course.authoring.placeholder import with_prompt
-from labhelpers.course.authoring.provenance import CHECKSUM, checksum
+from labhelpers.course.authoring.provenance import CHECKSUM, FORMAT, checksum
 from labhelpers.course.authoring.source import Cell, Chapter
 from labhelpers.course.authoring.tasks import notebook_cells
 from labhelpers.course.authoring.updates import version_of
@@ -80,7 +80,7 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
                 "workshop": {
                     "chapter": chapter.number,
                     "edition": chapter.edition.name,
-                    "format": 1,
+                    "format": FORMAT,
                     "language": language,
                     "title": chapter.title[language],
                     "minutes": chapter.minutes,

@@ -22,11 +22,7 @@ LIKE_A_CHAPTER = re.compile(r"\d\d?[-_ ].*\.md(\.txt)?", re.IGNORECASE)
 
 def chapters_folder() -> Path | None:
     """Return the folder of the trainer's chapters; None if none is named."""
-    if not (name := os.environ.get(CHAPTERS)):
-        return None
-    folder = Path(name).expanduser().absolute()
-    os.environ[CHAPTERS] = str(folder)  # kernels and background processes start in other directories
-    return folder
+    return Path(name).expanduser().absolute() if (name := os.environ.get(CHAPTERS)) else None
 
 
 def is_own(source: Path) -> bool:

@@ -13,6 +13,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+FORMAT = 1
+"""The number in a chapter's ``workshop`` metadata."""
 CHECKSUM = "workshop_checksum"
 EDITORS_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f-]{27})?")
 """The ID that JupyterLab, VS Code or nbformat gives to a new cell, and to the copy of one."""

@@ -13,8 +13,8 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.lab import progress
 
 if TYPE_CHECKING:
+    from labhelpers.course.quiz import Quiz
     from labhelpers.jupyter.variables import KeptVariables
-    from labhelpers.jupyter.widgets.question import Quiz
     from labhelpers.lab.lab import Lab
 
 

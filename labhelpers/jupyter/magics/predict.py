@@ -13,6 +13,7 @@ from labhelpers.common.activity import activity
 from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.quiz import Quiz, condition_of, parse_question
 from labhelpers.jupyter.flow import current_step
 from labhelpers.jupyter.magics.arguments import parse, with_arguments, without_comment
 from labhelpers.jupyter.magics.base import WorkshopMagics
@@ -30,7 +31,7 @@ class PredictionMagics(WorkshopMagics):
     def predict(self, line: str, cell: str) -> None:
         """Ask for a prediction. The cell is YAML: question, answers, default."""
         args = parse(self.predict, without_comment(line))
-        quiz = question.parse_question(args.key, cell)
+        quiz = parse_question(args.key, cell)
         previous_quiz = self.session.predictions.get(args.key)
         if previous_quiz is not None and previous_quiz.touched and previous_quiz.answers == quiz.answers:
             quiz.chosen, quiz.touched = previous_quiz.chosen, True
@@ -57,7 +58,7 @@ class PredictionMagics(WorkshopMagics):
         KIND is the cause, such as switchover. A recording reports its outage by itself.
         """
         args = split_outcome(line)
-        must = question.condition_of(f"%outcome {args.key}", args.must) if args.must else None
+        must = condition_of(f"%outcome {args.key}", args.must) if args.must else None
         try:
             measured = evaluate(args.expression, self.names)
         except LabError as error:
@@ -135,7 +136,7 @@ def _report_unplanned_run(args: OutcomeLine, measured: Any) -> None:
     NotebookCanvas().draw(card(text, WARN), text)
 
 
-def _report_of(args: OutcomeLine, quiz: question.Quiz | None, measured: Any) -> dict[str, object]:
+def _report_of(args: OutcomeLine, quiz: Quiz | None, measured: Any) -> dict[str, object]:
     """Return the data from which the book reveals the outcome: the value, and the labels of the right answers."""
     has_value = not args.known and question.measured_text(measured) != question.measured_text(None)
     return {

@@ -17,13 +17,13 @@ from labhelpers.common.paths import validate_lab_name
 from labhelpers.course import checks
 from labhelpers.course.authoring import catalogue
 from labhelpers.course.execution import start_states
+from labhelpers.course.quiz import parse_question
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, split, split_command
 from labhelpers.jupyter.magics.file import fields_of, render
 from labhelpers.jupyter.magics.watch_conditions import parse_conditions
 from labhelpers.jupyter.widgets import quorum
 from labhelpers.jupyter.widgets.panel import panel
-from labhelpers.jupyter.widgets.question import parse_question
 from labhelpers.lab import lock
 from labhelpers.lab.clients.pgbackrest import parse_info
 from labhelpers.lab.lab import Lab

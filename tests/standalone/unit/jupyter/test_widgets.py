@@ -12,10 +12,11 @@ import pytest
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import speaking
 from labhelpers.course.execution.executor import findings
+from labhelpers.course.quiz import parse_question
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.predict import OutcomeLine, PredictionMagics, evaluate, split_outcome
 from labhelpers.jupyter.widgets.nodemap import map_html, map_text
-from labhelpers.jupyter.widgets.question import parse_question, question_text, render_outcome
+from labhelpers.jupyter.widgets.question import question_text, render_outcome
 from labhelpers.jupyter.widgets.quorum import Quorum, picture_html, table_text
 from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.lab.edition import DEFAULT_EDITION

@@ -16,10 +16,11 @@ from labhelpers.cli.main import main
 from labhelpers.common.errors import LabError
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.checks import CheckFailedError
+from labhelpers.course.quiz import parse_question
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.chapter import CourseMagics
 from labhelpers.jupyter.magics.predict import PredictionMagics
-from labhelpers.jupyter.widgets.question import parse_question, to_progress_entry
+from labhelpers.jupyter.widgets.question import to_progress_entry
 from labhelpers.lab import progress
 from labhelpers.lab.progress import (
     AnswerEntry,

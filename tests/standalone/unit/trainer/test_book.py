@@ -19,9 +19,9 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.course.authoring.catalogue import notebooks_directory
 from labhelpers.course.authoring.generator import notebook_json
+from labhelpers.course.quiz import parse_question
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.predict import PredictionMagics
-from labhelpers.jupyter.widgets.question import parse_question
 from labhelpers.trainer.book import Book, build_book
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
 from labhelpers.trainer.book.code_listing import Listing, listings
