@@ -97,6 +97,16 @@ patronictl() {
   fi
 }
 SCRIPT
+# A terminal stays on a node from one chapter to the next.
+cat >"$root/etc/profile.d/workshop.sh" <<'SCRIPT'
+case $- in *i*)
+  workshop() {
+    echo 'workshop runs on the host. Type exit until you are back there.' >&2
+    echo 'workshop se lance sur l’hôte. Tapez exit jusqu’à y revenir.' >&2
+    return 127
+  } ;;
+esac
+SCRIPT
 
 # These units fail in a container, always or sometimes, and systemd would report the node as "degraded". The timers
 # would disturb measurements.

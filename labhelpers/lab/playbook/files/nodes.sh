@@ -80,7 +80,7 @@ create_node() {
   mkdir -p "$lab_dir/nodes/$node/root"
   [ -d "$dir" ] && return 0
   rm -rf "$new"
-  mkdir -p "$new"/{etc/ssh,etc/profile.d,root/.ssh}
+  mkdir -p "$new"/{etc/ssh,root/.ssh}
   printf '%s\n' "$node" >"$new/etc/hostname"
   cp "$lab_dir/hosts" "$new/etc/hosts"
   cp "$lab_dir/resolv.conf" "$new/etc/resolv.conf"
@@ -90,18 +90,8 @@ create_node() {
   cp "$keys/id_ed25519.pub" "$new/root/.ssh/authorized_keys"
   chmod 700 "$new/root" "$new/root/.ssh"
   chmod 600 "$new/etc/ssh/ssh_host_ed25519_key" "$new/root/.ssh/authorized_keys"
-  # A terminal stays on a node from one chapter to the next. A node does not know its user's language.
-  cat >"$new/etc/profile.d/workshop.sh" <<'SCRIPT'
-case $- in *i*)
-  workshop() {
-    echo 'workshop runs on the host. Type exit until you are back there.' >&2
-    echo 'workshop se lance sur l’hôte. Tapez exit jusqu’à y revenir.' >&2
-    return 127
-  } ;;
-esac
-SCRIPT
-  chmod 755 "$new" "$new"/etc/{,ssh,profile.d}
-  chmod 644 "$new"/etc/{hostname,hosts,resolv.conf,machine-id,profile.d/workshop.sh}
+  chmod 755 "$new" "$new/etc" "$new/etc/ssh"
+  chmod 644 "$new"/etc/{hostname,hosts,resolv.conf,machine-id}
   chown -R "$id_base:$id_base" "$new"
   mv "$new" "$dir"
 }
