@@ -37,14 +37,20 @@ _OUTSIDE = re.compile(
     r"|error validating peerURLs"
 )
 """Matches messages that say that a node's data, or its lack of data, does not fit the cluster. No restart helps."""
+_DAMAGED = re.compile(
+    r"wal(pb)?: (crc mismatch|file not found|snapshot|max entry size)|proto: (illegal|wrong)|raft log corrupted"
+    r'|cannot use none as id|"invalid database"|"checksum error"|signal SIGBUS'
+)
+"""Matches the messages with which etcd exits if its WAL or its database is damaged. Only a new copy helps."""
 _MISMATCH = re.compile(r'cluster ID mismatch.*"local-member-cluster-id":"(\w+)"')
 _ERROR_LEVELS = ("error", "fatal", "panic")
 
 LAST_RUN = (
     "run=$(systemctl show -P InvocationID etcd); "
-    f'[ -z "$run" ] || journalctl -q "_SYSTEMD_INVOCATION_ID=$run" -n {LINES} -o cat'
+    f'[ -z "$run" ] || journalctl -q "_SYSTEMD_INVOCATION_ID=$run" -n {10 * LINES} -o cat | '
+    rf"sed -E '/^(\s|$|goroutine |created by |[^ ]+\(.*\)$)/d' | tail -n {LINES}"
 )
-"""Prints etcd's messages since its last start; earlier ones are out of date."""
+"""Prints etcd's messages since its last start, without Go's stack traces; earlier messages are out of date."""
 _SCRIPT = f"""\
 echo "enabled $(systemctl is-enabled etcd 2>/dev/null)"
 echo "active $(systemctl is-active etcd 2>/dev/null)"
@@ -62,7 +68,8 @@ class ServiceReport:
         active: The output of ``systemctl is-active``.
         line: The log line that best explains a failure; empty if there is none.
         installed: Whether the systemd unit exists.
-        is_outside: Whether the log says that this etcd does not belong to the cluster of the other nodes.
+        is_outside: Whether the log says that this etcd's data does not fit the cluster of the other nodes.
+        is_damaged: Whether the reason is a damaged file.
     """
 
     enabled: bool = False
@@ -70,6 +77,7 @@ class ServiceReport:
     line: str = ""
     installed: bool = False
     is_outside: bool = False
+    is_damaged: bool = False
 
 
 def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Problem]:
@@ -266,11 +274,14 @@ def _unreachable_problem(
     node: str, report: ServiceReport, members: Sequence[EtcdMember], topology: Topology
 ) -> Problem:
     log = "journalctl -u etcd" if report.line else ""
+    outside = tr("etcd does not belong to the others' cluster, and no restart changes that")
+    if report.is_damaged:
+        outside = tr("etcd's data is damaged, so it must join the others again as a new member")
     if members and (report.is_outside or not member_of(node, members, topology)):
         return Problem(
             "etcd-removed",
             node,
-            tr("etcd does not belong to the others' cluster, and no restart changes that"),
+            outside,
             log,
             report.line,
             command_hint("heal", topology.lab),
@@ -286,7 +297,7 @@ def _unreachable_problem(
     remedy = "systemctl restart --no-block etcd"  # without a majority, etcd's start does not end
     needs_correction = report.is_outside or (report.active == "failed" and bool(report.line))
     if report.is_outside:  # healing joins a member only to a cluster that has a leader
-        text = tr("etcd does not belong to the others' cluster, and no restart changes that")
+        text = outside
         remedy = command_hint("check 03 --hint", topology.lab)
     elif report.active == "active":
         remedy = tr("check ETCD_LISTEN_CLIENT_URLS in {file} and the firewall, then: {then}", file=FILE, then=remedy)
@@ -327,7 +338,7 @@ def _reports(nodes: Runs, names: Sequence[str], cluster_id: str) -> dict[str, Se
 
 
 def outside_line(log: Sequence[str], active: str, cluster_id: str) -> str:
-    """Find the message that says that a node's etcd does not belong to the others' cluster.
+    """Find the message that says that a node's etcd does not belong to the others' cluster, or has damaged data.
 
     Both sides log a cluster ID mismatch, so that message counts only if the node's own ID is not the cluster's. If no
     member tells the cluster's ID, it counts for an etcd that is trying to start.
@@ -343,7 +354,7 @@ def outside_line(log: Sequence[str], active: str, cluster_id: str) -> str:
     for line in reversed(log):
         mismatch = _MISMATCH.search(line)
         has_other_id = mismatch and mismatch[1] != cluster_id and (cluster_id or active == "activating")
-        if has_other_id or _OUTSIDE.search(line):
+        if has_other_id or _OUTSIDE.search(line) or (active != "active" and _DAMAGED.search(line)):
             return _read_line(line)[1]
     return ""
 
@@ -373,7 +384,8 @@ def read(output: str, cluster_id: str = "") -> ServiceReport:
         errors = [text for level, text in lines[-1:] if level != "info"]
     outside = outside_line(log, active, cluster_id)
     line = outside or (errors[-1] if errors else "")
-    return ServiceReport(unit_state == "enabled", active, line, unit_state not in ("", "not-found"), bool(outside))
+    is_installed, is_damaged = unit_state not in ("", "not-found"), bool(outside) and any(map(_DAMAGED.search, log))
+    return ServiceReport(unit_state == "enabled", active, line, is_installed, bool(outside), is_damaged)
 
 
 def _read_line(text: str) -> tuple[str, str]:

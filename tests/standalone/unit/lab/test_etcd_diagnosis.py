@@ -98,6 +98,20 @@ def test_removed_member_is_reported_with_etcds_log_line() -> None:
     assert problem.endangers_failover and problem.is_permanent
 
 
+@pytest.mark.parametrize(
+    ("line", "is_damaged"),
+    [
+        ('{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}', True),
+        ("panic: tocommit(94) is out of range [lastIndex(0)]. Was the raft log corrupted, truncated, or lost?", True),
+        ('{"level":"panic","msg":"failed to open database","error":"invalid database"}', True),
+        ('{"level":"panic","msg":"failed to open database","error":"open db: permission denied"}', False),
+    ],
+)
+def test_member_with_damaged_data_is_sent_to_heal(line: str, is_damaged: bool) -> None:
+    [problem] = why(RecordedEtcd(silent=("e3",)), e3=f"enabled enabled\nactive failed\nlog {line}\n").values()
+    assert ("is damaged" in problem.text, "heal" in problem.remedy) == (is_damaged, is_damaged)
+
+
 def mismatch(active: str, own_id: str) -> str:
     record = {"level": "warn", "msg": "request cluster ID mismatch", "local-member-cluster-id": own_id}
     return f"enabled enabled\nactive {active}\nlog {json.dumps(record, separators=(',', ':'))}\n"
