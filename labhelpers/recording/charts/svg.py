@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from html import escape, unescape
 from typing import Any
 
+from labhelpers.common.i18n import tr
 from labhelpers.recording.charts.palette import FAINT
 from labhelpers.recording.charts.text_layout import LINE_HEIGHT
 
@@ -72,11 +73,17 @@ class _Picture:
     def parts(self) -> Iterator[str]:
         yield from self._shapes("below")
         yield from self._grid()
+        is_complete = True
         for trace in self.data:
-            if trace["type"] == "bar" and "base" in trace:  # a trace that a user has added is left out
+            if trace["type"] == "bar" and "base" in trace:
                 yield from self._bars(trace)
             elif trace.get("mode") == "lines" and "yaxis" in trace:
                 yield self._line(trace)
+            elif trace.get("marker", {}).get("opacity") != 0:  # ours that only carry a tooltip are invisible
+                is_complete = False
+        if not is_complete:
+            notice = tr("This picture lacks the traces that were added. JupyterLab shows them.")
+            yield self._text(WIDTH - 4, self.height - 4, notice, "currentColor", "end")
         yield from self._shapes("above")
         yield from self._annotations()
 

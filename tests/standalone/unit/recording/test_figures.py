@@ -367,6 +367,13 @@ def test_summary_cannot_break_out_of_the_html(recording: Recording, outage: Outa
     assert "<script>alert" not in html
 
 
+def test_static_svg_says_that_it_lacks_a_users_trace(recording: Recording, outage: Outage) -> None:
+    for figure in (incident_figure(recording, outage), phases_figure(outage)):
+        assert "lacks the traces" not in picture(json.loads(figure.to_json()), "p")
+        figure.add_scatter(x=[1, 2], y=[3, 4])
+        assert "lacks the traces" in picture(json.loads(figure.to_json()), "p")
+
+
 def test_static_svg_is_well_formed_and_shows_the_lanes(recording: Recording, outage: Outage) -> None:
     for figure in (incident_figure(recording, outage), phases_figure(outage)):
         ET.fromstring(picture(json.loads(figure.to_json()), "p"))
