@@ -403,7 +403,7 @@ def load(path: str | os.PathLike[str]) -> PastSession:
     Raises:
         LabError: The file cannot be read, is not a recording, or was written by a later release.
     """
-    return load_session(Path(path).expanduser())
+    return load_session(Path(os.path.expanduser(path)))  # noqa: PTH111 - pathlib raises for an unknown user
 
 
 @activity(LazyText("Simulating the incident"))

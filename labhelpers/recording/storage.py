@@ -300,6 +300,8 @@ class Recording:
         """
         path = Path(path)
         try:
+            if path.exists() and not path.is_file():  # a device may never end
+                raise _not_a_recording(path)
             recording = cls(Follower(path).lines(is_whole=True))
         except OSError as error:
             message = tr("The recording {path} cannot be read: {reason}.", path=path, reason=error.strerror)

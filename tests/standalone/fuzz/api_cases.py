@@ -128,8 +128,6 @@ def _nodes(lab: Lab) -> dict[str, Any]:
         "containers.why_stopped": (lab.containers.why_stopped, (no_node,)),
         "containers.stop": (lambda name, bound: lab.containers.stop(name, timeout=bound), (node, numbers)),
         "containers.kill": (lab.containers.kill, (node,)),
-        "containers.hold": (lab.containers.hold, (node,)),
-        "containers.release": (lab.containers.release, (node,)),
         "containers.require_not_refused": (lab.containers.require_not_refused, (no_node,)),
     }
 
@@ -194,6 +192,7 @@ def _incidents(lab: Lab) -> dict[str, Any]:
         ),
         "experiment.adjust": (lambda ttl, pace: experiment.adjust(lab, ttl, pace), (no_seconds, numbers)),
         "experiment.compare": (lambda _: experiment.compare(), (raw_words,)),
+        "experiment.load": (experiment.load, (raw_words,)),
         "panel.open": (
             lambda name: panel.open(lab, name),
             (raw_words.filter(lambda name: name not in incidents.CATALOGUE),),

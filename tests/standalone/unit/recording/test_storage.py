@@ -10,6 +10,7 @@ from typing import Any
 import pandas
 import pytest
 
+from labhelpers import experiment
 from labhelpers.common.errors import LabError
 from labhelpers.recording import experiment
 from labhelpers.recording.analysis.audit import Account
@@ -135,3 +136,9 @@ def test_writer_appends_to_an_existing_recording(tmp_path: Path) -> None:
     size = os.stat(path).st_size  # noqa: PTH116 - the plain size
     write(path, NodeChange(1.0, "pg-1", "running"))
     assert path.stat().st_size > size
+
+
+@pytest.mark.parametrize("path", ["/dev/null", "/", "~no-such-user/a.jsonl"])
+def test_path_that_is_no_file_is_refused(path: str) -> None:
+    with pytest.raises(LabError, match="recording"):
+        experiment.load(path)
