@@ -10,7 +10,6 @@ from typing import Any
 import pandas
 import pytest
 
-from labhelpers import experiment
 from labhelpers.common.errors import LabError
 from labhelpers.recording import experiment
 from labhelpers.recording.analysis.audit import Account
