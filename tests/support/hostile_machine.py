@@ -32,7 +32,7 @@ def main() -> None:
         print(answers["tmp"])
     elif "AnsiballZ" in command and "chmod" not in command:
         print(json.dumps(answers["module"]))
-    elif command.endswith(" && sleep 0'") and "python" in command and not os.isatty(0):  # a module on standard input
+    elif command.startswith("/bin/sh -c ") and "python" in command and not os.isatty(0):  # a module on standard input
         sys.stdin.read()
         print(json.dumps(answers["module"]))
     else:
