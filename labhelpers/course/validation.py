@@ -59,7 +59,8 @@ def _require_questions(chapter: Chapter) -> None:
         try:
             read_quiz(cell.text)
         except UsageError as error:
-            raise SourceError(chapter.path, cell.line, str(error).removesuffix(".")) from None
+            reason = f"{error} Put quotes around a text that has a colon"
+            raise SourceError(chapter.path, cell.line, reason) from None
 
 
 def _require_checks(chapter: Chapter) -> None:
