@@ -131,8 +131,7 @@ class AutoUndo:
 
     def _heal_if_order_matters(self) -> None:
         """Undone one by one, the oldest incident would bring back the member with the oldest data first."""
-        driver = self.engine.driver
-        if driver.cluster.needs_start_order(is_partitioned=driver.network.table_exists()):
+        if self.engine.driver.needs_start_order():
             self._heal()
 
     def _adopt(self, notebook: Owner) -> None:

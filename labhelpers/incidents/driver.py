@@ -39,6 +39,10 @@ class LabDriver:
     log: Path
     _others: dict[tuple[str, int], LabDriver] = field(default_factory=dict)
 
+    def needs_start_order(self) -> bool:
+        """Return whether nobody leads, and the order in which the members come back would decide who does."""
+        return self.cluster.needs_start_order(is_partitioned=self.network.table_exists())
+
     def of_instance(self, instance: tuple[str, int] | None) -> LabDriver:
         """Return the driver for another Patroni instance on the same nodes.
 

@@ -19,7 +19,6 @@ from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.healing.ordered_start import OrderedStart
 from labhelpers.incidents.healing.report import old_data_note
 from labhelpers.lab.diagnosis.restore import restore_probe, restores_in
-from labhelpers.lab.diagnosis.start_order import needs_start_order
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.playbook import ProgressCallback
 from labhelpers.lifecycle.starter import start_nodes
@@ -52,7 +51,7 @@ def boot(lab: Lab, report: ProgressCallback, former_leader: str | None = None) -
     engine, states, is_resumed = incidents.engine(lab), lab.containers.states(), is_unfinished(lab.paths)
     driver = replace(engine.driver, nodes=lab.nodes, cluster=LiveCluster(lab, lab.nodes))  # one set of connections
     awake = [node for node in lab.topology.postgres if states[node] != "stopped"]
-    needs_order = not awake or driver.cluster.needs_start_order(is_partitioned=driver.network.table_exists())
+    needs_order = not awake or driver.needs_start_order()
     report(tr("Waiting for the nodes"), states)
     if not needs_order and not is_resumed:
         start_nodes(lab)
@@ -103,6 +102,6 @@ def _run(start: OrderedStart, progress: Callable[[str], None]) -> bool:
 
 def prevent_election(lab: Lab) -> None:
     """Stop etcd if nobody leads, so that no stale member takes over while the nodes are thawed and stopped."""
-    if needs_start_order(lab, lab.nodes, is_partitioned=incidents.engine(lab).driver.network.table_exists()):
+    if incidents.engine(lab).driver.needs_start_order():
         for node in lab.topology.etcd:
             lab.containers.kill(node)

@@ -135,7 +135,7 @@ def _prepare_start(
         The start that is due after the other repairs, if any, and the leftovers that it will repair.
     """
     driver = engine.driver
-    if not driver.cluster.needs_start_order(is_partitioned=driver.network.table_exists()):
+    if not driver.needs_start_order():
         return None, []
     if survey(driver).is_restoring:
         return None, []
