@@ -6,7 +6,6 @@ compare(etcd_frozen, partition, partition_with_defaults)
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -17,54 +16,17 @@ from labhelpers.recording.analysis.results import IncidentResult, results_of, st
 from labhelpers.recording.analysis.summary import title_of_fault
 from labhelpers.recording.analysis.wording import Outage, exit_words
 from labhelpers.recording.analysis.writable import RECENT_COMMIT_SECONDS, first_repair, recent_commits, writers_at
-from labhelpers.recording.charts.palette import RED
 from labhelpers.recording.records import PROGRAM, SWITCHOVER, Mark, client_label
 from labhelpers.recording.storage import Recording
 from labhelpers.recording.tables import Recorded, check_sessions, timing_of
+from labhelpers.recording.text_table import AND, NOTHING, UNKNOWN, TextTable
 from labhelpers.simulation.settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.recording.session import Session
 
-NOTHING, UNKNOWN = "—", "?"
-AND = " + "
-"""The separator between the titles of simultaneous faults."""
-MAY_BREAK = "\u200b"
-FEW_COLUMNS = 6
-"""A table with more columns needs narrow margins to fit beside the panel."""
-_UNBREAKABLE = re.compile(r"\b(?:[a-z]+-\d+|\d[\d.,]* m?s|\d+ → \d+)\b(?: →)?")
-"""A node's name with any arrow after it, a duration, or a change of timeline."""
-_LAST_COUNT = re.compile(r"(?<=<td>)[1-9]\d*(?=</td>\s*</tr>)")
-"""A number other than zero in the last column."""
-_LOSS = f"background:{RED};color:#fff;padding:1px 4px;border-radius:3px"
 
-
-class Comparison(pd.DataFrame):
-    """A data frame that is displayed without its index and as narrow as it can be.
-
-    Simultaneous faults get one line each, and a long setting name may break after an underscore.
-    """
-
-    @property
-    def _constructor(self) -> type[Comparison]:
-        return Comparison
-
-    def _repr_html_(self) -> str:
-        names = {name: str(name).replace("_", f"_{MAY_BREAK}") for name in self.columns}
-        html = str(pd.DataFrame(self).rename(columns=names).to_html(index=False, border=0))
-        html = _UNBREAKABLE.sub(r'<span style="white-space:nowrap">\g<0></span>', html)
-        if list(self.columns[-1:]) == [tr("commits lost")]:
-            html = _LAST_COUNT.sub(rf'<b style="{_LOSS}">\g<0></b>', html)
-        padding = f"padding-left:{0.35 if len(self.columns) > FEW_COLUMNS else 1}em;padding-right:0.3em"
-        html = html.replace("<td>", f'<td style="{padding}">')
-        html = html.replace("<th>", f'<th style="{padding};font-size:0.85em;font-weight:normal">')
-        return html.replace(AND, f"<br>{AND.lstrip()}")
-
-    def __repr__(self) -> str:
-        return str(pd.DataFrame(self).to_string(index=False))
-
-
-def compare(*sessions: Recorded) -> Comparison:
+def compare(*sessions: Recorded) -> TextTable:
     """Compare recordings in a table to read, with one row for each set of simultaneous faults.
 
     The columns are the settings in which the recordings differ, the nodes that could write until the first repair, the
@@ -98,7 +60,7 @@ def compare(*sessions: Recorded) -> Comparison:
     if not any(session.accounts for session in sessions):
         left_out.append(tr("commits lost"))
     table = table.drop(columns=["kinds", "program", *left_out])
-    return Comparison(table[[column for column in table.columns if any(table[column] != NOTHING)]])
+    return TextTable(table[[column for column in table.columns if any(table[column] != NOTHING)]])
 
 
 def writers(session: Session) -> tuple[str, ...]:

@@ -17,8 +17,8 @@ from labhelpers.course.authoring.generator import notebook_json
 from labhelpers.recording import charts
 from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.charts.embedding import bundle
-from labhelpers.recording.comparison import Comparison
 from labhelpers.recording.storage import Recording
+from labhelpers.recording.text_table import TextTable
 from labhelpers.trainer.slides.deck import BODY_PIXELS
 from labhelpers.trainer.slides.exhibits import exhibit
 from labhelpers.trainer.slides.lesson import lesson_of
@@ -87,7 +87,7 @@ def _output(source: str, options: Mapping[str, str], language: Language) -> dict
     if re.search(r"^%(%on|%host|%file|watch)", source, re.M):
         return {"text/plain": _sample(source, options)}
     if "%%sql" in source or "compare(" in source or "table(" in source or "alerts." in source:
-        table = Comparison([ROW] * 5, columns=COLUMNS[language].split(", "))
+        table = TextTable([ROW] * 5, columns=COLUMNS[language].split(", "))
         return {"text/html": table._repr_html_(), "text/plain": "a table"}
     if "phases_figure" in source:
         outage = measure_outage(Recording(scenes.frozen_primary(end=40.0)), prediction=predict("failover"))

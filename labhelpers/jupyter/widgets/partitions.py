@@ -41,7 +41,7 @@ from labhelpers.jupyter.widgets.partition_runs import (
 )
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.recording import experiment
-from labhelpers.recording.comparison import Comparison
+from labhelpers.recording.text_table import TextTable
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -134,7 +134,7 @@ class Explorer:
         canvas.draw(*_picture(initial_state, groups, incident.prediction, run))
         return run
 
-    def table(self) -> Comparison:
+    def table(self) -> TextTable:
         """Return a table with one row for each partition so far.
 
         Raises:
@@ -142,7 +142,7 @@ class Explorer:
         """
         if not self.runs:
             raise UsageError(tr("There has been no network partition yet: run one first."))
-        return Comparison([run.row() for run in self.runs])
+        return TextTable([run.row() for run in self.runs])
 
     def show(self) -> None:
         """Show the map with its buttons; without a kernel, the nodes and their roles."""

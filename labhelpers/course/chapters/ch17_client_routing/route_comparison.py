@@ -30,10 +30,10 @@ from labhelpers.recording.analysis.outage import find_fault
 from labhelpers.recording.analysis.summary import title_of_fault
 from labhelpers.recording.collectors.workload import Writer
 from labhelpers.recording.collectors.workload_launcher import Client, ClientSpec
-from labhelpers.recording.comparison import NOTHING, Comparison
 from labhelpers.recording.records import SWITCHOVER, Attempt
 from labhelpers.recording.session import Session
 from labhelpers.recording.tables import nothing_to_compare
+from labhelpers.recording.text_table import NOTHING, TextTable
 
 RATE = 10.0
 """Commits per second of each client behind a proxy."""
@@ -124,7 +124,7 @@ class RoutingExperiment:
         clients = self.session.clients
         return next((client.name for client in clients if client.name.startswith(route.client_name)), clients[0].name)
 
-    def write_again(self) -> Comparison:
+    def write_again(self) -> TextTable:
         """Wait until every client commits again, then write one row over each idle connection and close it.
 
         Returns:
@@ -142,7 +142,7 @@ class RoutingExperiment:
             futures = {name: pool.submit(writer.attempt, 1) for name, writer in self._idle.items()}
         self.answers = {name: answer for name, future in futures.items() if (answer := future.result()) is not None}
         self._drop_idle()
-        return Comparison(
+        return TextTable(
             [{tr("route"): str(route.title), tr("idle connection"): self._idle_result(route)} for route in ROUTES]
         )
 
@@ -278,7 +278,7 @@ def state_of(answer: Attempt) -> IdleState:
     return "hangs" if answer.seconds >= HANGS_SECONDS else "error"
 
 
-def compare(*experiments: RoutingExperiment) -> Comparison:
+def compare(*experiments: RoutingExperiment) -> TextTable:
     """Tabulate the client's outage, the idle connection's result and the public benchmark's median, if any.
 
     Args:
@@ -295,4 +295,4 @@ def compare(*experiments: RoutingExperiment) -> Comparison:
     table = pd.DataFrame([run.row(route) for run in experiments for route in ROUTES])
     if table[tr("incident")].nunique() == len(experiments):
         table = table.drop(columns=tr("recording"))
-    return Comparison(table[[column for column in table.columns if any(table[column] != NOTHING)]])
+    return TextTable(table[[column for column in table.columns if any(table[column] != NOTHING)]])

@@ -19,7 +19,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import seconds, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
-from labhelpers.recording.comparison import NOTHING, Comparison
+from labhelpers.recording.text_table import NOTHING, TextTable
 
 TIMEOUT_SECONDS = 90.0
 
@@ -39,7 +39,7 @@ def values(lab: Lab, expression: str) -> list[float]:
     return [float(series["value"][1]) for series in _query(lab, expression)]
 
 
-def wait_for(lab: Lab, *names: str) -> Comparison:
+def wait_for(lab: Lab, *names: str) -> TextTable:
     """Wait until several rules fire at the same time.
 
     Args:
@@ -59,7 +59,7 @@ def wait_for(lab: Lab, *names: str) -> Comparison:
 
     goal = tr("these alerts to fire: {names}", names=", ".join(names))
     rules = wait_until(firing_rules, goal=goal, timeout=TIMEOUT_SECONDS, every=1.0, last_state=lambda: _states(lab))
-    return Comparison(
+    return TextTable(
         {tr("alert"): rule["name"], "severity": rule["labels"].get("severity", NOTHING), tr("fires for"): _where(rule)}
         for rule in rules
     )
@@ -92,7 +92,7 @@ def wait_until_quiet(lab: Lab) -> None:
     print(tr("The probe commits, and no warning or critical alert is active."))
 
 
-def confirm_none_fired(lab: Lab, start: float) -> Comparison:
+def confirm_none_fired(lab: Lab, start: float) -> TextTable:
     """Confirm that no warning or critical rule fired in a period that ends now, and show which were pending.
 
     Args:
@@ -115,7 +115,7 @@ def confirm_none_fired(lab: Lab, start: float) -> Comparison:
         name = series["metric"]["alertname"]
         longest = max(at - float(pending_since) for at, pending_since in series["values"])
         held_seconds[name] = max(longest, held_seconds.get(name, 0.0))
-    return Comparison(
+    return TextTable(
         {
             tr("alert"): name,
             tr("highest state"): "pending" if name in held_seconds else "inactive",

@@ -20,9 +20,9 @@ from labhelpers.course.chapters.ch25_virtual_ip import HOST_NUMBERS, SCRIPT, SUD
 from labhelpers.lab.lab import Lab
 from labhelpers.recording import experiment
 from labhelpers.recording.collectors.workload_launcher import ClientSpec
-from labhelpers.recording.comparison import NOTHING, Comparison
 from labhelpers.recording.impact import pauses
 from labhelpers.recording.session import Session
+from labhelpers.recording.text_table import NOTHING, TextTable
 
 PROXY_NODES = ("e1", "e2")
 PROXY_PORT = 5001
@@ -60,7 +60,7 @@ class AddressExperiment:
         """The names of the addresses for which several nodes answered, joined by ``+``."""
         return "+".join(mover for mover, nodes in self.holders.items() if len(nodes) > 1)
 
-    def finish(self, *, failover: bool = True) -> Comparison:
+    def finish(self, *, failover: bool = True) -> TextTable:
         """Wait until every client commits again, ask which nodes have the addresses, and stop the recording.
 
         Args:
@@ -80,7 +80,7 @@ class AddressExperiment:
             goal = tr("a commit on every route")
             wait_until(lambda: self._all_commit(since, failover), goal=goal, timeout=TIMEOUT_SECONDS, every=0.5)
             self.holders = holders(self._lab, *self._clients)
-        return Comparison([self._row(mover) for mover in self._clients])
+        return TextTable([self._row(mover) for mover in self._clients])
 
     def _all_commit(self, since: float, on_new_timeline: bool) -> bool:
         self.session.check()

@@ -19,7 +19,7 @@ from labhelpers.simulation.spec.cluster import ClusterSpec
 from labhelpers.simulation.tolerance import survival_limit
 
 if TYPE_CHECKING:
-    from labhelpers.recording.comparison import Comparison
+    from labhelpers.recording.text_table import TextTable
 
 LEADER = "pg-1"
 RUNS = 8
@@ -89,7 +89,7 @@ class Design:
         )
 
 
-def outcome_table(designs: Mapping[str, Design], *scenarios: str) -> Comparison:
+def outcome_table(designs: Mapping[str, Design], *scenarios: str) -> TextTable:
     """Tabulate who accepts writes after each scenario, the outage and the lost commits.
 
     Args:
@@ -116,7 +116,7 @@ def outcome_table(designs: Mapping[str, Design], *scenarios: str) -> Comparison:
     return _table(rows)
 
 
-def tolerance_table(designs: Mapping[str, Design]) -> Comparison:
+def tolerance_table(designs: Mapping[str, Design]) -> TextTable:
     """Tabulate the outage after a power cut of the leader, beside the longest faults that the leader survives.
 
     Args:
@@ -140,7 +140,7 @@ def _writers(effect: OutcomeSummary) -> str:
     return formatting.who_writes(effect)
 
 
-def _table(rows: list[dict[str, str]]) -> Comparison:
-    from labhelpers.recording.comparison import Comparison  # imports pandas, which the tasks do not need
+def _table(rows: list[dict[str, str]]) -> TextTable:
+    from labhelpers.recording.text_table import TextTable  # imports pandas, which the tasks do not need
 
-    return Comparison(rows)
+    return TextTable(rows)

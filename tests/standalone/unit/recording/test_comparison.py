@@ -13,10 +13,11 @@ from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.archive import load_session, save_audit
-from labhelpers.recording.comparison import Comparison, compare, writers
+from labhelpers.recording.comparison import compare, writers
 from labhelpers.recording.records import Attempt, KeyEvent, Mark, NodeChange, NodeEvent, Record, to_json
 from labhelpers.recording.session import Session
 from labhelpers.recording.storage import Recording
+from labhelpers.recording.text_table import TextTable
 from tests.support import scenes
 
 Z = scenes.ZERO
@@ -210,11 +211,11 @@ def test_late_answer_of_a_thawed_node_does_not_make_it_a_writer() -> None:
 
 
 def test_comparison_keeps_the_arrow_with_the_old_leader_and_emphasizes_only_losses() -> None:
-    table = Comparison({"leader": ["pg-2 → pg-1", "pg-1"], "timeline": ["3", "4"], "commits lost": ["20", "0"]})
+    table = TextTable({"leader": ["pg-2 → pg-1", "pg-1"], "timeline": ["3", "4"], "commits lost": ["20", "0"]})
     html = table._repr_html_()
     assert 'nowrap">pg-2 →</span> <span' in html
     assert html.count("</b>") == 1 and ">20</b>" in html
-    assert "</b>" not in Comparison({"timeline": ["3"]})._repr_html_()
+    assert "</b>" not in TextTable({"timeline": ["3"]})._repr_html_()
 
 
 def test_wal_writer_that_exits_with_postgresql_is_no_repair() -> None:
