@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+__lazy_modules__ = ["secrets"]  # it loads OpenSSL, which --help does not need
+
 import datetime
 import secrets
 import sys
