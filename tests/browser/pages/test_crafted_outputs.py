@@ -48,6 +48,7 @@ class Attack:
     """The folder with the pages, and the requests that they have sent. Each crafted script sends one too."""
 
     folder: Path
+    host: str
     requests: list[str]
 
 
@@ -77,15 +78,14 @@ def write_pages(folder: Path, host: str) -> None:
 
 @pytest.fixture(scope="module")
 def attack(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Attack]:
-    attack = Attack(tmp_path_factory.mktemp("crafted"), [])
-
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             attack.requests.append(self.path)
             self.send_error(404)
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        write_pages(attack.folder, f"127.0.0.1:{server.server_port}")
+        attack = Attack(tmp_path_factory.mktemp("crafted"), f"127.0.0.1:{server.server_port}", [])
+        write_pages(attack.folder, attack.host)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         yield attack
         server.shutdown()
@@ -104,7 +104,9 @@ def test_crafted_outputs_run_and_fetch_nothing(browser: Browser, attack: Attack,
         expect(page.get_by_text("link").first).to_be_attached()
         page.evaluate("document.querySelector('#crafted')?.click()")
         page.keyboard.press("PageDown")
-        page.wait_for_timeout(1000)  # "networkidle" may never come once the policy has refused a figure's picture
-        assert attack.requests == []
+        # "networkidle" may never come once the policy has refused a picture. A later request of ours marks the end.
+        page.evaluate("new Promise((resolve) => requestIdleCallback(() => resolve()))")
+        context.new_page().goto(f"http://{attack.host}/end")
+        assert attack.requests == ["/end"]
         assert page.evaluate("window.ran") is None
         assert [frame.url.partition("#")[0] for frame in page.frames] == [address]
