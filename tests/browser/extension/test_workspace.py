@@ -101,7 +101,9 @@ def test_button_opens_a_terminal_for_an_editor_and_closing_it_keeps_the_shell(pa
     button.click()
     expect(page.locator(".jp-Terminal textarea")).to_be_focused()
     assert_notebook_above_terminal(page)
-    await_in_page(page, f"{TERMINAL_ROWS} >= 14")
+    # Room for 14 rows of 15 px, with the padding. The number of rows depends on the machine's fonts.
+    assert box(page.locator(".jp-Terminal"))["height"] >= 14 * 15 + 16
+    expect(page.locator(".jp-Terminal .xterm-screen")).to_be_in_viewport(ratio=1)
     page.keyboard.type("word=kept; printf '\\n%s\\n' set\n")
     await_in_page(page, TERMINAL_SAYS, "set")
     button.click()
