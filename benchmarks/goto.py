@@ -5,7 +5,7 @@
 Every state that a chapter starts from is built by a first ``goto``, each on a new lab. The state of chapter 06, a
 whole cluster, is also built by executing all of chapters 03 to 05, to compare with. Then the lab goes back to it
 ``--resets`` times, every other time from a changed state. Prints a Markdown table. Healthy means: a leader, and two
-replicas that stream from it, seen by PostgreSQL itself. Nothing of it stays on the machine.
+replicas that stream from it, seen by PostgreSQL itself. Only the lab's recordings stay on the machine.
 """
 
 from __future__ import annotations
