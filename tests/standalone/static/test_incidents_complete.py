@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import symtable
 import textwrap
+from importlib import import_module
 from pathlib import Path
+from pkgutil import iter_modules
 from typing import get_args
 
 from labhelpers.course.authoring.catalogue import clone_root
 from labhelpers.incidents import actions, catalogue
+from labhelpers.incidents.actions import base
 from labhelpers.incidents.catalogue import CATALOGUE
 from tests.lab.api import test_incidents
 from tests.support.scripted_driver import ScriptedDriver
@@ -21,7 +24,9 @@ def test_every_incident_has_a_test_on_real_nodes() -> None:
 
 
 def test_every_action_is_known_to_the_journal_and_to_healing() -> None:
-    classes = {member for member in vars(actions).values() if isinstance(member, type) and hasattr(member, "inject")}
+    modules = (import_module(module.name) for module in iter_modules(actions.__path__, f"{actions.__name__}."))
+    members = (member for module in modules for member in vars(module).values())
+    classes = {member for member in members if isinstance(member, type) and hasattr(member, "inject")}
     assert classes == set(get_args(actions.Action))
     assert all("detection" in vars(action) for action in classes)
     kinds = [action.detection.kind for action in get_args(actions.Action) if action.detection]
@@ -36,7 +41,7 @@ def recipe_blocks() -> list[str]:
 
 def test_entry_and_test_in_the_contributors_recipe_use_names_that_exist() -> None:
     action, entry, test = recipe_blocks()
-    action_names = dict(vars(actions))
+    action_names = dict(vars(base))
     exec(action, action_names)
     [spec] = eval(entry, {**vars(catalogue), "LosePackets": action_names["LosePackets"]})
     assert isinstance(spec, catalogue.IncidentSpec)
@@ -47,7 +52,7 @@ def test_entry_and_test_in_the_contributors_recipe_use_names_that_exist() -> Non
 
 
 def test_action_in_the_contributors_recipe_runs(tmp_path: Path) -> None:
-    names, driver = dict(vars(actions)), ScriptedDriver(tmp_path)
+    names, driver = dict(vars(base)), ScriptedDriver(tmp_path)
     exec(recipe_blocks()[0], names)
     action = names["LosePackets"]("pg-3")
     action.inject(driver, "")

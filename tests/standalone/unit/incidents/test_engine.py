@@ -14,8 +14,9 @@ from pathlib import Path
 import pytest
 
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
-from labhelpers.incidents import actions
-from labhelpers.incidents.actions import SMALL_DISK, Partition, SmallDisk
+from labhelpers.incidents.actions import Partition
+from labhelpers.incidents.actions.base import NodeAction, run_on_host
+from labhelpers.incidents.actions.wal import SMALL_DISK, SmallDisk
 from labhelpers.incidents.catalogue import CATALOGUE, LabOnly
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
@@ -484,14 +485,14 @@ def test_event_log_records_injections_and_undos(engine: Engine, driver: Scripted
     assert os.linesep not in log_tail[0]
 
 
-class LosePackets(actions._NodeAction, frozen=True, tag="packet-loss"):
+class LosePackets(NodeAction, frozen=True, tag="packet-loss"):
     """An action for which the simulation has no fault."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
-        actions.run_on_host(driver, self.node, "lose")
+        run_on_host(driver, self.node, "lose")
 
     def undo(self, driver: LabDriver, tag: str) -> None:
-        actions.run_on_host(driver, self.node, "keep")
+        run_on_host(driver, self.node, "keep")
 
 
 def test_no_prediction_during_an_unsimulated_incident(engine: Engine, driver: ScriptedDriver) -> None:

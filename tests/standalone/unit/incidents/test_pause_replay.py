@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.incidents.actions import PauseReplay
+from labhelpers.incidents.actions.wal import PauseReplay
 from tests.support.scripted_driver import ScriptedDriver
 
 STAGE = """
