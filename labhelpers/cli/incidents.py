@@ -33,6 +33,7 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
         "break": tr("list them"),
         "break primary-frozen": "",
         "break primary-frozen --minutes 1": "",
+        "break replica-frozen sync-standby": tr("the synchronous standby"),
         "break partition pg-1,e1 pg-2,pg-3,e2,e3": tr("pg-1 in the minority"),
     },
     name="break",
@@ -121,7 +122,6 @@ def heal(lab: str, as_json: bool, no_wait: bool) -> int:
     from labhelpers.lifecycle.up import ensure_up_after_reboot
 
     opened_lab = open_lab(lab)
-    warn_if_unfinished(lab)
     require_no_challenge(opened_lab)
     ensure_up_after_reboot(opened_lab, _print_progress)
     report = incidents.heal(opened_lab, wait=not no_wait, progress=_print_progress)

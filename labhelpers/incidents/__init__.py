@@ -66,7 +66,8 @@ def inject(lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = Non
         lab: The lab to break.
         kind: The incident's id in ``CATALOGUE``, such as ``"primary-frozen"``.
         *nodes: The target nodes; suitable ones are chosen if there is none. For a partition, its groups instead, each
-            as one word: ``"pg-1,e1", "pg-2,pg-3,e2,e3"``.
+            as one word: ``"pg-1,e1", "pg-2,pg-3,e2,e3"``. ``"sync-standby"`` stands for the member that is the only
+            synchronous standby at this moment.
         minutes: The longest duration of the incident, at most 120. By default an owned incident has no time limit, so
             that nothing is undone under a trainee who is still working on it. Any other lasts five minutes.
         owned: If true, the incident belongs to this process, and is undone within 10 s after the process ends.
@@ -172,9 +173,9 @@ def active(lab: Lab) -> list[Incident]:
         lab: The lab whose journal is read.
 
     Returns:
-        The incidents, oldest first.
+        The incidents, oldest first. The steps of a healing are not among them.
     """
-    return Journal(lab.paths.journal).entries()
+    return [entry for entry in Journal(lab.paths.journal).entries() if not entry.is_healing_step]
 
 
 def leftovers(lab: Lab) -> list[Leftover]:
@@ -187,7 +188,7 @@ def leftovers(lab: Lab) -> list[Leftover]:
         The leftovers, including running incidents; empty if there is nothing to repair.
     """
     return [
-        *(Leftover("journal", None, incident.id) for incident in active(lab)),
+        *(Leftover("journal", None, incident.id) for incident in engine(lab).active()),
         *survey(engine(lab).driver).leftovers,
     ]
 

@@ -14,7 +14,7 @@ from types import MappingProxyType
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.incidents.actions import Action, action_for
-from labhelpers.incidents.journal import Group, Incident
+from labhelpers.incidents.journal import HEALING_STEP, Group, Incident
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import SimQuery
 from labhelpers.lab.nodes.topology import Topology
@@ -322,8 +322,10 @@ def title_of(kind: str) -> str:
     """Return an incident's title in the user's language.
 
     Args:
-        kind: An id of the catalogue, or ``BY_HAND``.
+        kind: An id of the catalogue, ``BY_HAND`` or ``HEALING_STEP``.
     """
+    if kind == HEALING_STEP:
+        return tr("Isolation from etcd, as a step of healing")
     return str(CATALOGUE[kind].title) if kind in CATALOGUE else tr("frozen by hand")
 
 

@@ -21,7 +21,7 @@ from labhelpers.incidents.catalogue import BY_HAND, IncidentSpec, kind_of, label
 from labhelpers.incidents.deferred_signals import signals_blocked
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.eventlog import say
-from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
+from labhelpers.incidents.journal import HEALING_STEP, Group, Incident, Journal, new_incident
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.targets import choose, groups_of
 
@@ -204,14 +204,24 @@ class Engine:
             entry = new_incident("primary-power-cut", [(node,)], PowerCut(node), minutes=minutes, owner=owner)
             self._begin(entry, f"{node} ({why})")
 
+    def isolate_members(self) -> None:
+        """Partition the PostgreSQL nodes from etcd, whatever incidents they have.
+
+        The entry has no owner and no time limit: after an interruption, only the next ordered start may end it.
+        """
+        groups = (self.driver.topology.postgres, self.driver.topology.etcd)
+        entry = new_incident(HEALING_STEP, groups, Partition(groups), minutes=None, owner=None)
+        with self.journal.locked(tr("healing")):
+            self._begin(entry, entry.where)
+
     @contextmanager
     def isolating_members(self) -> Iterator[Incident]:
         """Partition the PostgreSQL nodes from etcd during a ``with`` block, whatever incidents they have."""
         groups = (self.driver.topology.postgres, self.driver.topology.etcd)
-        entry = new_incident("partition", groups, Partition(groups), minutes=None, owner=Owner.of())
+        entry = new_incident(HEALING_STEP, groups, Partition(groups), minutes=None, owner=Owner.of())
         try:
             with self.journal.locked(tr("healing")):
-                self._begin(entry, f"{entry.where} ({tr('healing')})")
+                self._begin(entry, entry.where)
             yield entry
         finally:
             self.undo(entry.id)

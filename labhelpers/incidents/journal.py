@@ -39,6 +39,9 @@ ORDER_WAIT_SECONDS = 300.0
 LOCK_WAIT_SECONDS = POWEROFF_SECONDS + REACH_SECONDS + 30.0
 """The time to wait for the journal's lock. The longest undo is that of a shutdown: the node stops and starts again."""
 
+HEALING_STEP = "healing-step"
+"""The kind of the entry with which a healing isolates the members from etcd, while it compares their data."""
+
 type Group = tuple[str, ...]
 """Nodes that an incident affects together, or one side of a partition."""
 
@@ -100,6 +103,11 @@ class Incident:
         The action does not wait for the prediction, so reading this may take a second or two.
         """
         return predict(self.question)
+
+    @property
+    def is_healing_step(self) -> bool:
+        """True for a step of a healing, which is in the journal although nobody has injected it."""
+        return self.kind == HEALING_STEP
 
     @property
     def where(self) -> str:

@@ -21,6 +21,8 @@ from labhelpers.simulation.incidents import TargetKind
 
 TOGETHER = frozenset({"small-disk", "wal-writer"})
 """The only two incidents that one node can have at the same time: the WAL writer fills the small disk."""
+SYNC_STANDBY = "sync-standby"
+"""Stands for the synchronous standby wherever an incident takes the name of a node."""
 
 
 def groups_of(topology: Topology, groups: Sequence[str | Group]) -> tuple[Group, ...]:
@@ -30,12 +32,17 @@ def groups_of(topology: Topology, groups: Sequence[str | Group]) -> tuple[Group,
         groups: Each group as a tuple of names, or as one word: ``pg-1,e1`` or ``etcd``.
 
     Returns:
-        The nodes of each group, in node order.
+        The nodes of each group, in node order. ``SYNC_STANDBY`` is left for ``choose``, which knows the roles.
 
     Raises:
         UnknownNodeError: A name is neither a node nor a role.
     """
-    return tuple(tuple(topology.expand(group.split(",") if isinstance(group, str) else group)) for group in groups)
+
+    def expanded(names: Sequence[str]) -> Group:
+        nodes = topology.expand(name for name in names if name != SYNC_STANDBY)
+        return (*nodes, SYNC_STANDBY) if SYNC_STANDBY in names else tuple(nodes)
+
+    return tuple(expanded(group.split(",") if isinstance(group, str) else group) for group in groups)
 
 
 def choose(
@@ -54,6 +61,8 @@ def choose(
         IncidentNotPossibleError: The incident is not possible now.
     """
     _refuse_dead_lab(kind, lab_state)
+    named = [tuple(_sync_standby(kind, lab_state) if n == SYNC_STANDBY else n for n in group) for group in requested]
+    requested = groups_of(lab_state.topology, named)
     if target_kind == "groups":
         groups = tuple(requested) or _leaders_side(kind, lab_state)
         _refuse_wrong_groups(kind, groups)
@@ -75,6 +84,19 @@ def _chosen(kind: str, target: Target, lab_state: LabState, requested: Sequence[
     if target.needs_whole_etcd:
         _refuse_incomplete_etcd(kind, lab_state)
     return target.pick(kind, lab_state, tuple(requested))
+
+
+def _sync_standby(kind: str, lab_state: LabState) -> str:
+    _leader(kind, lab_state)
+    assert lab_state.cluster is not None
+    standbys = [member.node for member in lab_state.cluster.replicas if member.is_synchronous]
+    if not standbys:
+        remedy = tr("Turn synchronous_mode on and wait until Patroni has chosen one, or name a node.")
+        raise IncidentNotPossibleError(kind, tr("the cluster has no synchronous standby"), remedy)
+    if len(standbys) > 1:
+        cause = tr("the cluster has several synchronous standbys: {nodes}", nodes=", ".join(standbys))
+        raise IncidentNotPossibleError(kind, cause, tr("Name one of them."))
+    return standbys[0]
 
 
 def _leaders_side(kind: str, lab_state: LabState) -> tuple[Group, ...]:

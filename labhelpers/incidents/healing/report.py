@@ -46,7 +46,7 @@ class HealReport:
         """Report an incident that has left the journal: as undone, or in a note if its repair is left to Patroni."""
         if entry.kind in CATALOGUE and CATALOGUE[entry.kind].is_left_to_patroni:
             self.notes.append(tr("After a crash, it is Patroni that restarts PostgreSQL on {node}.", node=entry.where))
-        else:
+        elif not entry.is_healing_step:
             self.undone.append(label_of(entry))
 
     @property
@@ -75,12 +75,12 @@ class HealReport:
 
 
 def add_repairs(report: HealReport, repairs: Mapping[Leftover, str], latest: Survey, outcome: Recovery | None) -> None:
-    """Add the leftovers to the report. One counts as repaired only if it was seen to be gone."""
+    """Add the leftovers to the report. One counts as repaired only if it was changed, and seen to be gone."""
     remaining = latest.leftovers
     subjects = {leftover.subject for leftover in remaining}
     failing_nodes = {problem.node for problem in outcome.problems} if outcome and not outcome.healthy else set()
     for leftover, error in repairs.items():
-        if error or leftover.subject in subjects:
+        if error or leftover.subject in subjects or leftover.kind == "unreachable":  # such a node is only awaited
             continue
         is_silent = (leftover.node, leftover.detail) in latest.silent
         if leftover.kind == "service-down" and (outcome is None or is_silent or leftover.node in failing_nodes):

@@ -134,7 +134,7 @@ def _incidents_without_button(lab_state: LabState) -> list[Incident]:
     kinds: set[str] = set()
     entries: list[Incident] = []
     for entry in lab_state.active:
-        if entry.kind not in CATALOGUE or entry.kind in kinds:
+        if (entry.kind not in CATALOGUE or entry.kind in kinds) and not entry.is_healing_step:
             entries.append(entry)
         kinds.add(entry.kind)
     return entries

@@ -10,9 +10,11 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from labhelpers import incidents
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.incidents.actions import Partition
 from labhelpers.incidents.actions.base import NodeAction, run_on_host
@@ -26,6 +28,8 @@ from labhelpers.incidents.errors import (
     IncidentNotPossibleError,
     JournalUnwritableError,
 )
+from labhelpers.incidents.healing.leftovers import Leftover, Survey
+from labhelpers.incidents.healing.report import HealReport, add_repairs
 from labhelpers.incidents.journal import Incident, Journal, new_incident
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.network_faults import CLIENT
@@ -507,3 +511,46 @@ def test_no_prediction_during_an_unsimulated_incident(engine: Engine, driver: Sc
     running = new_incident(spec.id, targets, action, minutes=None, owner=None)
     assert CATALOGUE["primary-frozen"].question(state, ("pg-1",)) is not None
     assert CATALOGUE["primary-frozen"].question(LabState.of(driver, [running]), ("pg-1",)) is None
+
+
+def with_roles(second: str, third: str) -> Cluster:
+    leader, *replicas = HEALTHY.members
+    return replace(HEALTHY, members=(leader, replace(replicas[0], role=second), replace(replicas[1], role=third)))
+
+
+def test_sync_standby_is_resolved_once_and_is_not_the_default(engine: Engine, driver: ScriptedDriver) -> None:
+    driver.cluster.seen = with_roles("sync_standby", "replica")
+    assert engine.targets(CATALOGUE["replica-frozen"], (), engine.lab_state()) == (("pg-3",),)
+    sides = engine.targets(CATALOGUE["partition"], ("sync-standby,e1", "pg-1"), engine.lab_state())
+    assert sides == (("e1", "pg-2"), ("pg-1",))
+    entry = engine.inject("replica-frozen", ["sync-standby"])
+    assert entry.nodes == ("pg-2",) and driver.containers["pg-2"] == "frozen"
+    driver.cluster.seen = with_roles("replica", "sync_standby")
+    engine.undo(entry.id)
+    assert driver.containers["pg-2"] == "running"
+
+
+@pytest.mark.parametrize(
+    ("role", "reason"), [("replica", "no synchronous standby"), ("quorum_standby", "several .*: pg-2, pg-3")]
+)
+def test_sync_standby_must_be_one_member(engine: Engine, driver: ScriptedDriver, role: str, reason: str) -> None:
+    driver.cluster.seen = with_roles(role, role)
+    with pytest.raises(IncidentNotPossibleError, match=reason):
+        engine.inject("replica-frozen", ["sync-standby"])
+    assert engine.active() == []
+
+
+def test_step_of_a_healing_is_in_the_journal_but_is_no_incident(engine: Engine, driver: ScriptedDriver) -> None:
+    engine.isolate_members()
+    [step] = engine.active()
+    assert not driver.network.passes("pg-1", "e1")
+    assert incidents.active(SimpleNamespace(paths=SimpleNamespace(journal=driver.journal))) == []
+    report = HealReport()
+    report.add_ended(step)
+    assert report.undone == []
+
+
+def test_node_that_answers_again_by_itself_is_not_called_repaired() -> None:
+    report = HealReport()
+    add_repairs(report, {Leftover("unreachable", "pg-1"): "", Leftover("frozen", "pg-2"): ""}, Survey((), ()), None)
+    assert report.repaired == ["pg-2 frozen"]
