@@ -35,6 +35,7 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
         "break primary-frozen --minutes 1": "",
         "break replica-frozen sync-standby": tr("the synchronous standby"),
         "break partition pg-1,e1 pg-2,pg-3,e2,e3": tr("pg-1 in the minority"),
+        "break slow-disk e1 e2 --fsync-ms 15000": "",
     },
     name="break",
 )
@@ -45,6 +46,10 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
     show_default=True,
     help=tr("Minutes after which the incident is undone automatically; 120 at most."),
 )
+@click.option("--round-trip-ms", type=float, help=tr("For distance: the round trip between two sites."))
+@click.option("--loss-percent", type=float, help=tr("For packet-loss: the share of packets lost in each direction."))
+@click.option("--fsync-ms", type=float, help=tr("For slow-disk: the time added to each fsync."))
+@click.option("--cpu-percent", type=float, help=tr("For cpu-starved: the share of one core that is left."))
 @click.argument(
     "incident", required=False, shell_complete=complete_incidents, help=tr("The incident's name, as in the list.")
 )
@@ -55,7 +60,7 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
     shell_complete=complete_nodes,
     help=tr("The target node; for a network partition, its sides, such as pg-1,e1 pg-2,pg-3,e2,e3."),
 )
-def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...]) -> None:
+def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...], **options: float | None) -> None:
     from labhelpers import incidents
     from labhelpers.incidents.engine import checked_minutes
     from labhelpers.incidents.targets import groups_of
@@ -68,14 +73,15 @@ def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...
     kind = incidents.kind_of(incident)
     groups_of(load_topology(lab), nodes)
     checked_minutes(minutes)
+    strength = kind.checked_strength({name: value for name, value in options.items() if value is not None})
     opened_lab = open_lab(lab)
     warn_if_unfinished(lab)
     _print_progress(str(kind.title))
-    active_incident = incidents.inject(opened_lab, incident, *nodes, minutes=minutes, owned=False)
+    active_incident = incidents.inject(opened_lab, incident, *nodes, minutes=minutes, owned=False, **strength)
     message = tr(
         "{title}: {where}. It is undone in {minutes:g} min, or at once by: {undo}",
         title=kind.title,
-        where=active_incident.where,
+        where=active_incident.summary,
         minutes=minutes,
         undo=command_hint("heal", lab),
     )
@@ -97,7 +103,8 @@ def _list_incidents() -> None:
     from labhelpers.incidents.catalogue import CATALOGUE
     from labhelpers.incidents.targets import TARGETS
 
-    targets = {key: str(target.description) for key, target in TARGETS.items()} | {"groups": tr("two groups")}
+    targets = {key: str(target.description) for key, target in TARGETS.items()}
+    targets |= {"groups": tr("two groups"), "sites": tr("three sites")}
     rows = [(name, str(kind.title), targets[kind.target]) for name, kind in CATALOGUE.items()]
     print_table((tr("Incident"), tr("What it does"), tr("Where")), rows)
     click.echo(tr("\nInject one: {one}", one=command_hint(f"break {next(iter(CATALOGUE))}")))

@@ -59,25 +59,29 @@ def engine(lab: Lab) -> Engine:
     return cached[1]
 
 
-def inject(lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = None, owned: bool = True) -> Incident:
+def inject(
+    lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = None, owned: bool = True, **strength: float
+) -> Incident:
     """Inject an incident, which is undone automatically when this process ends or after a time.
 
     Args:
         lab: The lab to break.
         kind: The incident's id in ``CATALOGUE``, such as ``"primary-frozen"``.
-        *nodes: The target nodes; suitable ones are chosen if there is none. For a partition, its groups instead, each
-            as one word: ``"pg-1,e1", "pg-2,pg-3,e2,e3"``. ``"sync-standby"`` stands for the member that is the only
-            synchronous standby at this moment.
+        *nodes: The target nodes; suitable ones are chosen if there is none. For a partition or a distance, its groups
+            instead, each as one word: ``"pg-1,e1", "pg-2,pg-3,e2,e3"``. ``"sync-standby"`` stands for the member that
+            is the only synchronous standby at this moment.
         minutes: The longest duration of the incident, at most 120. By default an owned incident has no time limit, so
             that nothing is undone under a trainee who is still working on it. Any other lasts five minutes.
         owned: If true, the incident belongs to this process, and is undone within 10 s after the process ends.
             Incidents from the command line have no owner, and end after their time.
+        **strength: ``round_trip_ms`` for ``distance``, ``loss_percent`` for ``packet-loss``, ``fsync_ms`` for
+            ``slow-disk``, or ``cpu_percent`` (of one core) for ``cpu-starved``. Each has a default.
 
     Returns:
         The running incident.
 
     Raises:
-        UsageError: The kind, the nodes or the duration are invalid.
+        UsageError: The kind, the nodes, the duration or the strength are invalid.
         IncidentNotPossibleError: The lab's present state does not allow the incident.
         BusyError: The lab's nodes are being replaced, or another incident is being injected.
         JournalUnwritableError: The incident could not be written to the disk.
@@ -87,7 +91,7 @@ def inject(lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = Non
     _refuse_while_busy(lab)
     owner = Owner.of() if owned else None
     time_limit = None if minutes is None else checked_minutes(minutes)
-    return engine(lab).inject(kind, nodes, minutes=time_limit, owner=owner)
+    return engine(lab).inject(kind, nodes, minutes=time_limit, owner=owner, strength=strength)
 
 
 def _refuse_while_busy(lab: Lab) -> None:
@@ -97,7 +101,9 @@ def _refuse_while_busy(lab: Lab) -> None:
 
 
 @contextmanager
-def incident(lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = None) -> Iterator[Incident]:
+def incident(
+    lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = None, **strength: float
+) -> Iterator[Incident]:
     """Inject an incident, and always undo it at the end of the ``with`` block.
 
     On entry, it raises the same errors as ``inject``.
@@ -107,6 +113,7 @@ def incident(lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = N
         kind: The incident's id in ``CATALOGUE``.
         *nodes: The target nodes, or the groups of a partition, as for ``inject``.
         minutes: The longest duration of the incident, even if the block lasts longer; by default no limit.
+        **strength: As for ``inject``, such as ``fsync_ms=15000``.
 
     Yields:
         The running incident.
@@ -114,7 +121,7 @@ def incident(lab: Lab, kind: str, *nodes: str | Group, minutes: float | None = N
     Raises:
         HealIncompleteError: The incident could not be undone on exit.
     """
-    injected = inject(lab, kind, *nodes, minutes=minutes)
+    injected = inject(lab, kind, *nodes, minutes=minutes, owned=True, **strength)
     try:
         yield injected
     finally:

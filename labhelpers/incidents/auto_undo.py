@@ -37,7 +37,7 @@ from labhelpers.incidents.driver import driver_of
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import AutoUndoNotRunningError, HealIncompleteError, LabBusyError
 from labhelpers.incidents.healing.repair import heal
-from labhelpers.incidents.journal import Incident, Journal
+from labhelpers.incidents.journal import DISTANCE, Incident, Journal
 from labhelpers.lab.clients.transport import ANYBODY
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
@@ -96,7 +96,7 @@ class AutoUndo:
         if self.lab_is_busy():
             self._needs_heal = False  # the next state may be stopped or broken on purpose
             return True
-        entries = self.engine.active()
+        entries = [entry for entry in self.engine.active() if entry.kind != DISTANCE]
         if len(entries) > 1 and all(map(_reason_to_undo, entries)) and not self.engine.journal.notebooks():
             self._try("order", self._heal_if_order_matters)
         for entry in self.engine.active():

@@ -1,4 +1,4 @@
-"""Starts and stops the processes that outlive a cell: the automatic undo, and the watchdog devices.
+"""Starts and stops the processes that outlive a cell: the automatic undo, the watchdog devices, and the helpers.
 
 Each process holds a lock while it runs. The lock identifies it, so no other process is ever signalled.
 """
@@ -35,7 +35,7 @@ def pid(lock: Path) -> int | None:
     return holder.process.pid if holder is not None and holder.process.alive else None
 
 
-def stop(lock: Path, goal: str, timeout: float = 10) -> bool:
+def stop(lock: Path, goal: str, timeout: float = 10, by: signal.Signals = signal.SIGTERM) -> bool:
     """Terminate the process that holds a lock, and wait until the lock is free.
 
     Args:
@@ -52,10 +52,10 @@ def stop(lock: Path, goal: str, timeout: float = 10) -> bool:
     if process_id is None:
         return False
     try:
-        os.kill(process_id, signal.SIGTERM)
+        os.kill(process_id, by)
     except ProcessLookupError:
         return False
     except PermissionError:  # another user's process
-        as_root(["kill", "-TERM", str(process_id)], check=False)
+        as_root(["kill", f"-{by.value}", str(process_id)], check=False)
     wait_until(lambda: not is_locked(lock), goal=goal, timeout=timeout)
     return True

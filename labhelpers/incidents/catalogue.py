@@ -7,18 +7,25 @@ not model declares its target and its action here instead (``LabOnly``), and has
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from types import MappingProxyType
+from typing import Literal
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.incidents.actions import Action, action_for
-from labhelpers.incidents.journal import HEALING_STEP, Group, Incident
+from labhelpers.incidents.actions.network import Distance, PacketLoss
+from labhelpers.incidents.actions.resources import SlowDisk, StarveCpu
+from labhelpers.incidents.journal import DISTANCE, HEALING_STEP, Group, Incident
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import SimQuery
+from labhelpers.incidents.strength import CPU, FSYNC, LOSS, ROUND_TRIP, Strength
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.incidents import NAMED_INCIDENTS, TargetKind
+
+type LabTarget = TargetKind | Literal["sites", "any-leader", "any-etcd-followers"]
+"""The simulation's targets, the sites of a distance, and any nodes, with the default after ``any-``."""
 
 _WATCH = {
     "leader-key": LazyText("the leader key"),
@@ -37,11 +44,14 @@ class LabOnly:
 
     Attributes:
         target: The nodes that it affects.
-        action: Returns its action. It is called with the name of each target node.
+        action: Returns its action. It is called with the name of each target node; for an incident with a strength,
+            with the tuple of nodes or sites, and the strength.
+        strength: Its parameter, if it has one.
     """
 
-    target: TargetKind
+    target: LabTarget
     action: Callable[..., Action]
+    strength: Strength | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,9 +77,34 @@ class IncidentSpec:
     lab_only: LabOnly | None = None
 
     @property
-    def target(self) -> TargetKind:
+    def target(self) -> LabTarget:
         """The nodes that the incident affects."""
         return (self.lab_only or NAMED_INCIDENTS[self.id]).target
+
+    @property
+    def strength(self) -> Strength | None:
+        """The number that says how severe the incident is; None if it has none."""
+        return self.lab_only.strength if self.lab_only else None
+
+    def checked_strength(self, given: Mapping[str, object]) -> dict[str, float]:
+        """Validate the strength that a user has given.
+
+        Args:
+            given: The value by its name, or nothing for the default.
+
+        Returns:
+            The value by its name; empty for an incident without a strength.
+
+        Raises:
+            UsageError: The incident takes no such name, or the value is out of range.
+        """
+        own = self.strength
+        for name in given:
+            if own is None:
+                raise UsageError(tr("{kind} has no strength, so it takes no {name}.", kind=self.id, name=name))
+            if name != own.name:
+                raise UsageError(tr("{kind} takes {own}, not {name}.", kind=self.id, own=own.name, name=name))
+        return {own.name: own.checked(given.get(own.name, own.default))} if own else {}
 
     @property
     def freezes(self) -> bool:
@@ -91,15 +126,20 @@ class IncidentSpec:
         """The things worth watching, as text in the user's language."""
         return ", ".join(str(_WATCH[key]) for key in self.watch)
 
-    def action(self, topology: Topology, *groups: Group) -> Action:
+    def action(self, topology: Topology, *groups: Group, **strength: float) -> Action:
         """Return the action that injects the incident.
 
         Args:
             *groups: The target nodes as one group, or the sides of a partition.
+            **strength: As for ``checked_strength``.
 
         Returns:
             The action, not yet injected.
         """
+        if self.lab_only and self.strength:
+            return self.lab_only.action(
+                groups if self.target == "sites" else groups[0], **self.checked_strength(strength)
+            )
         if self.lab_only:
             return self.lab_only.action(*groups[0])
         return action_for(NAMED_INCIDENTS[self.id].fault(topology.postgres, topology.etcd, *groups))
@@ -271,10 +311,45 @@ _KINDS = (
         LazyText("Block one direction"), LazyText("Restore the network"),
         ("leader-key", "leader", "etcd", "members", "client"),
     ),
+    IncidentSpec(
+        DISTANCE,
+        LazyText("Distance"),
+        LazyText("{nodes}: packets between these sites are delayed. The clients stay near every site."),
+        LazyText("Move the sites apart"), LazyText("Remove the distance"),
+        ("lag", "client"),
+        LabOnly("sites", Distance, ROUND_TRIP),
+    ),
+    IncidentSpec(
+        "packet-loss",
+        LazyText("Packet loss"),
+        LazyText("Packets between {nodes} and the other nodes are lost at random. The clients lose none."),
+        LazyText("Drop packets of {nodes}"), LazyText("Stop dropping packets"),
+        ("leader-key", "leader", "lag", "client"),
+        LabOnly("any-leader", PacketLoss, LOSS),
+    ),
+    IncidentSpec(
+        "slow-disk",
+        LazyText("Slow disk"),
+        LazyText("Each fsync of etcd, PostgreSQL and pgBackRest on {nodes} is delayed."),
+        LazyText("Slow the disk of {nodes}"), LazyText("Restore the disk of {nodes}"),
+        ("leader-key", "leader", "etcd", "client"),
+        LabOnly("any-etcd-followers", SlowDisk, FSYNC),
+    ),
+    IncidentSpec(
+        "cpu-starved",
+        LazyText("CPU starvation"),
+        LazyText("All processes of {nodes} share a fraction of one core."),
+        LazyText("Limit the CPU of {nodes}"), LazyText("Restore the CPU of {nodes}"),
+        ("leader-key", "leader", "timeline", "client"),
+        LabOnly("any-leader", StarveCpu, CPU),
+    ),
 )  # fmt: skip
 
 CATALOGUE = MappingProxyType({kind.id: kind for kind in _KINDS})
 """Every incident by its id, in the order of the panel's menu."""
+
+STRENGTHS = tuple(kind.strength.name for kind in _KINDS if kind.strength)
+"""The names of the incidents' strengths."""
 
 BY_HAND = "frozen-by-hand"
 """A node that a cell froze by a plain ``lxc-freeze``: it is not in the menu, but is undone like the others."""
@@ -331,4 +406,4 @@ def title_of(kind: str) -> str:
 
 def label_of(incident: Incident) -> str:
     """Return the label of a running incident for messages."""
-    return f"{title_of(incident.kind)} ({incident.where})"
+    return f"{title_of(incident.kind)} ({incident.summary})"

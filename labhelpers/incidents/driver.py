@@ -7,6 +7,8 @@ from pathlib import Path
 
 from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.incidents.cluster import LiveCluster
+from labhelpers.incidents.cpu_limits import CpuLimits
+from labhelpers.incidents.helpers import Helpers
 from labhelpers.incidents.network_faults import HostNetwork
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers
@@ -24,6 +26,8 @@ class LabDriver:
         nodes: Runs commands on nodes.
         network: Partitions the network and slows links.
         client_network: The client's network namespace.
+        helpers: Runs the programs that delay packets and writes.
+        cpu: Limits the nodes' processor time.
         cluster: Reads the state of Patroni and etcd, and repairs them.
         journal: The directory of the incident journal.
         log: The directory of the incident log.
@@ -34,6 +38,8 @@ class LabDriver:
     nodes: Nodes
     network: HostNetwork
     client_network: ClientNetwork
+    helpers: Helpers
+    cpu: CpuLimits
     cluster: LiveCluster
     journal: Path
     log: Path
@@ -69,7 +75,17 @@ def driver_of(lab: Lab) -> LabDriver:
     nodes, topology = Nodes(lab.topology, lab.containers), lab.topology
     network = HostNetwork(topology)
     client_network = ClientNetwork(topology)
+    helpers, cpu = Helpers(lab.paths.journal), CpuLimits(lab.name)
     cluster = LiveCluster(lab, nodes)
     return LabDriver(
-        topology, lab.containers, nodes, network, client_network, cluster, lab.paths.journal, lab.paths.log
+        topology,
+        lab.containers,
+        nodes,
+        network,
+        client_network,
+        helpers,
+        cpu,
+        cluster,
+        lab.paths.journal,
+        lab.paths.log,
     )

@@ -7,7 +7,7 @@ the process that undoes it is started, then the action runs. After a crash in be
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
@@ -27,6 +27,7 @@ from labhelpers.incidents.targets import choose, groups_of
 
 DEFAULT_MINUTES = 5.0
 LONGEST_MINUTES = 120.0
+_REFUSALS = (errors.JournalUnwritableError, errors.AutoUndoNotRunningError, errors.IncidentNotPossibleError)
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +100,7 @@ class Engine:
         *,
         minutes: float | None = None,
         owner: Owner | None = None,
+        strength: Mapping[str, float] | None = None,
     ) -> Incident:
         """Write an incident to the journal, start the automatic undo, and run the action.
 
@@ -109,9 +111,10 @@ class Engine:
             minutes: The time after which the incident is undone automatically. By default there is no limit if the
                 incident has an owner, and ``DEFAULT_MINUTES`` otherwise.
             owner: The process whose end also undoes the incident, if any.
+            strength: The incident's strength by its name; by default that of the catalogue.
 
         Raises:
-            UsageError: The incident is unknown, or never applies to these nodes.
+            UsageError: The incident is unknown, never applies to these nodes, or has no such strength.
             IncidentNotPossibleError: The incident is not possible now.
             BusyError: Another incident is being injected.
             JournalUnwritableError: The incident could not be written to the disk.
@@ -119,16 +122,18 @@ class Engine:
             LabError: The action failed.
         """
         kind = kind_of(name)
+        strength = kind.checked_strength(strength or {})
         if minutes is None and owner is None:
             minutes = DEFAULT_MINUTES
         requested = groups_of(self.driver.topology, nodes)  # an unknown node is refused before anything else
         with self.journal.injecting(tr("injecting {name}", name=name)):
             before = self.lab_state()
             targets = choose(kind.id, kind.target, before, requested)
-            action = kind.action(self.driver.topology, *targets)
+            action = kind.action(self.driver.topology, *targets, **strength)
             fault = action.fault_on(self.driver)
             entry = replace(
                 new_incident(name, targets, action, minutes=minutes, owner=owner),
+                strength=strength,
                 fault=fault,
                 before=before.cluster,
                 question=before.question(fault),
@@ -141,11 +146,11 @@ class Engine:
                     entry = self._run_action(entry)
             except BaseException as error:  # also after an interrupt: a half-done incident is undone
                 is_undone = self._try_undo(entry)
-                was_refused = isinstance(error, errors.JournalUnwritableError | errors.AutoUndoNotRunningError)
+                was_refused = isinstance(error, _REFUSALS)
                 if not isinstance(error, Exception) or (is_undone and was_refused):
                     raise
                 raise LabError(self._failure_message(name, str(error), is_undone)) from error
-        self.say(tr("{title}: {where}", title=kind.title, where=entry.where))
+        self.say(tr("{title}: {where}", title=kind.title, where=entry.summary))
         return entry
 
     def _failure_message(self, kind: str, reason: str, is_undone: bool) -> str:
@@ -294,12 +299,14 @@ class Engine:
             current = self.journal.find(entry.id)
             if current is None or not current.act.gone(driver, current.id, current.since):
                 return False
+            if entry.act.needs_cleanup:
+                entry.act.undo(driver, entry.id)
             self.journal.remove(entry.id)
         self.say(tr("{title}, {nodes}: ended", title=title_of(entry.kind), nodes=entry.where))
         return True
 
     def forget(self, *, keep_data: bool) -> None:
-        """Remove the watchdogs, the network rules and the journal before the nodes are stopped, replaced or destroyed.
+        """Remove the helpers, watchdogs, network rules and journal before the nodes are stopped, replaced or destroyed.
 
         Args:
             keep_data: If true, incidents that hold data in memory are undone first. Otherwise the nodes are not
@@ -309,6 +316,11 @@ class Engine:
             HealIncompleteError: Such an incident could not be undone.
         """
         with self.journal.locked("forget"):
+            for entry in self.active():
+                if entry.act.needs_cleanup:
+                    self.undo_locked(entry)
+            for tag in self.driver.helpers.running():  # its entry is lost
+                self.driver.helpers.stop(tag)
             if watchdog_device.stop_processes(self.driver) and keep_data:
                 watchdog_device.unconfigure(self.driver)
             states = self.driver.containers.states() if keep_data else {}

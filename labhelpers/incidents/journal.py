@@ -14,7 +14,7 @@ import secrets
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Annotated
@@ -39,6 +39,8 @@ ORDER_WAIT_SECONDS = 300.0
 LOCK_WAIT_SECONDS = POWEROFF_SECONDS + REACH_SECONDS + 30.0
 """The time to wait for the journal's lock. The longest undo is that of a shutdown: the node stops and starts again."""
 
+DISTANCE = "distance"
+"""The kind of the only incident that is a condition of the lab: it combines with every other."""
 HEALING_STEP = "healing-step"
 """The kind of the entry with which a healing isolates the members from etcd, while it compares their data."""
 
@@ -65,7 +67,7 @@ class Incident:
     Attributes:
         id: The kind with a random suffix, such as ``primary-frozen-1a2b3c``.
         kind: The incident's id in the catalogue.
-        nodes: The affected nodes; for a partition, those of all sides.
+        nodes: The affected nodes; for a partition, those of all sides. A distance occupies no node, and has none.
         act: The action, which also knows its inverse.
         since: The time of the entry, before the automatic undo started and before the action.
         since_monotonic: The beginning of the action; until then, the time of the entry.
@@ -73,11 +75,12 @@ class Incident:
         boot: The id of the boot to which the monotonic times belong.
         owner: The process whose end undoes the incident, if any.
         acted_monotonic: The time of the fault; None if the action has not run yet, or was done by hand.
-        sides: The sides of a partition; empty for other incidents.
+        sides: The sides of a partition, or the sites of a distance; empty for other incidents.
         fault: The action's effect on this lab, for the simulation; None if it was not determined.
         before: The cluster just before the incident.
         question: The simulation query that predicts the outcome; None if there is none.
         instance: The name and the port of the affected instance, because any process may have to undo the incident.
+        strength: The strength by its name, such as ``{"fsync_ms": 15000.0}``; empty for an incident that has none.
     """
 
     id: str
@@ -95,6 +98,7 @@ class Incident:
     before: Cluster | None = None
     question: SimQuery | None = None
     instance: tuple[str, int] | None = None
+    strength: dict[str, float] = field(default_factory=dict)
 
     @property
     def prediction(self) -> Prediction:
@@ -113,6 +117,11 @@ class Incident:
     def where(self) -> str:
         """The affected nodes, as text for a message."""
         return named(*(self.sides or (self.nodes,)))
+
+    @property
+    def summary(self) -> str:
+        """The affected nodes and the strength, as text for a message."""
+        return ", ".join([self.where, *(f"{name}={value:g}" for name, value in self.strength.items())])
 
     @property
     def remaining_seconds(self) -> float:
@@ -158,7 +167,7 @@ def new_incident(
     return Incident(
         id=f"{kind}-{secrets.token_hex(3)}",
         kind=kind,
-        nodes=tuple(node for group in groups for node in group),
+        nodes=() if kind == DISTANCE else tuple(node for group in groups for node in group),
         act=action,
         since=datetime.now(UTC),
         since_monotonic=now,

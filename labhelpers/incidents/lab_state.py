@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from labhelpers.incidents.driver import LabDriver
-from labhelpers.incidents.journal import Incident
+from labhelpers.incidents.journal import DISTANCE, Incident
 from labhelpers.incidents.prediction import PredictionInput, Settings, SimQuery
 from labhelpers.incidents.prediction.query_builder import LONG_AGO_SECONDS
-from labhelpers.incidents.prediction.unmodelled import MemberDetails
+from labhelpers.incidents.prediction.unmodelled import MemberDetails, Unmodelled
 from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation import Fault
@@ -106,9 +106,13 @@ class LabState:
         Returns:
             The query; None if this incident, a running one or the lab's state cannot be simulated.
         """
-        if fault is None or any(entry.act.fault is None for entry in self.active):
+        faults = tuple(entry for entry in self.active if entry.kind != DISTANCE)
+        if fault is None or any(entry.act.fault is None for entry in faults):
             return None
-        return self.as_predicted_from().ask(fault)
+        query = replace(self, active=faults).as_predicted_from().ask(fault)
+        far = (node for entry in self.active if entry.kind == DISTANCE for site in entry.sides for node in site)
+        distance = (Unmodelled(DISTANCE, node, "always") for node in far)
+        return replace(query, unmodelled=(*query.unmodelled, *distance)) if query else None
 
     def as_predicted_from(self) -> PredictionInput:
         """Return the state from which a further fault is simulated."""

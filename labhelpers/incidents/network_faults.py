@@ -51,10 +51,14 @@ def _kernel_has_family_bridge() -> bool:
 
 
 class HostNetwork:
-    """The lab's part of this machine's network. Nodes are given by name."""
+    """The lab's part of this machine's network. Nodes are given by name.
+
+    Attributes:
+        name: The name of the lab's nftables tables.
+    """
 
     def __init__(self, topology: Topology) -> None:
-        self._name = topology.group.replace("-", "_")
+        self.name = topology.group.replace("-", "_")
         self._topology, self._bridge = topology, topology.bridge
         self._links = {node.name: node.interface for node in topology.nodes}
         self._links[CLIENT] = client_link(topology)
@@ -68,13 +72,13 @@ class HostNetwork:
         In the family ``ip`` the name has a suffix, because the lab's own rules use the plain name there.
         """
         family = os.environ.get(FAMILY) or ("bridge" if _kernel_has_family_bridge() else "ip")
-        return f"bridge {self._name}" if family == "bridge" else f"ip {self._name}_cuts"
+        return f"bridge {self.name}" if family == "bridge" else f"ip {self.name}_cuts"
 
     @property
     def _is_of_bridge(self) -> bool:
         return self.table.startswith("bridge ")
 
-    def block(self, tag: str, directions: Iterable[Direction]) -> None:
+    def block(self, tag: str, directions: Iterable[Direction], percent: float = 100) -> None:
         """Block traffic between nodes, in one transaction. Repeating this changes nothing.
 
         If the opposite direction stays open, ARP still passes, because otherwise that direction would fail too.
@@ -82,6 +86,7 @@ class HostNetwork:
         Args:
             tag: The incident's id, which becomes the rules' comment.
             directions: The directions to block, each as (sender, receiver).
+            percent: The share of the packets that is dropped, at random.
         """
         blocked = set(directions)
         if not self._is_of_bridge:
@@ -92,7 +97,8 @@ class HostNetwork:
         ]
         lines += [self._delete(handle) for handle, comment in self._rules() if comment == tag]
         matches = (self._match(direction, both=direction[::-1] in blocked) for direction in sorted(blocked))
-        lines += [f'add rule {self.table} {CHAIN} {match} counter drop comment "{tag}"' for match in matches]
+        chance = f"numgen random mod 10000 < {round(percent * 100)}" if round(percent * 100) < 10000 else ""
+        lines += [f'add rule {self.table} {CHAIN} {match} {chance} counter drop comment "{tag}"' for match in matches]
         self._load(lines)
 
     def _match(self, direction: Direction, *, both: bool) -> str:
@@ -142,6 +148,15 @@ class HostNetwork:
     def table_exists(self) -> bool:
         """Return whether our nftables table exists."""
         return self._listing() is not None
+
+    def has_relay_rules(self) -> bool:
+        """Return whether the rules are loaded that divert packets to the relay of a distance."""
+        return f"table netdev {self.name}" in as_root(["nft", "list", "tables"]).stdout.splitlines()
+
+    def drop_relay_rules(self) -> None:
+        """Remove those rules, if they are loaded. The relay does so too, unless all its processes die at once."""
+        if self.has_relay_rules():
+            self._load([f"table netdev {self.name}", f"delete table netdev {self.name}"])
 
     def _delete(self, handle: int) -> str:
         return f"delete rule {self.table} {CHAIN} handle {handle}"

@@ -12,12 +12,11 @@ from dataclasses import dataclass
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LazyText, state_text, time_of_day, tr
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.incidents.catalogue import title_of
+from labhelpers.incidents.catalogue import LabTarget, title_of
 from labhelpers.incidents.errors import IncidentNotPossibleError
-from labhelpers.incidents.journal import Group
+from labhelpers.incidents.journal import DISTANCE, Group, Incident
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.lab.nodes.topology import Role, Topology
-from labhelpers.simulation.incidents import TargetKind
 
 TOGETHER = frozenset({"small-disk", "wal-writer"})
 """The only two incidents that one node can have at the same time: the WAL writer fills the small disk."""
@@ -46,7 +45,7 @@ def groups_of(topology: Topology, groups: Sequence[str | Group]) -> tuple[Group,
 
 
 def choose(
-    kind: str, target_kind: TargetKind, lab_state: LabState, requested: Sequence[Group] = ()
+    kind: str, target_kind: LabTarget, lab_state: LabState, requested: Sequence[Group] = ()
 ) -> tuple[Group, ...]:
     """Choose the target nodes of an incident in the lab's present state.
 
@@ -63,6 +62,8 @@ def choose(
     _refuse_dead_lab(kind, lab_state)
     named = [tuple(_sync_standby(kind, lab_state) if n == SYNC_STANDBY else n for n in group) for group in requested]
     requested = groups_of(lab_state.topology, named)
+    if target_kind == "sites":
+        return _sites(kind, lab_state, requested)
     if target_kind == "groups":
         groups = tuple(requested) or _leaders_side(kind, lab_state)
         _refuse_wrong_groups(kind, groups)
@@ -76,6 +77,8 @@ def choose(
 
 
 def _chosen(kind: str, target: Target, lab_state: LabState, requested: Sequence[str]) -> Group:
+    if target.role is None:
+        return target.pick(kind, lab_state, tuple(requested))
     allowed = lab_state.topology.expand([target.role])
     count = target.count(len(allowed))
     if requested and (not set(requested) <= set(allowed) or len(requested) != count):
@@ -104,6 +107,16 @@ def _leaders_side(kind: str, lab_state: LabState) -> tuple[Group, ...]:
     etcd_member, leader = lab_state.topology.etcd[0], _leader(kind, lab_state)
     cluster = (*lab_state.topology.etcd, *lab_state.topology.postgres)
     return (etcd_member, leader), tuple(node for node in cluster if node not in (etcd_member, leader))
+
+
+def _sites(kind: str, lab_state: LabState, requested: Sequence[Group]) -> tuple[Group, ...]:
+    """Return the sites of a distance, whose nodes may be in any state: by default each member with an etcd node."""
+    sites = tuple(requested) or tuple(zip(lab_state.topology.etcd, lab_state.topology.postgres, strict=False))
+    _refuse_wrong_groups(kind, sites)
+    for entry in lab_state.active:
+        if entry.kind == DISTANCE:
+            raise _occupied(kind, tr("the lab"), entry, lab_state)
+    return sites
 
 
 def _refuse_wrong_groups(kind: str, groups: Sequence[Group]) -> None:
@@ -139,18 +152,27 @@ def _refuse_unavailable(kind: str, node: str, lab_state: LabState) -> None:
     others = (incident for incident in lab_state.active if node in incident.nodes and {kind, incident.kind} != TOGETHER)
     entry = next(others, None)
     if entry is not None:
-        since, heal = time_of_day(entry.since), command_hint("heal", lab_state.topology.lab)
-        cause = tr(
-            "{node} has had the incident “{incident}” since {since}",
-            node=node,
-            incident=title_of(entry.kind),
-            since=since,
-        )
-        raise IncidentNotPossibleError(kind, cause, tr("Undo that first: {heal}", heal=heal))
+        raise _occupied(kind, node, entry, lab_state)
     state = lab_state.states.get(node, "absent")
     if state != "running":
         cause = tr("{node} is {state}", node=node, state=state_text(state))
         raise IncidentNotPossibleError(kind, cause, _heal_remedy(lab_state))
+
+
+def _occupied(kind: str, node: str, entry: Incident, lab_state: LabState) -> IncidentNotPossibleError:
+    title, since, heal = title_of(entry.kind), time_of_day(entry.since), command_hint("heal", lab_state.topology.lab)
+    cause = tr("{node} has had the incident “{incident}” since {since}", node=node, incident=title, since=since)
+    return IncidentNotPossibleError(kind, cause, tr("Undo that first: {heal}", heal=heal))
+
+
+def _any_or_the_leader(kind: str, lab_state: LabState, requested: Group) -> Group:
+    return requested or (_leader(kind, lab_state),)
+
+
+def _any_or_etcds_followers(kind: str, lab_state: LabState, requested: Group) -> Group:
+    return requested or tuple(
+        node for node in lab_state.topology.etcd if node not in _etcds_leader(kind, lab_state, ())
+    )
 
 
 def _the_leader(kind: str, lab_state: LabState, requested: Group) -> Group:
@@ -195,24 +217,22 @@ class Target:
 
     Attributes:
         description: The description shown to the user.
-        role: The role of the eligible nodes.
+        role: The role of the eligible nodes; None for any number of any nodes.
         pick: Accepts the requested nodes, or chooses some. It takes the incident's id, the lab's state and the request.
         count: Gives the number of target nodes from the number of nodes with that role.
         needs_whole_etcd: Whether all etcd members must be running.
     """
 
     description: LazyText
-    role: Role
+    role: Role | None
     pick: Callable[[str, LabState, Group], Group]
     count: Callable[[int], int] = lambda _: 1
     needs_whole_etcd: bool = False
 
 
-TARGETS: Mapping[TargetKind, Target] = {
+TARGETS: Mapping[LabTarget, Target] = {
     "leader": Target(LazyText("the leader"), "postgres", _the_leader),
-    "postgres": Target(
-        LazyText("the leader"), "postgres", lambda kind, lab_state, requested: requested or (_leader(kind, lab_state),)
-    ),
+    "postgres": Target(LazyText("the leader"), "postgres", _any_or_the_leader),
     "replica": Target(LazyText("a replica"), "postgres", _a_replica),
     "etcd-all": Target(
         LazyText("all etcd nodes"), "etcd", lambda _, lab_state, requested: lab_state.topology.etcd, lambda total: total
@@ -222,8 +242,10 @@ TARGETS: Mapping[TargetKind, Target] = {
     ),
     "etcd-follower": Target(LazyText("one etcd node"), "etcd", _a_follower, needs_whole_etcd=True),
     "etcd-leader": Target(LazyText("etcd's leader"), "etcd", _etcds_leader, needs_whole_etcd=True),
+    "any-leader": Target(LazyText("the leader"), None, _any_or_the_leader),
+    "any-etcd-followers": Target(LazyText("etcd's followers"), None, _any_or_etcds_followers),
 }
-"""The rule for each kind of target except ``groups``, which has several sides."""
+"""The rule for each kind of target except ``groups`` and ``sites``, which have several groups."""
 
 
 def _leader(kind: str, lab_state: LabState) -> str:

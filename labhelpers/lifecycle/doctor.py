@@ -122,7 +122,7 @@ def kernel_facts(output: str) -> Iterator[MachineFact]:
         else:
             finding = tr("lacks {what}; no lab runs without it", what=feature_text)
         remedy = feature.remedy
-        if "modprobe" in remedy and BUNDLED_STATE.exists():
+        if remedy and "modprobe" in remedy and BUNDLED_STATE.exists():
             remedy += "  # " + tr("on the host, not in the container")
         yield MachineFact(tr("kernel"), finding, remedy)
 
@@ -159,10 +159,11 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     root = _root()
     yield root
     if root.remedy is None:
-        kernel_problems = list(kernel_facts(try_kernel()))
-        yield from kernel_problems
-        if not kernel_problems and not missing:  # without a package, some features are not tried
-            yield MachineFact(tr("kernel"), tr("has all required features"))
+        lacks = list(kernel_facts(try_kernel()))
+        if missing or any(fact.remedy for fact in lacks):  # without a package, some features are not tried
+            yield from lacks
+        else:
+            yield MachineFact(tr("kernel"), "; ".join([tr("has all required features"), *(f.found for f in lacks)]))
     if root.remedy is None and "nftables" not in missing:
         yield firewall(lab, as_root(preflight.LIST_RULES, check=False).stdout)
     free_mb = preflight.megabytes_free(STATE)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 from functools import partial
+from pathlib import Path
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
@@ -223,13 +224,30 @@ if [ "$(sql 'select pg_is_in_recovery()')" = f ]; then exit 0; fi
 """
 
 
+def slowdowns(lab: Lab) -> list[str]:
+    """List what distance, a slow disk and CPU starvation consist of on this machine."""
+    group = lab.topology.group
+    tables = command("nft", "list", "tables").stdout.splitlines()
+    found = [line for line in tables if line == f"table netdev {group.replace('-', '_')}"]
+    taps = command("ip", "tuntap").stdout.splitlines()
+    found += [f"tap {line}" for line in taps if line.startswith(f"{lab.topology.prefix}-")]
+    holders = command("find", "/proc", "-maxdepth", "3", "-lname", f"{lab.paths.journal}/*.helper*")
+    found += [f"helper {line}" for line in holders.stdout.splitlines()]
+    for status in command("sh", "-c", r"grep -ls '^TracerPid:\s*[1-9]' /proc/[0-9]*/status").stdout.split():
+        if f"/{group}/" in command("cat", status.replace("status", "cgroup")).stdout:
+            found.append(f"traced {status}")
+    for pattern in (f"cpu/{group}/*/cpu.cfs_quota_us", f"{group}/*/cpu.max"):
+        found += [f"quota {path}" for path in Path("/sys/fs/cgroup").glob(pattern) if path.read_text()[0].isdigit()]
+    return found
+
+
 def left_outside(lab: Lab) -> list[str]:
     """List an incident's leftovers outside the nodes, using only standard tools."""
     topology = lab.topology
     leftovers = [f"journal: {path.name}" for path in lab.paths.journal.glob("*.json")]
     states = {node: lxc_state(lab, node) for node in topology.names}
     leftovers += [f"{node}: {state}" for node, state in states.items() if state != "RUNNING"]
-    leftovers += our_rules(lab).splitlines()
+    leftovers += [*our_rules(lab).splitlines(), *slowdowns(lab)]
     interface_prefix = f" {topology.prefix}-"
     leftovers += [
         line

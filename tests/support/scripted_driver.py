@@ -98,19 +98,20 @@ def silent(node: str, why: str) -> CommandResult:
 class ScriptedNetwork:
     """A scripted network. ``cuts`` holds the blocked directions, by the tag of the partition that blocks them."""
 
-    table = "workshop_test_unit"
+    table = name = "workshop_test_unit"
 
     def __init__(self) -> None:
         self.cuts: dict[str, set[Direction]] = {}
         self.down: set[str] = set()
         self.detached: set[str] = set()
         self.has_lab_rules = True
+        self.diverts = False
         self.scripts: list[tuple[str, str]] = []
         """The scripts that were run on the host, each with its node."""
         self.output = ""
         """The output of any script on the host."""
 
-    def block(self, tag: str, directions: Iterable[Direction]) -> None:
+    def block(self, tag: str, directions: Iterable[Direction], percent: float = 100) -> None:
         self.cuts[tag] = set(directions)
 
     def unblock(self, tag: str) -> None:
@@ -131,6 +132,12 @@ class ScriptedNetwork:
     def table_exists(self) -> bool:
         return bool(self.cuts)
 
+    def has_relay_rules(self) -> bool:
+        return self.diverts
+
+    def drop_relay_rules(self) -> None:
+        self.diverts = False
+
     def passes(self, sender: str, receiver: str) -> bool:
         return all((sender, receiver) not in directions for directions in self.cuts.values())
 
@@ -149,6 +156,37 @@ class ScriptedNetwork:
     def run(self, scripts: Mapping[str, str]) -> str:
         self.scripts += scripts.items()
         return self.output
+
+
+class ScriptedHelpers(dict[str, Any]):
+    """The arguments of each running helper, by its tag."""
+
+    def __init__(self, network: ScriptedNetwork) -> None:
+        self._network = network
+
+    def start(self, tag: str, program: str, **arguments: object) -> None:
+        self[tag] = arguments
+        self._network.diverts |= program == "relay"
+
+    def runs(self, tag: str) -> bool:
+        return tag in self
+
+    def running(self) -> list[str]:
+        return list(self)
+
+    def stop(self, tag: str) -> None:
+        self.pop(tag, None)
+
+
+class ScriptedCpuLimits(dict[str, float]):
+    def limit(self, node: str, percent: float) -> None:
+        self[node] = percent
+
+    def lift(self, node: str) -> None:
+        self.pop(node, None)
+
+    def is_limited(self, node: str) -> bool:
+        return node in self
 
 
 class ScriptedClientNetwork:
@@ -291,11 +329,14 @@ class ScriptedDriver(LabDriver):
     def __init__(self, directory: Path) -> None:
         topology, cluster = load_topology("test-unit"), ScriptedCluster()
         containers = ScriptedContainers(topology.names)
-        parts: tuple[Any, Any, Any, Any, Any] = (
+        network = ScriptedNetwork()
+        parts: tuple[Any, Any, Any, Any, Any, Any, Any] = (
             containers,
             ScriptedNodes(containers),
-            ScriptedNetwork(),
+            network,
             ScriptedClientNetwork(),
+            ScriptedHelpers(network),
+            ScriptedCpuLimits(),
             cluster,
         )
         super().__init__(topology, *parts, journal=directory / "journal", log=directory / "log")

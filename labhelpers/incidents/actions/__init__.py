@@ -21,7 +21,7 @@ from labhelpers.incidents.actions.base import (
     wait_until_reachable,
 )
 from labhelpers.incidents.actions.machines import Freeze, PowerCut, Shutdown
-from labhelpers.incidents.actions.network import Partition, SlowLink
+from labhelpers.incidents.actions.network import Distance, PacketLoss, Partition, SlowLink
 from labhelpers.incidents.actions.processes import (
     RESTARTED_AFTER_SIGKILL,
     CrashPatroni,
@@ -29,6 +29,7 @@ from labhelpers.incidents.actions.processes import (
     HangPostgres,
     StopPatroni,
 )
+from labhelpers.incidents.actions.resources import SlowDisk, StarveCpu
 from labhelpers.incidents.actions.wal import PauseReplay, SmallDisk, WriteWal
 from labhelpers.simulation import Fault
 
@@ -59,6 +60,10 @@ Action = (
     | WriteWal
     | SlowLink
     | Partition
+    | PacketLoss
+    | Distance
+    | SlowDisk
+    | StarveCpu
 )
 """Any action. Its ``inject`` returns the time of the fault (monotonic seconds) if that is not when it returns."""
 

@@ -49,7 +49,7 @@ def run_on_host(driver: LabDriver, node: str, script: str) -> None:
 
 
 def start_or_thaw(driver: LabDriver, nodes: Sequence[str]) -> None:
-    """Start or thaw the nodes, and bring their links up.
+    """Start or thaw the nodes, lift their CPU limits, and bring their links up.
 
     Args:
         nodes: The names of the nodes, in any state.
@@ -63,6 +63,7 @@ def start_or_thaw(driver: LabDriver, nodes: Sequence[str]) -> None:
         if node not in stopped:  # its link is about to disappear
             driver.network.attach(node)
         driver.network.set_link(node, up=True)
+        driver.cpu.lift(node)
     if stopped:
         driver.containers.start(*[node for node in stopped if driver.containers.states().get(node) == "stopped"])
 
@@ -111,12 +112,16 @@ class BaseAction(msgspec.Struct, frozen=True, tag_field="do"):
 
     Attributes:
         detection: How healing finds the effect. None only if healing looks for it whatever its cause: a node that is
-            frozen, stopped or partitioned, a link or a service that is down, or a suspended process.
+            frozen, stopped or partitioned, a link or a service that is down, a suspended process, a CPU limit or
+            a helper program.
         holds_data: Whether data of the node's PostgreSQL is only in memory until the action is undone.
+        needs_cleanup: Whether it is undone also when it is ``gone``, and before the nodes stop, because a part of it
+            may remain on this machine. Its ``undo`` must not need a node.
     """
 
     detection: ClassVar[Detection | None]
     holds_data: ClassVar[bool] = False
+    needs_cleanup: ClassVar[bool] = False
 
     def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
         """Return whether somebody else has already undone the action, or it has ended by itself.

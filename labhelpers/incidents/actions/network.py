@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from datetime import datetime
+from itertools import permutations
+from typing import ClassVar
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.incidents.actions.base import (
@@ -72,3 +74,51 @@ class Partition(BaseAction, frozen=True, tag="partition"):
     def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
         """Return whether the rules are no longer loaded, as after a reload of this machine's firewall."""
         return not driver.network.blocks(tag)
+
+
+class PacketLoss(BaseAction, frozen=True, tag="packet-loss"):
+    """An action that drops a share of the packets between some nodes and all others, in each direction."""
+
+    detection = None
+
+    nodes: tuple[str, ...]
+    loss_percent: float
+
+    def inject(self, driver: LabDriver, tag: str) -> None:
+        """Add the nftables rules, with ``tag`` as their comment."""
+        directions = [pair for pair in permutations(driver.topology.names, 2) if not set(pair).isdisjoint(self.nodes)]
+        driver.network.block(tag, directions, self.loss_percent)
+
+    def undo(self, driver: LabDriver, tag: str) -> None:
+        """Remove the nftables rules that have ``tag`` as their comment."""
+        driver.network.unblock(tag)
+
+    def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
+        """Return whether the rules are no longer loaded."""
+        return not driver.network.blocks(tag)
+
+
+class Distance(BaseAction, frozen=True, tag="distance"):
+    """An action that delays the packets between sites. A node in no site stays near all others."""
+
+    detection = None
+    needs_cleanup: ClassVar[bool] = True
+
+    sites: tuple[tuple[str, ...], ...]
+    round_trip_ms: float
+
+    def inject(self, driver: LabDriver, tag: str) -> None:
+        """Start the relay."""
+        topology = driver.topology
+        sites = [{node.interface: node.address for node in map(topology.node, site)} for site in self.sites]
+        tap, one_way = f"{topology.prefix}-relay", self.round_trip_ms / 2000
+        driver.helpers.start(tag, "relay", table=driver.network.name, tap=tap, sites=sites, delay_seconds=one_way)
+
+    def undo(self, driver: LabDriver, tag: str) -> None:
+        """Remove the rules, so that no further packet is diverted, and kill the relay."""
+        driver.network.drop_relay_rules()
+        driver.helpers.stop(tag)
+
+    def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
+        """Return whether the relay has died, or its rules are no longer loaded."""
+        return not (driver.helpers.runs(tag) and driver.network.has_relay_rules())

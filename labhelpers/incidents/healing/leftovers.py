@@ -94,6 +94,9 @@ KINDS: Mapping[str, LeftoverKind] = {
         LazyText("the lab's firewall rules not loaded"), lambda driver, _: driver.network.load_lab_rules()
     ),
     "namespace": LeftoverKind(LazyText("unused network namespace"), lambda driver, _: driver.client_network.remove()),
+    "relay-rules": LeftoverKind(LazyText("nftables rules"), lambda driver, _: driver.network.drop_relay_rules()),
+    "helper": LeftoverKind(LazyText("helper program"), lambda driver, leftover: driver.helpers.stop(leftover.detail)),
+    "cpu-limited": LeftoverKind(LazyText("processor time limited")),
     "frozen": LeftoverKind(LazyText("frozen")),
     "stopped": LeftoverKind(LazyText("stopped")),
     "link-down": LeftoverKind(LazyText("network link down")),
@@ -143,7 +146,7 @@ exit 0
 """
 _CONFIG = "config: "
 _OF_SERVICES = ("service-down", "service-starting")
-OFFLINE = ("frozen", "stopped", "link-down", "link-detached")
+OFFLINE = ("frozen", "stopped", "link-down", "link-detached", "cpu-limited")
 
 
 @dataclass(frozen=True, slots=True)
@@ -192,9 +195,13 @@ def survey(driver: LabDriver, *, without_patroni: bool = False) -> Survey:
 
 
 def _outside_nodes(driver: LabDriver, states: Mapping[str, str]) -> Iterator[Leftover]:
-    """Yield the leftovers in the lab's network, and the containers that do not run."""
+    """Yield the leftovers on this machine, and the containers that do not run."""
     if driver.network.table_exists():
         yield Leftover("rules", None, driver.network.table)
+    if driver.network.has_relay_rules():
+        yield Leftover("relay-rules", None, f"netdev {driver.network.name}")
+    yield from (Leftover("helper", None, tag) for tag in driver.helpers.running())
+    yield from (Leftover("cpu-limited", node) for node in states if driver.cpu.is_limited(node))
     if driver.network.lacks_lab_rules():
         yield Leftover("firewall", None)
     if driver.client_network.is_left_behind():

@@ -9,7 +9,7 @@ import contextlib
 import os
 import re
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from functools import cache
 from pathlib import Path
 from typing import Literal, Protocol
@@ -69,10 +69,16 @@ def is_frozen(cgroup: Path) -> bool:
         return False
 
 
+def processes_in(cgroup: Path) -> Iterator[int]:
+    """Yield the ids of the processes in a cgroup and below it."""
+    for group, _, _ in os.walk(cgroup):
+        yield from map(int, _read(Path(group, "cgroup.procs")).split())
+
+
 def _is_populated(cgroup: Path) -> bool:
     if events := _read(cgroup / "cgroup.events"):
         return "populated 1" in events
-    return any(_read(Path(group, "cgroup.procs")) for group, _, _ in os.walk(cgroup))
+    return any(processes_in(cgroup))
 
 
 def _read(file: Path) -> str:

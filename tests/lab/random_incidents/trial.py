@@ -109,7 +109,8 @@ class WriteWatch:
 
 def run_trial(lab: Lab, number: int, dice: random.Random) -> Outcome:
     """The lab is healthy before. Whatever becomes of the trial, it is healed after."""
-    kind = dice.choice([kind for kind in CATALOGUE if incidents.engine(lab).possible(kind) is None])
+    predicted = [kind for kind, spec in CATALOGUE.items() if not spec.lab_only]
+    kind = dice.choice([kind for kind in predicted if incidents.engine(lab).possible(kind) is None])
     held = dice.random() < HELD_SHARE
     blow: Blow = dice.choice(BLOWS)
     outcome = Outcome(number, kind, blow, dice.uniform(0, LONGEST_MOMENT_SECONDS))

@@ -13,12 +13,13 @@ from labhelpers.course.authoring.catalogue import clone_root
 from labhelpers.incidents import actions, catalogue
 from labhelpers.incidents.actions import base
 from labhelpers.incidents.catalogue import CATALOGUE
-from tests.lab.api import test_incidents
+from tests.lab.api import test_incidents, test_slow_incidents
 from tests.support.scripted_driver import ScriptedDriver
 
 
 def test_every_incident_has_a_test_on_real_nodes() -> None:
-    marks = [mark for test in vars(test_incidents).values() for mark in getattr(test, "pytestmark", [])]
+    tests = [*vars(test_incidents).values(), *vars(test_slow_incidents).values()]
+    marks = [mark for test in tests for mark in getattr(test, "pytestmark", [])]
     tested_kinds = {kind for mark in marks if mark.args[:1] == ("kind",) for kind in mark.args[1]}
     assert tested_kinds == set(CATALOGUE)
 

@@ -43,6 +43,7 @@ class IncidentButton:
         label: The button's label, which names the present target.
         obstacle: A sentence that says why the button can't be pressed now; empty if it can.
         incident_id: The id of the running incident; otherwise None.
+        strength: The strength of the running incident, if it has one.
     """
 
     key: str
@@ -50,6 +51,7 @@ class IncidentButton:
     label: str
     obstacle: str = ""
     incident_id: str | None = None
+    strength: float | None = None
 
     @property
     def runs(self) -> bool:
@@ -126,7 +128,9 @@ def _undo_button(key: str, entry: Incident, busy: str) -> IncidentButton:
     kind, nodes = CATALOGUE.get(entry.kind), " ".join(entry.nodes)
     title = str(kind.title) if kind else title_of(entry.kind).capitalize()
     label = kind.undo_button.translate(nodes=nodes) if kind else tr("Thaw {nodes}", nodes=nodes)
-    return IncidentButton(key, f"{title} ({entry.where})", label, busy, entry.id)
+    return IncidentButton(
+        key, f"{title} ({entry.where})", label, busy, entry.id, next(iter(entry.strength.values()), None)
+    )
 
 
 def _incidents_without_button(lab_state: LabState) -> list[Incident]:

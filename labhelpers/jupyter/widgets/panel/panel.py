@@ -92,11 +92,15 @@ class Panel:
         now = time.monotonic()
         return {kind for kind, at in list(self._changed_at.items()) if now - at < DEBOUNCE_SECONDS}
 
-    def _toggle(self, kind: str, incident_id: str | None, *nodes: str) -> Future[Incident | None] | None:
-        """Inject the incident, or undo it if it is running."""
+    def _toggle(
+        self, kind: str, incident_id: str | None, *nodes: str, **strength: float
+    ) -> Future[Incident | None] | None:
+        """Inject the incident, by default with the strength in its field, or undo it if it is running."""
         if incident_id:
             return self._submit(kind, lambda: self._undo(incident_id))
-        return self._submit(kind, lambda: incidents.inject(self.lab, kind, *nodes))
+        if not strength and (own := incidents.kind_of(kind).strength):
+            strength = {own.name: self.view.fields[kind].value}
+        return self._submit(kind, lambda: incidents.inject(self.lab, kind, *nodes, owned=True, **strength))
 
     def _heal_clicked(self) -> Future[HealReport] | None:
         return self._submit("heal", self._heal)
@@ -152,12 +156,13 @@ class Panel:
 
     # For a batch: the same actions, but they wait for the end.
 
-    def inject(self, kind: str, *nodes: str) -> Incident:
+    def inject(self, kind: str, *nodes: str, **strength: float) -> Incident:
         """Inject an incident and wait until it has begun. If one of that kind is running, leave it as it is.
 
         Args:
             kind: The incident's name in the catalogue.
             *nodes: The nodes to affect instead of those that the button names. Empty names are ignored.
+            **strength: The strength instead of that in the incident's field, such as ``fsync_ms=2000``.
 
         Returns:
             The incident that is now running.
@@ -168,7 +173,7 @@ class Panel:
         """
         incidents.kind_of(kind)
         self._wait_for_clicks()
-        return self._running(kind) or self._wait_for(self._toggle(kind, None, *filter(None, nodes)), kind)
+        return self._running(kind) or self._wait_for(self._toggle(kind, None, *filter(None, nodes), **strength), kind)
 
     def undo(self, kind: str) -> None:
         """Undo the running incident of a kind and wait until it has ended. If none is running, do nothing.
@@ -404,12 +409,13 @@ def current() -> Panel:
     return next(reversed(_open_panels.values()))
 
 
-def inject(kind: str, *nodes: str) -> Incident:
+def inject(kind: str, *nodes: str, **strength: float) -> Incident:
     """Inject an incident through the open panel and wait until it has begun, unless one of that kind is running.
 
     Args:
         kind: The incident's name in the catalogue.
         *nodes: The nodes to affect instead of those that the button names. Empty names are ignored.
+        **strength: The strength instead of that in the incident's field, such as ``fsync_ms=2000``.
 
     Returns:
         The incident that is now running.
@@ -417,7 +423,7 @@ def inject(kind: str, *nodes: str) -> Incident:
     Raises:
         LabError: No panel is open, or the incident can't be injected.
     """
-    return current().inject(kind, *nodes)
+    return current().inject(kind, *nodes, **strength)
 
 
 def undo(kind: str) -> None:

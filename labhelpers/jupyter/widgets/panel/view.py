@@ -15,6 +15,7 @@ import ipywidgets as w
 
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE
+from labhelpers.incidents.strength import Strength
 from labhelpers.jupyter.widgets.display import markup
 from labhelpers.jupyter.widgets.panel.html import STYLE, chips_html, menu_entry_html, message_html, stale_html
 from labhelpers.jupyter.widgets.panel.model import IncidentButton, PanelState
@@ -33,6 +34,7 @@ class PanelView:
         kinds: As above. A change takes effect at the next ``show``.
         buttons: The always visible buttons, by key.
         menu_buttons: The buttons in the menu, by key.
+        fields: The field for the strength of each incident that has one, shown before each of its buttons.
     """
 
     def __init__(
@@ -46,7 +48,8 @@ class PanelView:
         self.buttons: dict[str, w.Button] = {}
         self.menu_buttons = {kind: self._new_button(kind) for kind in CATALOGUE}
         self._menu_texts = {kind: w.HTML() for kind in CATALOGUE}
-        entries = [w.HBox([self._menu_texts[kind], self.menu_buttons[kind]]) for kind in CATALOGUE]
+        self.fields = {kind: _new_field(spec.strength) for kind, spec in CATALOGUE.items() if spec.strength}
+        entries = [w.HBox([text, *self._controls(kind, self.menu_buttons)]) for kind, text in self._menu_texts.items()]
         self._menu = w.VBox(entries, layout=w.Layout(display="none")).add_class("workshop-menu")
         self._menu_toggle = w.Button(description=tr("All incidents") + " ▾").add_class("workshop-all")
         self._menu_toggle.on_click(lambda _: self._show_menu(self._menu.layout.display == "none"))
@@ -109,7 +112,11 @@ class PanelView:
                     self._show_button(widget, button, busy=button.key in busy)
                 if button.key in self._menu_texts:
                     self._menu_texts[button.key].value = menu_entry_html(button)
-            self._row.children = tuple(self.buttons.values())
+                if field := self.fields.get(button.key):
+                    field.disabled = button.runs
+                    if button.strength is not None:
+                        field.value = button.strength
+            self._row.children = tuple(widget for key in keys for widget in self._controls(key, self.buttons))
             _set_class(self._heal, "workshop-busy", "heal" in busy)
             self.show_message(message)
 
@@ -125,6 +132,9 @@ class PanelView:
         """
         for widget in [self._heal] if key == "heal" else self._widgets_of(key):
             widget.add_class("workshop-busy")
+
+    def _controls(self, key: str, buttons: dict[str, w.Button]) -> list[w.Widget]:
+        return [widgets[key] for widgets in (self.fields, buttons) if key in widgets]
 
     def _widgets_of(self, key: str) -> list[w.Button]:
         return [buttons[key] for buttons in (self.buttons, self.menu_buttons) if key in buttons]
@@ -155,6 +165,11 @@ class PanelView:
     def close(self) -> None:
         """Close all widgets. An open box with a closed child would keep a reloaded page from restoring any widget."""
         _close_tree(self.widget)
+
+
+def _new_field(strength: Strength) -> w.FloatText:
+    """Return a field without bounds, which would silently change a value: the incident refuses it with the reason."""
+    return w.FloatText(strength.default, description=str(strength.label), continuous_update=True)
 
 
 def _close_tree(widget: w.Widget) -> None:

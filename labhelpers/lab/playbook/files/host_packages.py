@@ -15,6 +15,7 @@ INSTALL = Path(__file__).with_name("install-packages.sh")
 PACKAGES = {
     "lxc": "lxc-start", "uidmap": "newuidmap", "mmdebstrap": "mmdebstrap", "nftables": "nft", "iptables": "iptables",
     "iproute2": "ip", "openssh-client": "ssh", "procps": "ps", "util-linux": "flock", "sudo": "sudo",
+    "strace": "strace",
 }  # fmt: skip
 """Each package, with a command by which it is recognised."""
 DEBIAN_KEYS = Path("/usr/share/keyrings/debian-archive-keyring.gpg")

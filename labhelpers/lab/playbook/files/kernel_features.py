@@ -20,12 +20,12 @@ class Feature:
 
     Attributes:
         title: Its name in messages.
-        remedy: The command that may enable it.
+        remedy: The command that may enable it; None if there is none, and no chapter needs the feature.
         incidents: The incidents that need it; empty if the whole lab does.
     """
 
     title: str
-    remedy: str
+    remedy: str | None
     incidents: tuple[str, ...] = ()
 
 
@@ -41,9 +41,14 @@ FEATURES = {
     "cuts": Feature(
         "br_netfilter", "sudo modprobe br_netfilter",
         ("primary-cut-from-etcd", "primary-cut-from-replicas", "primary-cut-from-client", "partition",
-         "one-way-partition"),
+         "one-way-partition", "packet-loss"),
     ),
     "slow-link": Feature("tc tbf", "sudo modprobe sch_tbf", ("replica-slow-link",)),
+    "tap": Feature("tun", "sudo modprobe tun", ("distance",)),
+    "divert": Feature("nftables fwd, egress", "sudo modprobe nft_fwd_netdev", ("distance",)),
+    "random": Feature("nftables numgen", "sudo modprobe nft_numgen", ("packet-loss",)),
+    "ptrace": Feature("ptrace", "sudo sysctl kernel.yama.ptrace_scope=2", ("slow-disk",)),
+    "cpu": Feature("cgroup cpu", None, ("cpu-starved",)),
 }  # fmt: skip
 """The features, by the names that ``try-kernel.sh`` prints."""
 

@@ -79,6 +79,7 @@ NFT
 down() {
   nft delete table ip "$table" 2>/dev/null || true
   nft delete table bridge "$table" 2>/dev/null || true
+  nft delete table netdev "$table" 2>/dev/null || true
   nft delete table ip "${table}_cuts" 2>/dev/null || true
   if command -v iptables >/dev/null; then
     accept_rules | while read -r match; do

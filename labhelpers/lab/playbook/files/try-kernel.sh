@@ -39,6 +39,14 @@ bridge_rules='table bridge trial { chain cuts { type filter hook forward priorit
 filter_bridge() {
   nft "$bridge_rules" || { ip link show br_netfilter; [ -e /proc/sys/net/bridge ]; } || modprobe br_netfilter
 }
+divert='table netdev trial { chain out { type filter hook egress device "trial0" priority 0; fwd to "trial1"; }; }'
+drop_at_random='table ip trial { chain loss { numgen random mod 100 < 1 drop; }; }'
+# In version 2, only the real root, which has no type, can enable a controller for its children while it has processes.
+limit_cpu() {
+  local top=/sys/fs/cgroup list=controllers
+  [ ! -e $top/cgroup.type ] || list=subtree_control
+  [ -e $top/cpu/cpu.cfs_quota_us ] || grep -qsw cpu $top/cgroup.$list || { echo "no controller for the nodes"; false; }
+}
 freeze() { mkdir "$group" && { [ ! -e "$group/cgroup.freeze" ] || echo 1 >"$group/cgroup.freeze"; }; }
 
 # The options are those of mount-node.sh.
@@ -51,4 +59,9 @@ try nat nft "$forward_and_masquerade"
 try forwarding sysctl -qw net.ipv4.ip_forward=1
 ! command -v nft >/dev/null || try cuts filter_bridge
 try slow-link tc qdisc replace dev trial0 root tbf rate 256kbit burst 16kb latency 400ms
+try tap ip tuntap add dev trial-tap mode tap
+try divert nft "$divert"
+try random nft "$drop_at_random"
+try ptrace strace -o /dev/null true
+try cpu limit_cpu
 try freezer freeze

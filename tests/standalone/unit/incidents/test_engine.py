@@ -554,3 +554,53 @@ def test_node_that_answers_again_by_itself_is_not_called_repaired() -> None:
     report = HealReport()
     add_repairs(report, {Leftover("unreachable", "pg-1"): "", Leftover("frozen", "pg-2"): ""}, Survey((), ()), None)
     assert report.repaired == ["pg-2 frozen"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "strength", "message"),
+    [
+        ("distance", {"round_trip_ms": -1}, "round_trip_ms must be a number from 0 to 1000, not -1"),
+        ("packet-loss", {"loss_percent": 101}, "from 0 to 100, not 101"),
+        ("packet-loss", {"loss_percent": float("nan")}, "not nan"),
+        ("packet-loss", {"loss_percent": "5"}, "not '5'"),
+        ("cpu-starved", {"cpu_percent": 0}, "from 0.1 to 100"),
+        ("slow-disk", {"loss_percent": 5}, "slow-disk takes fsync_ms, not loss_percent"),
+        ("primary-frozen", {"fsync_ms": 5}, "primary-frozen has no strength"),
+    ],
+)
+def test_wrong_strength_is_refused(engine: Engine, kind: str, strength: dict, message: str) -> None:
+    with pytest.raises(UsageError, match=message):
+        engine.inject(kind, strength=strength)
+    assert engine.active() == []
+
+
+def test_journal_has_the_default_or_given_targets_and_strength(engine: Engine) -> None:
+    engine.inject("slow-disk")
+    engine.inject("packet-loss", ["pg-2", "backup"], strength={"loss_percent": 2.5})
+    engine.inject("cpu-starved")
+    assert [(entry.nodes, entry.strength) for entry in engine.active()] == [
+        (("e2", "e3"), {"fsync_ms": 15000}),
+        (("pg-2", "backup"), {"loss_percent": 2.5}),
+        (("pg-1",), {"cpu_percent": 0.2}),
+    ]
+
+
+@pytest.mark.parametrize("kind", sorted(set(CATALOGUE) - {"distance"}))
+def test_distance_combines_with_every_incident_in_either_order(engine: Engine, kind: str) -> None:
+    alone = engine.inject(kind)
+    engine.inject("distance")
+    engine.undo(alone.id)
+    beside = engine.inject(kind)
+    assert beside.nodes == alone.nodes
+    if alone.question:
+        assert beside.question and beside.question.text == alone.question.text
+        assert {item.name for item in beside.question.unmodelled} == {"distance"}
+    with pytest.raises(IncidentNotPossibleError, match="has had the incident “Distance”"):
+        engine.inject("distance")
+
+
+def test_incident_whose_helper_has_died_is_cleaned_up_and_closed(engine: Engine, driver: ScriptedDriver) -> None:
+    entry = engine.inject("distance")
+    assert not engine.close_if_gone(entry)
+    driver.helpers.clear()
+    assert engine.close_if_gone(entry) and engine.active() == [] and not driver.network.diverts
