@@ -77,7 +77,7 @@ def load_session(path: Path, name: str | None = None) -> PastSession:
     recording = Recording.load(path)
     assert recording.header is not None
     audit_path = path.with_suffix(SUFFIX)
-    audit = state_files.try_read(audit_path, _AuditFile)
+    audit = _read_audit(audit_path)
     accounts = audit.accounts if audit else []
     is_cut_off = any(len(recording.commits.get(account.client, ())) < account.acknowledged for account in accounts)
     if is_cut_off and not recording.damage:
@@ -94,6 +94,21 @@ def load_session(path: Path, name: str | None = None) -> PastSession:
     return PastSession(
         name or recording.header.name, recording, audit.settings if audit else None, credible(recording, accounts)
     )
+
+
+def _read_audit(path: Path) -> _AuditFile | None:
+    """Read an audit, or say why it is unusable. The file may be the user's copy, so a damaged one is not set aside."""
+    try:
+        return state_files.read(path.resolve() if path.is_symlink() else path, _AuditFile)
+    except FileNotFoundError:
+        return None
+    except state_files.StateFileDamagedError as problem:
+        print(problem, file=sys.stderr)
+    except OSError as problem:
+        print(
+            tr("{path} can't be read ({reason}): it is ignored.", path=path, reason=problem.strerror), file=sys.stderr
+        )
+    return None
 
 
 def _end_clients(recording: Recording) -> None:

@@ -146,7 +146,7 @@ class Follower:
 
     def _check_format(self, first_line: bytes) -> None:
         with suppress(msgspec.DecodeError, UnicodeDecodeError):  # not a header, which `Recording.load` reports
-            if (version := msgspec.json.decode(first_line, type=_Format).version) > FORMAT:
+            if (version := msgspec.json.decode(first_line.decode("utf-8-sig"), type=_Format).version) > FORMAT:
                 raise StateFileTooNewError(self.path, version, FORMAT)
 
 

@@ -228,7 +228,7 @@ def test_a_recording_with_a_damaged_audit_has_unknown_losses(tmp_path: Path, dam
     audit.write_bytes(damages({"settings": "", "accounts": []})[damage])
     (tmp_path / "freeze.jsonl").write_text(to_json(scenes.header()) + "\n")
     assert archive.load_session(tmp_path / "freeze.jsonl").accounts == []
-    assert set_aside_of(audit)
+    assert audit.exists() and not set_aside_of(audit)
 
 
 def test_valid_state_file_is_read_beside_a_damaged_one(state: Path) -> None:

@@ -222,6 +222,18 @@ def test_copy_of_a_recording_gives_the_same_results_without_a_lab(tmp_path: Path
     assert copy.has_lost_commits and "Lost commits: multi-host 2" in headline_of(copy)
 
 
+@pytest.mark.parametrize("content", [b"", b"{", b'{"settings": null}', "{}".encode("utf-16")])
+def test_unusable_audit_of_a_copy_is_reported_and_left_as_it_is(
+    tmp_path: Path, content: bytes, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "copy.jsonl").write_text("".join(to_json(record) + "\n" for record in Series().records()))
+    (tmp_path / "copy.audit.json").write_bytes(content)
+    before = {file: file.read_bytes() for file in tmp_path.iterdir()}
+    assert experiment.results(experiment.load(tmp_path / "copy.jsonl")).lost_commits.isna().all()
+    assert "copy.audit.json is damaged" in capsys.readouterr().err
+    assert {file: file.read_bytes() for file in tmp_path.iterdir()} == before
+
+
 def test_killed_recording_is_recalled_with_unknown_losses_and_no_false_outage(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
