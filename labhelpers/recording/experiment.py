@@ -169,6 +169,8 @@ def _check_programs(session: Session) -> None:
     for program in session.programs:
         if (end := recording.program_ends.get(program.name)) is None:
             continue
+        if end.is_pattern_slow:
+            raise LabError(exit_sentence(end))
         if end.status is None:  # the relay has stopped it, because of its keys
             raise LabError(tr("{node}: {message}", node=client_label(end.client), message=_printed(program, recording)))
         advice = tr("A program must keep committing until the recording ends: correct it, and start again.")
@@ -285,7 +287,7 @@ def wait_for_writes(
         wait_until(lambda: are_all(_is_judged, programs), goal="the programs' recovery", timeout=longest, every=0.5)
     outages = {name: outage for name in names if (outage := session.outage(client=name))}
     for name, outage in outages.items():
-        if name in programs and (not outage.is_over or outage.recovered is False or outage.is_contradicted):
+        if name in programs and (not outage.is_over or outage.recovered is False or not outage.was_observed):
             print(outage.sentence())
     return max(outages.values(), key=lambda outage: (not outage.is_over, outage.bounds[0]), default=None)
 
@@ -304,7 +306,7 @@ def _is_judged(recording: Recording, client: str | None) -> bool:
 def _is_settled(recording: Recording, client: str | None) -> bool:
     """Return whether the latest fault has had its effect on a client, and the client has resumed or exited."""
     outage = measure_outage(recording, client=client)
-    if outage is None or outage.exit_status is not None:
+    if outage is None or outage.exit_status is not None or outage.is_pattern_slow:
         return outage is not None
     if not outage.is_over or not _all_write_on(outage.new_leader, recording):
         return False

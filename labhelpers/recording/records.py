@@ -12,6 +12,7 @@ lines=True)``).
 
 from __future__ import annotations
 
+import codecs
 import json
 import re
 import time
@@ -337,6 +338,7 @@ class ProgramEnd:
         log_lines: The number of lines that were no commits, on both.
         error: The last line that names an error, unless the log went on for some time without one.
         error_at: The time of that line, in monotonic seconds.
+        is_pattern_slow: Whether the program was stopped because its pattern could not keep up with its output.
     """
 
     kind: ClassVar[str] = "program-end"
@@ -348,6 +350,7 @@ class ProgramEnd:
     log_lines: int | None = None
     error: str | None = None
     error_at: float | None = None
+    is_pattern_slow: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -538,7 +541,7 @@ def from_json(line: str | bytes) -> Record | None:
         The record; None if the line is incomplete (after a crash), damaged, or of an unknown kind.
     """
     try:
-        document = json.loads(line)
+        document = msgspec.json.decode(line.removeprefix(codecs.BOM_UTF8) if isinstance(line, bytes) else line)
         kind = _KINDS.get(document["record"])
         record: Record | None = msgspec.convert(document, kind) if kind else None
     except (ValueError, TypeError, LookupError, RecursionError):

@@ -328,6 +328,8 @@ def _writes_and_recovery(recording: Recording, client: ClientInfo, window: _Wind
     writes = _writes(recording, client, window, leadership)
     if not writes.wrote_before or writes.is_damaged:
         return writes
+    if writes.program_end is not None and writes.program_end.is_pattern_slow:
+        return _Writes(writes.until, True, program_end=writes.program_end)
     if client.is_program and impossible_commit(recording, client.client, window.begin, writes.until):
         return _Writes(writes.until, True, program_end=writes.program_end, is_contradicted=True)
     end = writes.until if window.fault_until is None else min(writes.until, window.fault_until - MARK_DELAY_SECONDS)

@@ -60,8 +60,8 @@ def summary_sentences(session: EndedSession) -> list[str]:
     for program in latest.programs:
         if program.outage is not None:
             sentences.append(program.outage.sentence())
-        elif program.program_end is not None and program.program_end.status is not None:
-            sentences.append(exit_sentence(program.program_end))
+        elif (end := program.program_end) is not None and (end.status is not None or end.is_pattern_slow):
+            sentences.append(exit_sentence(end))
     for other in latest.clients:
         if other.outage and not other.client.is_program and other.client is not recording.main_client:
             sentences += other.outage.recovery_sentences()

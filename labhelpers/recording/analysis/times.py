@@ -129,7 +129,12 @@ class OutageTimes:
     @property
     def was_observed(self) -> bool:
         """True if the records show what the fault did to the client."""
-        return self.wrote_before and not self.is_damaged and not self.is_contradicted
+        return self.wrote_before and not (self.is_damaged or self.is_contradicted or self.is_pattern_slow)
+
+    @property
+    def is_pattern_slow(self) -> bool:
+        """True if the client is a program whose commits were no longer read, because its pattern was too slow."""
+        return self.program_end is not None and self.program_end.is_pattern_slow
 
     @property
     def interrupted(self) -> bool:

@@ -80,8 +80,9 @@ class Outage(OutageTimes):
     def client_sentence(self) -> str:
         """Return a translated sentence that names the client, and says only what happened to it."""
         waited = self._bounds_text()
-        if self.is_contradicted:
-            text = tr("its outage is unknown, because {reason}", reason=contradiction_words())
+        if self.is_contradicted or self.is_pattern_slow:
+            reason = slow_pattern_words() if self.is_pattern_slow else contradiction_words()
+            text = tr("its outage is unknown, because {reason}", reason=reason)
         elif not self.was_observed:
             text = tr("its outage was not measured")
         elif self.undisturbed:
@@ -178,14 +179,23 @@ def exit_words(status: int) -> str:
 
 
 def exit_sentence(end: ProgramEnd) -> str:
-    """Say that a program has exited by itself, with its error."""
-    sentence = tr("Client {client}: {audit}.", client=client_label(end.client), audit=exit_words(end.status or 0))
+    """Say that a program has exited by itself, or was stopped because of its pattern, with its error."""
+    reason = slow_pattern_words() if end.is_pattern_slow else exit_words(end.status or 0)
+    sentence = tr("Client {client}: {audit}.", client=client_label(end.client), audit=reason)
     return " ".join([sentence, *log_sentences(end)])
 
 
 def contradiction_words() -> str:
     """Give the reason for which a program's figures are unknown if the nodes contradict them."""
     return tr("it reported commits while every node was off, frozen or in recovery")
+
+
+def slow_pattern_words() -> str:
+    """Give the reason for which a program's figures are unknown if its pattern was too slow, and the remedy."""
+    return tr(
+        "its pattern could not keep up with its output, so it was stopped. Begin the pattern with fixed text or ^, and "
+        "nest no repetitions"
+    )
 
 
 def lost_elsewhere_sentences(count: int) -> list[str]:

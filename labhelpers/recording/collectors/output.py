@@ -7,8 +7,11 @@ a log line, and a log line's key may stand alone. Where that shows, the key is r
 from __future__ import annotations
 
 import re
+import signal
+import time
 from collections import deque
 from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
 from labhelpers.recording.records import FIRST_COMMITS, Attempt, ProgramEnd
@@ -21,6 +24,8 @@ NEAR_LINES, NEAR_SECONDS = 8, 0.5
 """The pieces of one mixed line lie so close together."""
 CURRENT_ERROR_SECONDS = 5.0
 """An error is out of date once the log has gone on for this long without another one."""
+PATTERN_SECONDS, CHARACTER_SECONDS = 1.0, 1e-6
+"""While output waits to be read, a pattern may use this much processor time, and that much more for each character."""
 
 _UUID = r"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"
 _KEY = re.compile(f"(?P<key>{_UUID})")
@@ -29,7 +34,7 @@ _QUOTED_KEY = re.compile(rf"""(?<![^\s=(\[{{<'"`:,/#|_-])({_UUID})(?![^\s)\]}}>'
 """A key that is set off from the text around it, as in a message. Any other was written by another thread."""
 _CUT = re.compile(r"^ (?! )| $")
 """A line that begins or ends between two arguments of ``print``."""
-_WORD = re.compile(r"[\w.:-]*\d[\w.:-]*")
+_WORD = re.compile(r"(?=.*\d)[\w.:-]+")
 _COLOUR = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 _ERROR = re.compile(r'(Error|Exception)\b|\b(ERROR|FATAL|cannot|could not|failed|refused)\b|\b(error|panic)[:"]')
 
@@ -85,6 +90,21 @@ def _text(line: bytes) -> str:
     return _COLOUR.sub("", line.decode(errors="replace")).removesuffix("\r")
 
 
+@contextmanager
+def _time_limit(seconds: float) -> Iterator[None]:
+    """Raise ``TimeoutError`` in the block after so much processor time. Only a signal interrupts a search."""
+
+    def expire(*_: object) -> None:
+        raise TimeoutError
+
+    signal.signal(signal.SIGVTALRM, expire)
+    signal.setitimer(signal.ITIMER_VIRTUAL, seconds)
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+
+
 class Output:
     """What one program has printed.
 
@@ -98,14 +118,16 @@ class Output:
         self.commit_count = 0
         self._client = client
         self._pattern = None if pattern is None else re.compile(pattern)
+        self._pattern_seconds = PATTERN_SECONDS
+        self._is_pattern_slow = False
         self._log_count = 0
         self._words: set[str] = set()
         self._error: tuple[str, float] | None = None
 
     @property
-    def has_other_keys(self) -> bool:
-        """Whether the program, which has no pattern, evidently prints keys that are not UUIDs."""
-        return not self.commit_count and len(self._words) >= FIRST_COMMITS
+    def is_unreadable(self) -> bool:
+        """Whether the pattern cannot keep up or, without one, the program evidently prints keys that are not UUIDs."""
+        return self._is_pattern_slow or (not self.commit_count and len(self._words) >= FIRST_COMMITS)
 
     def attempts(self, stream: Stream, output: bytes, at: float, *, is_ending: bool = False) -> Iterator[Attempt]:
         """Yield the commits in the next part of a stream, and keep the rest as the log.
@@ -113,8 +135,8 @@ class Output:
         Args:
             is_ending: Whether the program is being stopped, so that its errors are not those of the incident.
         """
-        for line in stream.lines(output):
-            matches = self._matches(stream, line)
+        lines = stream.lines(output)
+        for line, matches in zip(lines, self._search(stream, lines), strict=True):
             for match in matches:
                 self.commit_count += 1
                 key, worker = match["key"].strip()[:KEY_CHARACTERS], match.groupdict().get("worker")
@@ -125,6 +147,21 @@ class Output:
                 self._log(stream, line)
                 if not (is_ending or line[0].isspace()):  # every language indents the frames of a stack trace
                     self._note_error(line, at)
+
+    def caught_up(self) -> None:
+        """Note that no output waits to be read."""
+        self._pattern_seconds = PATTERN_SECONDS
+
+    def _search(self, stream: Stream, lines: list[str]) -> list[list[re.Match[str]]]:
+        """Return the commits of each line; none once the pattern has fallen behind."""
+        limit, began = self._pattern_seconds + CHARACTER_SECONDS * sum(map(len, lines)), time.thread_time()
+        if limit > 0 and not self._is_pattern_slow:
+            with suppress(TimeoutError), _time_limit(limit):
+                matches = [self._matches(stream, line) for line in lines]
+                self._pattern_seconds = min(limit - (time.thread_time() - began), PATTERN_SECONDS)
+                return matches
+        self._is_pattern_slow = True
+        return [[] for _ in lines]
 
     def _matches(self, stream: Stream, line: str) -> list[re.Match[str]]:
         if self._pattern is not None:
@@ -160,4 +197,6 @@ class Output:
         """Return the record of the program's end."""
         error, error_at = self._error or (None, None)
         stderr, stdout = self.stderr.last_characters(), self.stdout.last_characters()
-        return ProgramEnd(at, self._client, status, stderr, stdout, self._log_count, error, error_at)
+        return ProgramEnd(
+            at, self._client, status, stderr, stdout, self._log_count, error, error_at, self._is_pattern_slow
+        )

@@ -17,7 +17,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.lab.clients.postgres import CLIENT_DATABASE, CLIENT_ROLE, Postgres, SqlError
 from labhelpers.recording.analysis.audit import Account, account_for, duplicates_sentences
 from labhelpers.recording.analysis.contradictions import impossible_commit
-from labhelpers.recording.analysis.wording import contradiction_words
+from labhelpers.recording.analysis.wording import contradiction_words, slow_pattern_words
 from labhelpers.recording.collectors.relay import RelaySettings
 from labhelpers.recording.collectors.workload import UNDEFINED_TABLE
 from labhelpers.recording.collectors.workload_launcher import ClientProcess
@@ -111,6 +111,8 @@ class ProgramClient(ClientProcess):
         postgres: The client that runs ``stored``, with the program's password.
     """
 
+    _exit_seconds = 60.0  # the relay ends by itself, and a killed one would leave the program running
+
     def __init__(self, lab: Lab, program: Program) -> None:
         super().__init__(PROGRAM + program.name)
         self.program = program
@@ -183,6 +185,8 @@ class ProgramClient(ClientProcess):
         commits = list(recording.commits.get(self.name, ()))
         if self.program.stored is None or not commits:
             return None
+        if (end := recording.program_ends.get(self.name)) and end.is_pattern_slow:
+            raise UnknownLossError(self.program.name, slow_pattern_words() + ".")
         if impossible_commit(recording, self.name, recording.begin, recording.end):
             raise UnknownLossError(self.program.name, contradiction_words() + ".")
         stored = self._stored_keys(leader)

@@ -91,14 +91,14 @@ class Relay:
         output = self._output
         try:
             while (
-                not (self._is_stopping or output.has_other_keys)
+                not (self._is_stopping or output.is_unreadable)
                 and output.commit_count < MOST_COMMITS
                 and _reap(process)
                 and process.returncode is None
             ):
                 self._poll(BEAT_SECONDS)
             ended_at = time.monotonic()
-            was_stopped = (self._is_stopping or output.has_other_keys) and process.returncode is None
+            was_stopped = (self._is_stopping or output.is_unreadable) and process.returncode is None
         finally:  # also if the recording's disk is full
             self._end(process)
         deadline = time.monotonic() + GRACE_SECONDS
@@ -125,6 +125,8 @@ class Relay:
     def _poll(self, timeout: float) -> bool:
         """Wait up to ``timeout`` seconds for output, and record it. Return whether there was any."""
         inputs = [self._stdout, self._stderr, *([] if self._is_stopping else [0])]
+        if not any(select.select(inputs, [], [], 0)):
+            self._output.caught_up()
         ready, _, _ = select.select(inputs, [], [], timeout)
         for source, stream in ((self._stdout, self._output.stdout), (self._stderr, self._output.stderr)):
             if source in ready:

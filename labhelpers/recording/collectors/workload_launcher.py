@@ -79,6 +79,7 @@ class ClientProcess(ABC):
     pinned_to: str | None = None
     namespace: str | None = None
     virtual_ip: str | None = None
+    _exit_seconds = GRACE_SECONDS + 2
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -141,7 +142,7 @@ class ClientProcess(ABC):
         if process is None:
             return
         try:
-            process.wait(GRACE_SECONDS + 2)
+            process.wait(self._exit_seconds)
         except subprocess.TimeoutExpired:
             with contextlib.suppress(PermissionError):  # started by sudo: it ends by its own time limit
                 process.kill()

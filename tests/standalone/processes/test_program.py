@@ -211,3 +211,20 @@ def test_command_line_or_name_that_cannot_work_is_refused(argv: Any, name: Any) 
 def test_pattern_without_a_key_is_refused(pattern: Any) -> None:
     with pytest.raises(UsageError, match="group key"):
         Program(["true"], pattern=pattern)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "line"),
+    [
+        (r"^(?:\w+ ?)+: (?P<key>\S+) saved", "the connection to the database server was closed unexpectedly by peer"),
+        (r"(?P<key>\S+) saved", "QUJD" * 16000),
+        (r"(?P<key>\S+) saved", "QUJD" * 500),
+    ],
+    ids=["nested", "long line", "many lines"],
+)
+def test_pattern_that_cannot_keep_up_ends_the_program_and_its_audit(tmp_path: Path, pattern: str, line: str) -> None:
+    code = f"import os, sys\nprint(f'order: {{os.getpid()}} saved')\nwhile True: print({line!r}, file=sys.stderr)"
+    with running(tmp_path, python(code), scripted_lab([]), pattern=pattern, stored="select") as client:
+        assert wait_for_end(tmp_path).is_pattern_slow and are_gone(wait_for_keys(tmp_path, 1))
+    with pytest.raises(LabError, match="its pattern could not keep up"):
+        client.account(recorded(tmp_path), "pg-1")

@@ -132,6 +132,12 @@ def test_commits_without_a_primary_make_the_figures_unknown() -> None:
     assert "while every node was off, frozen or in recovery" in texts(session)[1] and "LOST" not in texts(session)[1]
 
 
+def test_slow_pattern_makes_the_figures_unknown_and_says_so() -> None:
+    session = service({None: BEFORE}, ProgramEnd(Z + FAULT + 1, SHOP, is_pattern_slow=True))
+    assert row(session)[["resumed", "recovered", "outage_seconds", "waited_seconds", "lost_commits"]].isna().all()
+    assert "its pattern could not keep up" in texts(session)[1]
+
+
 def test_late_line_is_no_contradiction() -> None:
     assert row(service({None: [*BEFORE, FAULT + 2, *AFTER]}, nodes=samples())).outage_seconds == 24
 
