@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 
 from labhelpers.common.i18n import seconds, tr
+from labhelpers.incidents.catalogue import STRENGTHS
 from labhelpers.recording.analysis.results import IncidentResult, results_of, stages_of, total_lost
-from labhelpers.recording.analysis.summary import title_of_fault
+from labhelpers.recording.analysis.summary import nodes_words, title_of_fault
 from labhelpers.recording.analysis.wording import Outage, exit_words
 from labhelpers.recording.analysis.writable import RECENT_COMMIT_SECONDS, first_repair, recent_commits, writers_at
 from labhelpers.recording.records import PROGRAM, SWITCHOVER, Mark, client_label
@@ -29,10 +30,10 @@ if TYPE_CHECKING:
 def compare(*sessions: Recorded) -> TextTable:
     """Compare recordings in a table to read, with one row for each set of simultaneous faults.
 
-    The columns are the settings in which the recordings differ, the nodes that could write until the first repair, the
-    outage's duration and cause, the leader, the timeline and the lost commits. Empty columns are left out, ``—`` means
-    that something did not happen, and ``?`` that it is unknown. The recordings' names appear only if faults and
-    settings do not distinguish the rows. A user's program has rows of its own. ``results`` has the numbers.
+    The columns are the settings, strengths and roles in which the rows differ, the nodes that could write until the
+    first repair, the outage's duration and cause, the leader, the timeline and the lost commits. Empty columns are left
+    out, ``—`` means that something did not happen, and ``?`` that it is unknown. The recordings' names appear only if
+    nothing else distinguishes the rows. A user's program has rows of its own. ``results`` has the numbers.
 
     Args:
         *sessions: The recordings to compare, from ``start``, ``recall`` or ``load``.
@@ -45,21 +46,23 @@ def compare(*sessions: Recorded) -> TextTable:
     """
     check_sessions(sessions, "experiment.compare(frozen, crashed)")
     table = pd.DataFrame([row for session in sessions for row in _rows(session)])
-    settings = list(_settings(sessions[0]))
-    left_out = [name for name in settings if table[name].nunique() < 2]
+    settings = [*_settings(sessions[0]), *STRENGTHS]
+    left_out = [name for name in settings if table[name].replace(NOTHING, None).nunique() < 2]
+    if table.groupby("kinds")["roles"].nunique().max() < 2:
+        left_out.append(tr("nodes"))
     table = table.fillna(UNKNOWN)
-    if not table.duplicated(["kinds", "program", *settings]).any():
+    if not table.duplicated(["kinds", "roles", "program", *settings]).any():
         left_out.append(tr("recording"))
     if (table["program"] == "").all():
         left_out.append("client")
-    writer, leader = table[tr("who writes")], table["leader"].str.split(" → ").str[-1]
+    writer, leader = table[tr("who writes")], table["leader"].str.split(" → ").str[-1].str.split(",").str[0]
     if ((writer == leader) | (writer == UNKNOWN)).all():
         left_out.append(tr("who writes"))
     if not table["timeline"].str.contains("→").any():  # nobody was promoted
         left_out.append("timeline")
     if not any(session.accounts for session in sessions):
         left_out.append(tr("commits lost"))
-    table = table.drop(columns=["kinds", "program", *left_out])
+    table = table.drop(columns=["kinds", "roles", "program", *left_out])
     return TextTable(table[[column for column in table.columns if any(table[column] != NOTHING)]])
 
 
@@ -97,14 +100,18 @@ def _rows(session: Recorded) -> Iterator[dict[str, Any]]:
         outage = incident.outage
         row = {
             "kinds": tuple(fault.what for fault in incident.faults),  # the nodes do not tell two experiments apart
+            "roles": _member_roles(incident.faults),
             "program": "",
             tr("incident"): _titles(incident.faults),
+            tr("nodes"): ", ".join(filter(None, map(nodes_words, incident.faults))) or NOTHING,
             tr("recording"): session.name,
             **settings,
+            **dict.fromkeys(STRENGTHS, NOTHING),
+            **{name: UNKNOWN if value is None else f"{value:g}" for name, value in incident.strengths.items()},
             "client": client_label(main.client) if (main := recording.main_client) else NOTHING,
             tr("who writes"): _writers(recording, first_repair(recording, incident.faults, next_start)),
             **_durations(outage),
-            "leader": _change(outage.old_leader, outage.new_leader) if outage else NOTHING,
+            "leader": _leader_change(outage) if outage else NOTHING,
             "timeline": _timeline_change(recording, outage) if outage else NOTHING,
             tr("two nodes wrote for"): _split_brain(incident),
             tr("commits lost"): _count(total_lost(incident.built_in)),
@@ -114,6 +121,19 @@ def _rows(session: Recorded) -> Iterator[dict[str, Any]]:
             name = client_label(program.client.client)
             client = {"program": name, "client": name, tr("commits lost"): _count(program.lost)}
             yield row | client | _durations(program.outage)
+
+
+def _member_roles(faults: Sequence[Mark]) -> str | None:
+    """Return the known roles of the PostgreSQL nodes that were hit. They tell two runs of one incident apart."""
+    roles = sorted(role for fault in faults for role in fault.roles if role and not role.startswith("etcd"))
+    return ", ".join(roles) or None
+
+
+def _leader_change(outage: Outage) -> str:
+    change = _change(outage.old_leader, outage.new_leader)
+    if outage.failed_over:
+        return change if outage.took_over else tr("{leader}, not promoted", leader=change)
+    return tr("{leader}, demoted or stopped", leader=change) if outage.demotions else change
 
 
 def _writers(recording: Recording, at: float) -> str:
@@ -156,6 +176,8 @@ def _wait(outage: Outage) -> str:
     if not outage.was_observed:
         return UNKNOWN
     waited = outage.waited_words or NOTHING
+    if (outage.outages or 0) > 1:
+        waited = tr("{waited} (longest of {count})", waited=waited, count=outage.outages)
     is_program = (outage.client or "").startswith(PROGRAM)
     if outage.recovered is False:
         return tr("{waited}, not recovered", waited=waited) if outage.interrupted else tr("not recovered")

@@ -64,12 +64,15 @@ class Cost:
         return tr("{writes}, and lost {lost}.", writes=writes, lost=lost)
 
 
-def pauses(attempts: Sequence[Attempt], until: float, stalls: Sequence[Stall] = ()) -> dict[float, float]:
+def pauses(
+    attempts: Sequence[Attempt], until: float, stalls: Sequence[Stall] = (), rate: float | None = None
+) -> dict[float, float]:
     """Find the pauses between a client's acknowledged commits, from its first attempt on.
 
     Args:
         until: The end of the period examined, in monotonic seconds.
         stalls: The client's own stalls, which are subtracted.
+        rate: Its commits a second; by default those of an ordinary client.
 
     Returns:
         The length in seconds of each pause that the client's rate does not explain, by its monotonic start.
@@ -78,7 +81,8 @@ def pauses(attempts: Sequence[Attempt], until: float, stalls: Sequence[Stall] = 
     commits = sorted(at for at in commit_times if at <= until)
     moments = [min((attempt.at for attempt in attempts), default=until), *commits, until]
     return {
-        moments[position]: seconds for position, seconds in pauses_between(moments, least_gap_seconds(RATE), stalls)
+        moments[position]: seconds
+        for position, seconds in pauses_between(moments, least_gap_seconds(rate or RATE), stalls)
     }
 
 
@@ -93,7 +97,8 @@ def pauses_of(session: Session, until: float) -> dict[float, float]:
         The length of each pause in seconds, by its start in monotonic seconds.
     """
     recording, client = session.recording, session.clients[0].name
-    return pauses(recording.attempts_of(client), until, recording.stalls.of(client, until))
+    rate = next((info.rate for info in recording.clients if info.client == client), None)
+    return pauses(recording.attempts_of(client), until, recording.stalls.of(client, until), rate)
 
 
 def cost_of(session: Session, until: float) -> Cost:

@@ -9,17 +9,23 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import replace
+from itertools import takewhile
 from typing import Any
 
 from labhelpers.common.i18n import LANGUAGES, LazyText
-from labhelpers.incidents.catalogue import BY_HAND, CATALOGUE
+from labhelpers.incidents.catalogue import BY_HAND, CATALOGUE, DISTANCE
 from labhelpers.incidents.journal import Incident
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import SimQuery, healthy, predict
+from labhelpers.lab.cluster import Cluster
 from labhelpers.recording.analysis.manual_freezes import manual_mark
 from labhelpers.recording.analysis.outage import last_holder
-from labhelpers.recording.records import Mark
+from labhelpers.recording.records import EtcdSample, Mark, MemberSample
 from labhelpers.recording.storage import Recording
+from labhelpers.simulation.model import CLIENT
+
+ROLE_SECONDS = 5.0
+"""An older sample does not tell a node's role."""
 
 
 class Marks:
@@ -66,8 +72,7 @@ class Marks:
                 self.by_hand()
                 return
             if entry.id not in self._marks:
-                labels = labels_of(entry.kind, entry.where)
-                self._put(Mark(entry.since_monotonic, entry.id, entry.kind, entry.nodes, *labels), entry.question)
+                self._put(_mark_of(entry, self._read()), entry.question)
             if entry.acted_monotonic is not None and self._marks[entry.id].ordered_at is None:
                 self.change(entry.id, at=entry.acted_monotonic, ordered_at=entry.since_monotonic)
 
@@ -115,6 +120,7 @@ class Marks:
 
     def _put_own(self, mark: Mark) -> Mark:
         key = last_holder(self._read().keys, mark.at)
+        mark = replace(mark, roles=_roles(mark, self._read()))
         self._put(mark, self._query_for(mark, key.holder if key else None))
         return mark
 
@@ -142,6 +148,39 @@ class Marks:
                 )
 
 
+def _mark_of(entry: Incident, recording: Recording) -> Mark:
+    """Build the mark of an entry in the journal. A distance that is older than the recording is no fault."""
+    mark = Mark(entry.since_monotonic, entry.id, entry.kind, entry.nodes, *labels_of(entry.kind, entry.summary))
+    return replace(
+        mark,
+        is_incident=entry.kind != DISTANCE or mark.at >= recording.begin,
+        roles=_roles(mark, recording, entry.before),
+        strength=entry.strength,
+        cuts_only_client=len(entry.sides) == 2 and (CLIENT,) in entry.sides,
+    )
+
+
+def _roles(mark: Mark, recording: Recording, cluster: Cluster | None = None) -> tuple[str | None, ...]:
+    """Return the roles of a mark's nodes before it: from the cluster, which a replica learns late, or the samples."""
+    roles: dict[str, str] = {}
+    for member in cluster.members if cluster else ():
+        roles[member.node] = _role(is_leader=member.is_leader, is_synchronous=member.is_synchronous)
+    samples = (record for record in reversed(recording.records) if isinstance(record, MemberSample | EtcdSample))
+    for sample in takewhile(lambda sample: sample.at > mark.at - ROLE_SECONDS, samples):
+        if sample.at > mark.at:
+            continue
+        if isinstance(sample, EtcdSample) and sample.is_leader is not None:
+            roles.setdefault(sample.node, "etcd leader" if sample.is_leader else "etcd follower")
+        elif isinstance(sample, MemberSample) and sample.role is not None:
+            role = _role(is_leader=sample.role != "replica", is_synchronous=bool(sample.sync_standby))
+            roles.setdefault(sample.member, role)
+    return tuple(map(roles.get, mark.nodes))
+
+
+def _role(*, is_leader: bool, is_synchronous: bool) -> str:
+    return "leader" if is_leader else "synchronous standby" if is_synchronous else "replica"
+
+
 def question_by_hand(before: LabState, mark: Mark, leader: str | None) -> SimQuery | None:
     """Build the simulation query for an incident that was caused manually.
 
@@ -160,7 +199,7 @@ def question_by_hand(before: LabState, mark: Mark, leader: str | None) -> SimQue
         return None
     if leader in topology.postgres and leader != before.leader:
         members = sorted(topology.postgres, key=lambda node: node != leader)
-        before = replace(before, cluster=healthy(members, topology.etcd, before.settings).cluster, active=())
+        before = replace(before, cluster=healthy(members, topology.etcd, before.settings).cluster)
     return spec.question(before, mark.nodes)
 
 

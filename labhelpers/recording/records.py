@@ -16,7 +16,7 @@ import codecs
 import json
 import re
 import time
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from typing import Any, ClassVar, Literal, get_args
 
 import msgspec
@@ -40,10 +40,16 @@ FIRST_COMMITS = 10
 SWITCHOVER = "switchover"
 """The name with which chapters mark a switchover, which is not an incident of the catalogue."""
 
+NO_ANSWER = "no answer in time"
+"""The error of an attempt that a built-in client has abandoned."""
+
+ROUND_TRIP = "round_trip_ms"
+"""The strength of a distance."""
+
 type NodeState = Literal["running", "frozen", "stopped", "absent"]
 type Role = Literal["leader", "replica", "standby_leader"]
 type KeyState = Literal["held", "absent", "unknown"]
-type AttemptOutcome = Literal["acknowledged", "refused", "unknown", "cancelled"]
+type AttemptOutcome = Literal["acknowledged", "refused", "unknown", "cancelled", "failed"]
 type Origin = Literal["declared", "by-hand", "node-state"]
 """The origin of a mark: a cell or the incidents' journal; nodes frozen by a plain ``lxc-freeze``; or a change of a
 node's state for any reason."""
@@ -290,6 +296,7 @@ class ClientInfo:
         rate: The target commits a second, or a program's measured ones; None for as many as possible.
         namespace: The network namespace in which it runs, if any.
         usual_pause: The seconds for which a program pauses by itself, as between batches.
+        prints_failures: Whether a program has a pattern for its failed attempts.
     """
 
     kind: ClassVar[str] = "client"
@@ -299,6 +306,7 @@ class ClientInfo:
     rate: float | None = None
     namespace: str | None = None
     usual_pause: float | None = None
+    prints_failures: bool | None = None
 
     @property
     def is_program(self) -> bool:
@@ -378,7 +386,8 @@ class Attempt:
     ``acknowledged``: the server said that it is committed. ``refused``: certainly not committed (no
     connection, or the server said no); it is tried again under the same number. ``unknown``: sent, and no
     answer: it may be committed. ``cancelled``: committed on the leader alone, because the wait for its synchronous
-    standby was cancelled; the server says so in a warning and promises nothing.
+    standby was cancelled; the server says so in a warning and promises nothing. ``failed``: a user's program
+    has reported a failure, which may be any of the last three.
 
     Attributes:
         at: The start, in monotonic seconds.
@@ -386,7 +395,7 @@ class Attempt:
         client: The client's name.
         sequence: The row's sequence number.
         attempt: The number of this attempt for that row, from 1.
-        outcome: One of the four outcomes above.
+        outcome: One of the outcomes above.
         node: The node that acknowledged the commit, or else the node to which the client is pinned.
         timeline: The timeline on which the commit was acknowledged.
         error: The error message, in one line.
@@ -394,6 +403,7 @@ class Attempt:
         key: The key that a user's program printed. Its start is unknown, so ``at`` equals ``finished``. A key in a
             mixed line has the outcome ``unknown`` and the number 0.
         worker: The program's worker that committed it.
+        printed_ms: The duration that the program printed, in milliseconds.
     """
 
     kind: ClassVar[str] = "attempt"
@@ -409,11 +419,17 @@ class Attempt:
     sqlstate: str | None = None
     key: str | None = None
     worker: str | None = None
+    printed_ms: float | None = None
 
     @property
     def seconds(self) -> float:
         """The duration of the attempt."""
         return self.finished - self.at
+
+    @property
+    def latency_ms(self) -> float | None:
+        """The duration in milliseconds; None for a program that did not print it."""
+        return self.printed_ms if self.client.startswith(PROGRAM) else 1000 * (self.finished - self.at)
 
 
 @dataclass(frozen=True, slots=True)
@@ -455,6 +471,9 @@ class Mark:
         ordered_at: The start of the action, if ``at`` is its completion; None if both are the same.
         origin: The source of the mark (see ``Origin``).
         unmodelled: The translated names of what bears on the prediction and was not simulated.
+        roles: The role of each of ``nodes`` just before, such as ``synchronous standby``; None if it is unknown.
+        strength: The incident's strength by its name, such as ``{"fsync_ms": 15000.0}``, if it has one.
+        cuts_only_client: Whether it is a partition with nothing but the built-in client on one of its two sides.
     """
 
     kind: ClassVar[str] = "mark"
@@ -472,11 +491,19 @@ class Mark:
     ordered_at: float | None = None
     origin: Origin = "declared"
     unmodelled: tuple[str, ...] = ()
+    roles: tuple[str | None, ...] = ()
+    strength: dict[str, float] = field(default_factory=dict, hash=False)
+    cuts_only_client: bool = False
 
     @property
     def begun_at(self) -> float:
         """The start of the incident's action, in monotonic seconds."""
         return self.at if self.ordered_at is None else self.ordered_at
+
+    @property
+    def roles_by_node(self) -> dict[str, str | None]:
+        """The affected nodes with their roles. A mark of an earlier release has no roles."""
+        return dict.fromkeys(self.nodes) | dict(zip(self.nodes, self.roles, strict=False))
 
     @property
     def label(self) -> str:

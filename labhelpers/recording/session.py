@@ -24,13 +24,14 @@ from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
+from labhelpers.incidents.catalogue import DISTANCE
 from labhelpers.incidents.prediction import Prediction, Settings, SimQuery, predict
 from labhelpers.recording import tables
 from labhelpers.recording.analysis.audit import Account, account_on
 from labhelpers.recording.analysis.invariants import Report, report
 from labhelpers.recording.analysis.outage import find_fault, measure_outage
 from labhelpers.recording.analysis.results import results_of
-from labhelpers.recording.analysis.summary import note_outage, outage_finding, summary_sentences
+from labhelpers.recording.analysis.summary import summary_sentences
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.archive import save_audit
 from labhelpers.recording.collectors.journal import IncidentFollower
@@ -39,6 +40,7 @@ from labhelpers.recording.collectors.node_logs import read_events
 from labhelpers.recording.collectors.program import Program, ProgramClient
 from labhelpers.recording.collectors.sampler import Sampler
 from labhelpers.recording.collectors.workload_launcher import Client, ClientSpec, leave_client_network, make_client
+from labhelpers.recording.findings import note_outage, outage_finding
 from labhelpers.recording.lock import LabChange, LabChangeWatch, take_lock
 from labhelpers.recording.marks import Marks, question_by_hand
 from labhelpers.recording.parameters import read_settings, slot_limit
@@ -97,7 +99,9 @@ class Session:
         settings = read_settings(recorded_cluster.patroni)
         self.settings = settings or Settings()
         self._known_timing = settings.timing if settings else None
-        initial_state = replace(incidents.engine(lab).lab_state(), settings=self.settings, active=())
+        state = incidents.engine(lab).lab_state()
+        distances = tuple(entry for entry in state.active if entry.kind == DISTANCE)
+        initial_state = replace(state, settings=self.settings, active=distances)
         topology, timing = lab.topology, self.settings.timing
         directory = directory or lab.paths.recordings
         directory.mkdir(parents=True, exist_ok=True)
@@ -374,13 +378,12 @@ class Session:
         return tables.members(self.recording)
 
     def finding(self) -> dict[str, Any] | None:
-        """Return the outage's data for the report of a batch run; None if there was no fault."""
+        """Return the outage's data for the report of a batch run; None without a fault or a distance."""
         return outage_finding(self, self._known_timing)
 
     def report(self) -> Report:
         """Return the report on this recording: the checked invariants and further observations."""
-        outage, recording = self.outage(), self.recording
-        return report(recording.attempts, self.accounts, outage, results_of(recording, self.accounts))
+        return report(results_of(self.recording, self.accounts), self.accounts)
 
     def summary(self) -> str:
         """Return a translated summary of the latest incident's outage and of the commit audits."""

@@ -27,6 +27,7 @@ import msgspec
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import StateFileTooNewError
+from labhelpers.recording.primaries import Primaries
 from labhelpers.recording.records import (
     FORMAT,
     Attempt,
@@ -158,6 +159,8 @@ class Recording:
     Attributes:
         records: All records, in order of writing; likewise ``samples``, ``attempts`` and ``readings``.
         commits: Each client's acknowledged attempts, by the time at which they finished.
+        failures: Its other attempts, likewise.
+        primaries: The promotions and the demotions.
         marks: The incidents and other marks, each in its latest state, in order of their beginning.
         faults: Those marks that are incidents.
         end: The last time stamp, in monotonic seconds.
@@ -176,6 +179,8 @@ class Recording:
         self.stalls = Stalls()
         self.attempts: list[Attempt] = []
         self.commits: dict[str, list[Attempt]] = {}
+        self.failures: dict[str, list[Attempt]] = {}
+        self.primaries = Primaries()
         self.readings: list[Reading] = []
         self._marks: dict[str, Mark] = {}
         self.marks: list[Mark] = []
@@ -207,10 +212,11 @@ class Recording:
                 self.attempts.append(record)
                 if record.client not in self._clients:
                     self._clients[record.client] = ClientInfo(record.at, record.client)
-                if record.outcome == "acknowledged":
-                    _insert(self.commits.setdefault(record.client, []), record, FINISHED)
+                attempts = self.commits if record.outcome == "acknowledged" else self.failures
+                _insert(attempts.setdefault(record.client, []), record, FINISHED)
             case MemberSample():
                 self.samples.append(record)
+                self.primaries.add(record)
             case Header():
                 self.header = self.header or record
             case NodeChange():

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
+from labhelpers.incidents.catalogue import STRENGTHS
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.episodes import zero_of
 from labhelpers.recording.analysis.results import ClientResult, IncidentResult, results_of
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.records import PROGRAM
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.settings import Settings
 
@@ -29,9 +29,15 @@ RESULTS: Columns = {
     "incident": (
         "string",
         f"The incident's id, such as `primary-power-cut`; simultaneous faults are joined by ` + `. `{UNMARKED}` for "
-        "a fault that only the nodes or the leader key show; NA if there was none.",
+        "a fault that only the nodes or the leader key show, or a pause of over 2 s; NA if there was none.",
     ),
     "client": ("string", "A program's `name`; `multi-host` for the built-in client, or `pinned to pg-1`."),
+    "nodes": ("string", "The nodes that its faults hit, such as `e1, e2`."),
+    "roles": (
+        "string",
+        "Their roles just before, in that order: `leader`, `synchronous standby`, `replica`, `etcd leader`, "
+        "`etcd follower`, or `?`.",
+    ),
     "seconds": ("Float64", f"The time of the incident's latest fault, {SECONDS}."),
     "resumed": ("boolean", "Whether the client committed again, or never had to wait."),
     "resumed_after_undo": ("boolean", "Whether it was waiting when the incident was undone, and committed again then."),
@@ -41,6 +47,10 @@ RESULTS: Columns = {
         "False if it did not resume, or crashed. NA if the time before or after was too short to tell.",
     ),
     "rate_before": ("Float64", "Its commits a second before the recording's first incident, after its warm-up."),
+    "rate_during": (
+        "Float64",
+        "Its commits a second under the incident, pauses included: until the undo, the next incident or the end.",
+    ),
     "rate_after": (
         "Float64",
         "Its commits a second in the second half of the time from the outage's end to the undo, or else to the next "
@@ -50,9 +60,21 @@ RESULTS: Columns = {
         "Float64",
         "The client's longest time between two commits; 0 if that was below 0.3 s, three commits at its rate, or two "
         "of a program's usual pauses. NA if it did not resume, if the recording itself was stalled for over a tenth of "
-        "that time, or if a program reported commits while no node was a primary.",
+        "that time, or if a program reported commits while no node was a primary, had too slow a pattern, or was "
+        "out of the incident's reach.",
     ),
     "waited_seconds": ("Float64", "The least that the client waited: also if it hangs, but not if it exited."),
+    "outages": (
+        "Int64",
+        "The number of its pauses, of which `outage_seconds` is the longest. One that begins over 10 s after the undo "
+        "is left out, and the summary names it.",
+    ),
+    "downtime_seconds": ("Float64", "The total of these pauses, with one that still lasts."),
+    "failed_attempts": (
+        "Int64",
+        "Its attempts that were not acknowledged, until the next incident. For a program, the lines that `failed` "
+        "matches; NA without that pattern.",
+    ),
     "lost_commits": (
         "Int64",
         "Its acknowledged commits that the leader lacks because of this incident. NA if they were not counted.",
@@ -60,7 +82,14 @@ RESULTS: Columns = {
     "duplicate_keys": ("Int64", "A program's keys that `stored` returns more than once, in the whole recording."),
     "latency_ms": (
         "Float64",
-        "The median duration of its commits before the incident, since the previous one. NA for a program.",
+        "The median duration of its commits before the incident, since the previous one; of all, if there was no "
+        "incident. A program needs the group `ms` in its pattern.",
+    ),
+    "latency_during_ms": ("Float64", "The same under the incident; NA if no commit succeeded then."),
+    "demotions": (
+        "Int64",
+        "The times that a primary stopped being one: it was demoted, its PostgreSQL or its node stopped, or it was "
+        "replaced while it did not answer.",
     ),
     "old_leader": ("string", "The holder of the leader key before the incident."),
     "new_leader": ("string", "The member that acquired the key next, or else the old leader."),
@@ -69,6 +98,13 @@ RESULTS: Columns = {
     "stdout": ("string", "The same on standard output."),
     "log_lines": ("Int64", "The number of its lines that were no commits, on both, once it has ended."),
     "damaged": ("bool", "Whether the recording's file is damaged. Figures that depend on the damage are NA."),
+    "round_trip_ms": (
+        "Float64",
+        "That of the `distance` in force; 0 without one. NA if it changed between the previous incident and the undo.",
+    ),
+    "loss_percent": ("Float64", "The strength of `packet-loss`; NA without that incident."),
+    "fsync_ms": ("Float64", "Likewise of `slow-disk`."),
+    "cpu_percent": ("Float64", "Likewise of `cpu-starved`."),
     "ttl": ("Float64", "Patroni's setting when the recording began, as are the following columns."),
     "loop_wait": ("Float64", ""),
     "retry_timeout": ("Float64", ""),
@@ -79,6 +115,11 @@ RESULTS: Columns = {
     "maximum_lag_on_failover": ("Int64", "In bytes."),
     "primary_start_timeout": ("Int64", ""),
 }
+FIGURES = (
+    "waited_seconds", "outages", "downtime_seconds", "demotions", "failed_attempts", "rate_during", "latency_ms",
+    "latency_during_ms", "nodes", "roles", *STRENGTHS,
+)  # fmt: skip
+"""The columns that a batch's results have under the same names."""
 COMMITS: Columns = {
     "seconds": ("float64", f"The end of the attempt, {SECONDS}."),
     "client": ("string", "As in `results`."),
@@ -88,11 +129,11 @@ COMMITS: Columns = {
     "outcome": (
         "string",
         "`acknowledged`; `refused`: certainly not committed; `unknown`: sent and not answered; `cancelled`: the wait "
-        "for the synchronous standby was cancelled. A program has acknowledged commits, and `unknown` with the "
-        "number 0 for a key in a mixed line.",
+        "for the synchronous standby was cancelled. A program has acknowledged commits and, with the number 0, "
+        "`failed` for a line that its pattern of that name matches, and `unknown` for a key in a mixed line.",
     ),
     "lost": ("boolean", "Whether an acknowledged commit is missing on the leader; NA for any other attempt."),
-    "latency_ms": ("Float64", "The duration of the attempt. NA for a program."),
+    "latency_ms": ("Float64", "The duration of the attempt; for a program, the group `ms` of its pattern."),
     "member": ("string", "The member that acknowledged the commit, or to which the client is pinned."),
     "timeline": ("Int64", "The timeline of the commit."),
     "error": ("string", "The error message."),
@@ -176,12 +217,19 @@ def _result_rows(session: Recorded) -> Iterator[dict[str, Any]]:
     common |= _settings_fields(session.settings) if session.settings else {}
     duplicates = {account.client: account.duplicates for account in session.accounts}
     for incident in results_of(recording, session.accounts):
-        fields = common | _incident_fields(incident, zero)
+        fields = common | {"seconds": _rounded(incident.outage.fault_at - zero) if incident.outage else None}
         for result in incident.clients:
             client = result.client.client
-            yield fields | {"client": names[client], "duplicate_keys": duplicates.get(client)} | _client_fields(result)
+            own = {"client": names[client], "duplicate_keys": duplicates.get(client)}
+            yield fields | own | figures_of(incident, result)
         if not incident.clients:
-            yield fields
+            yield fields | figures_of(incident, None)
+
+
+def figures_of(incident: IncidentResult, result: ClientResult | None) -> dict[str, Any]:
+    """Return the known figures of an incident and of one of its clients, by their columns in ``results``."""
+    fields = {"demotions": incident.demotions, **incident.strengths, **_incident_fields(incident)}
+    return fields | _client_fields(result) if result else fields
 
 
 def timing_of(session: Recorded) -> dict[str, float | None]:
@@ -201,22 +249,27 @@ def _settings_fields(settings: Settings) -> dict[str, Any]:
     }
 
 
-def _incident_fields(incident: IncidentResult, zero: float) -> dict[str, Any]:
+def _incident_fields(incident: IncidentResult) -> dict[str, Any]:
     if incident.outage is None:
         return {}
+    roles = {node: role for fault in incident.faults for node, role in fault.roles_by_node.items()}
     return {
         "incident": " + ".join(dict.fromkeys(fault.what for fault in incident.faults)) or UNMARKED,
-        "seconds": _rounded(incident.outage.fault_at - zero),
+        "nodes": ", ".join(roles) or None,
+        "roles": ", ".join(role or "?" for role in roles.values()) if any(roles.values()) else None,
         "old_leader": incident.outage.old_leader,
         "new_leader": incident.outage.new_leader,
     }
 
 
 def _client_fields(result: ClientResult) -> dict[str, Any]:
-    latency, end = result.latency_seconds, result.program_end
+    end = result.program_end
     return {
         "lost_commits": result.lost,
-        "latency_ms": None if latency is None else _rounded(1000 * latency),
+        "latency_ms": _rounded(result.latency_ms),
+        "outages": result.outages,
+        "downtime_seconds": _rounded(result.downtime_seconds),
+        "failed_attempts": result.failed_attempts,
         **(
             {"exit_status": end.status, "stderr": end.stderr, "stdout": end.stdout, "log_lines": end.log_lines}
             if end
@@ -233,6 +286,8 @@ def _outage_fields(outage: Outage) -> dict[str, Any]:
         "resumed_after_undo": outage.resumed_after_undo,
         "recovered": outage.recovered,
         "rate_before": _rounded(outage.recovery.rate_before),
+        "rate_during": _rounded(outage.rate_during),
+        "latency_during_ms": _rounded(outage.latency_during_ms),
         "rate_after": _rounded(outage.recovery.rate_after),
         "outage_seconds": _rounded(outage.waited_seconds),
         "waited_seconds": None if has_given_up else _rounded(outage.bounds[0]),
@@ -255,7 +310,7 @@ def commits(recording: Recording, accounts: Sequence[Account]) -> pd.DataFrame:
             "lost": attempt.sequence in lost[attempt.client]
             if attempt.outcome == "acknowledged" and attempt.sequence <= audited.get(attempt.client, -1)
             else None,
-            "latency_ms": None if attempt.client.startswith(PROGRAM) else _rounded(1000 * attempt.seconds),
+            "latency_ms": _rounded(attempt.latency_ms),
             "member": attempt.node,
             "timeline": attempt.timeline,
             "error": attempt.error,

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
 from labhelpers.incidents.prediction import Mechanism, Prediction
+from labhelpers.recording.analysis.audit import Account
+from labhelpers.recording.analysis.invariants import Report, report
+from labhelpers.recording.analysis.results import results_of
 from labhelpers.recording.records import (
     AddressSample,
     Attempt,
@@ -21,6 +24,7 @@ from labhelpers.recording.records import (
     NodeEvent,
     Record,
 )
+from labhelpers.recording.storage import Recording
 
 MEMBERS = ("pg-1", "pg-2", "pg-3")
 ETCD = ("e1", "e2", "e3")
@@ -240,6 +244,10 @@ def _repeated(record: Any) -> Any:
     }
     values = {name: getattr(record, name, None) for name in changes}
     return replace(record, **{name: changes[name](value) for name, value in values.items() if value is not None})
+
+
+def report_on(records: Iterable[Record], accounts: Sequence[Account]) -> Report:
+    return report(results_of(Recording(records), accounts), accounts)
 
 
 def until(records: Iterable[Record], seconds: float) -> list[Record]:

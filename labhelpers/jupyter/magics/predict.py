@@ -84,7 +84,7 @@ class PredictionMagics(WorkshopMagics):
             self.log_progress(answer)
 
     def _outage_finding(self, kind: str, seconds: object) -> dict[str, Any]:
-        from labhelpers.recording.analysis.summary import duration_finding
+        from labhelpers.recording.findings import duration_finding
         from labhelpers.recording.parameters import read_settings
 
         if not isinstance(seconds, SupportsFloat):

@@ -16,7 +16,7 @@ from labhelpers.recording.analysis.audit import Account, duplicates_sentences, l
 from labhelpers.recording.analysis.results import IncidentResult
 from labhelpers.recording.analysis.split_brain import writers_of
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.records import PROGRAM, Attempt, client_label
+from labhelpers.recording.records import Attempt, client_label
 
 
 def dual_acknowledgement(attempts: Iterable[Attempt]) -> float:
@@ -47,16 +47,20 @@ class Report:
 
     Attributes:
         judged: One line for each invariant that was checked.
-        observations: Further facts, which do not affect ``holds``.
+        observations: Further facts, and what could not be checked.
+        is_complete: Whether all commits were counted, no records are missing, and each incident reached each client.
     """
 
     judged: tuple[ReportLine, ...]
     observations: tuple[ReportLine, ...]
+    is_complete: bool
 
     @property
-    def holds(self) -> bool:
-        """True if every checked invariant holds."""
-        return all(finding.holds for finding in self.judged)
+    def holds(self) -> bool | None:
+        """False if an invariant is broken, else None if something was not measured, else True."""
+        if not all(finding.holds for finding in self.judged):
+            return False
+        return True if self.judged and self.is_complete else None
 
     def __str__(self) -> str:
         invariants_title, observations_title = tr("What must hold"), tr("Other observations")
@@ -66,39 +70,41 @@ class Report:
         return "\n".join(lines)
 
 
-def report(
-    attempts: Sequence[Attempt],
-    accounts: Sequence[Account],
-    outage: Outage | None,
-    results: Sequence[IncidentResult] = (),
-) -> Report:
+def report(results: Sequence[IncidentResult], accounts: Sequence[Account]) -> Report:
     """Check the invariants of a recording and collect further observations.
 
     An invariant that could be checked for only some clients names them, and an observation names the others.
 
     Args:
-        accounts: The commit audit of each client whose commits were counted.
-        outage: The measured outage, if any.
         results: The results of all incidents.
+        accounts: The commit audit of each client whose commits were counted.
     """
-    clients = list(dict.fromkeys(attempt.client for attempt in attempts if attempt.outcome == "acknowledged"))
-    located = {attempt.client for attempt in attempts if attempt.outcome == "acknowledged" and attempt.node}
-    uncounted = [client for client in clients if client not in {account.client for account in accounts}]
-    unlocated = [client for client in clients if client not in located]
-    has_program = any(client.startswith(PROGRAM) for client in clients)
-    if uncounted or has_program:
+    rows = [row for result in results for row in result.clients]
+    writers = [row for row in results[-1].clients if row.names_nodes is not None]
+    unknown = {row.client.client for row in rows if row.lost is None}
+    accounts = [account for account in accounts if account.lost or account.client not in unknown]
+    uncounted = [row.client.client for row in writers if row.client.client not in {one.client for one in accounts}]
+    located = [row.client.client for row in writers if row.names_nodes]
+    unlocated = [row.client.client for row in writers if not row.names_nodes]
+    if uncounted or any(row.client.is_program for row in writers):
         judged = [_of([account.client], _losses([account])) for account in accounts]
     else:
         judged = [_losses(accounts)] if accounts else []
-    if located:
-        judged.append(_of([client for client in clients if client in located and unlocated], _second_writer(attempts)))
-    observations = []
-    if attempts and (uncounted or not accounts):
-        unknown = ReportLine(tr("the commits were not counted, so it is unknown whether any were lost"))
-        observations.append(_of(uncounted if accounts else [], unknown))
+    overlap = sum(result.split_brain_seconds or 0.0 for result in results)
+    is_damaged = any(result.split_brain_seconds is None for result in results)
+    if located and (overlap or not is_damaged):
+        judged.append(_of(located if unlocated else [], _second_writer(overlap)))
+    unchecked = []
+    if is_damaged:
+        unchecked.append(ReportLine(tr("the recording is damaged, so it is unknown whether two nodes wrote at once")))
+    if uncounted:
+        line = ReportLine(tr("the commits were not counted, so it is unknown whether any were lost"))
+        unchecked.append(_of(uncounted if accounts else [], line))
+    is_complete = not unchecked and not any(row.outage and row.outage.is_out_of_reach for row in rows)
     if unlocated:
-        observations.append(_of(unlocated, ReportLine(tr("it is unknown which node acknowledged the commits"))))
-    return Report(tuple(judged), (*observations, *_observations(accounts, outage), *_further_results(results)))
+        unchecked.append(_of(unlocated, ReportLine(tr("it is unknown which node acknowledged the commits"))))
+    observations = (*unchecked, *_observations(accounts, results[-1].outage), *_further_results(results))
+    return Report(tuple(judged), observations, is_complete)
 
 
 def _of(clients: Sequence[str], line: ReportLine) -> ReportLine:
@@ -116,9 +122,8 @@ def _losses(accounts: Sequence[Account]) -> ReportLine:
     return ReportLine(text, lost == 0)
 
 
-def _second_writer(attempts: Sequence[Attempt]) -> ReportLine:
-    """Check that only one node at a time acknowledges commits."""
-    overlap = dual_acknowledgement(attempts)
+def _second_writer(overlap: float) -> ReportLine:
+    """Check that only one node at a time acknowledges commits, given the seconds for which two did."""
     text = tr("only one node at a time acknowledges commits")
     if overlap:
         text = tr("only one node at a time acknowledges commits: two did for {duration}", duration=seconds(overlap))
@@ -130,7 +135,7 @@ def _further_results(results: Sequence[IncidentResult]) -> Iterator[ReportLine]:
     if any(result.has_idle_primary for result in results):
         duration = seconds(sum(result.two_primaries_seconds or 0.0 for result in results))
         yield ReportLine(tr("two nodes were primaries for {duration}", duration=duration))
-    for program in results[-1].programs if results else ():
+    for program in results[-1].programs:
         if program.outage is not None:
             yield from map(ReportLine, [program.outage.client_sentence(), *program.outage.recovery_sentences()])
 
@@ -146,4 +151,4 @@ def _observations(accounts: Sequence[Account], outage: Outage | None) -> Iterabl
         subject = tr("commits whose wait for the standby was cancelled")
         yield ReportLine(tr("{what}: {kept} kept, {gone} gone", what=subject, kept=present, gone=absent))
     if outage is not None and outage.client_seconds is not None:
-        yield ReportLine(tr("clients waited for {time}", time=seconds(outage.client_seconds)))
+        yield ReportLine(tr("clients waited for {time}", time=outage.waits_text))

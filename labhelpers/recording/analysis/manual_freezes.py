@@ -6,7 +6,7 @@ with the catalogue's name.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from labhelpers.incidents.catalogue import freezing
@@ -45,10 +45,22 @@ def manual_mark(recording: Recording) -> Mark | None:
     if not freezes:
         return None
     nodes = tuple(sorted({freeze.node for freeze in freezes}))
-    begin = min(freeze.begin for freeze in freezes)
+    first = min(freeze.begin for freeze in freezes)
+    target = _target(recording, nodes, first)
     ends = [freeze.end for freeze in freezes if freeze.end is not None]
     until = max(ends) if len(ends) == len(freezes) else None
-    return Mark(begin, f"by-hand-{begin:.3f}", _kind(recording, nodes, begin), nodes, until=until, origin="by-hand")
+    begin = _decisive_time(recording, sorted(freezes, key=lambda freeze: freeze.begin), target)
+    return Mark(begin, f"by-hand-{first:.3f}", freezing(target).id, nodes, until=until, origin="by-hand")
+
+
+def _decisive_time(recording: Recording, freezes: Sequence[ManualFreeze], target: TargetKind) -> float:
+    """Return when a freeze took etcd's quorum or the leader, else the first one's time. A prediction counts from it."""
+    alike = {target, "etcd-majority"} if target == "etcd-all" else {target}
+    return next(
+        freeze.begin
+        for count, freeze in enumerate(freezes, start=1)
+        if _target(recording, {earlier.node for earlier in freezes[:count]}, freezes[0].begin) in alike
+    )
 
 
 def _manual_freezes(recording: Recording) -> list[ManualFreeze]:
@@ -82,16 +94,13 @@ def _last_together(freezes: Sequence[ManualFreeze]) -> list[ManualFreeze]:
     return group
 
 
-def _kind(recording: Recording, nodes: Sequence[str], begin: float) -> str:
-    """Return the id of the catalogue's incident that freezes such nodes."""
+def _target(recording: Recording, nodes: Collection[str], begin: float) -> TargetKind:
+    """Return the target of the catalogue's incident that freezes such nodes."""
     etcd_members = recording.header.etcd if recording.header else ()
     etcd_count, frozen_count = len(etcd_members), sum(node in etcd_members for node in nodes)
-    target: TargetKind
     if frozen_count > etcd_count // 2:
-        target = "etcd-all" if frozen_count == etcd_count else "etcd-majority"
-    elif frozen_count:
-        target = "etcd-follower"
-    else:
-        key = last_holder(recording.keys, begin)
-        target = "leader" if key is not None and key.holder in nodes else "replica"
-    return freezing(target).id
+        return "etcd-all" if frozen_count == etcd_count else "etcd-majority"
+    if frozen_count:
+        return "etcd-follower"
+    key = last_holder(recording.keys, begin)
+    return "leader" if key is not None and key.holder in nodes else "replica"

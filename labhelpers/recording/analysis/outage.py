@@ -12,13 +12,30 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
+from operator import attrgetter
 
 from labhelpers.recording.analysis.contradictions import impossible_commit
-from labhelpers.recording.analysis.pauses import baseline_of, least_gap_seconds, pauses_between, with_pace
-from labhelpers.recording.analysis.recovery import measure_recovery
-from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, MARK_DELAY_SECONDS, Recovery
+from labhelpers.recording.analysis.pauses import (
+    Period,
+    all_pauses,
+    baseline_of,
+    find_pauses,
+    first_fault_at,
+    least_gap_seconds,
+    pause_after,
+    with_pace,
+)
+from labhelpers.recording.analysis.recovery import measure_recovery, measure_slowdown
+from labhelpers.recording.analysis.times import (
+    BRIEF_SECONDS,
+    LEAST_GAP_SECONDS,
+    MARK_DELAY_SECONDS,
+    Pause,
+    Recovery,
+    Slowdown,
+)
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.records import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent, ProgramEnd
+from labhelpers.recording.records import NO_ANSWER, Attempt, ClientInfo, KeyEvent, Mark, NodeEvent, ProgramEnd
 from labhelpers.recording.stalls import Stall, notable, stalls_between
 from labhelpers.recording.storage import AT, FINISHED, Recording, between
 from labhelpers.simulation.prediction import Prediction
@@ -27,60 +44,6 @@ MAX_ACTION_SECONDS = 10.0
 """An incident's action follows its entry in the journal within this time, even on a slow machine."""
 AFTERMATH_SECONDS = 10.0
 """An incident causes no outage that begins this long after its end: all members react within ``loop_wait``."""
-
-
-@dataclass(frozen=True, slots=True)
-class Gap:
-    """A client's longest time without an acknowledged commit.
-
-    Attributes:
-        client: The client's name.
-        before: The last acknowledged attempt before the gap.
-        after: The first acknowledged attempt after the gap; None if the client is still waiting.
-    """
-
-    client: str
-    before: Attempt
-    after: Attempt | None
-
-
-def longest_gap(
-    attempts: Sequence[Attempt],
-    client: ClientInfo,
-    begin: float,
-    end: float,
-    latest_begin: float = float("inf"),
-    stalls: Sequence[Stall] = (),
-) -> Gap | None:
-    """Find a client's longest pause between acknowledged commits.
-
-    A response that the client read after a stall may have arrived at the stall's start, so the pause starts there.
-
-    Args:
-        attempts: The client's attempts, sorted by the time at which they finished.
-        client: The client, whose pace determines the shortest pause that counts.
-        begin: The pause must end after this time, in monotonic seconds.
-        end: The pause must start before this time, in monotonic seconds.
-        latest_begin: The pause must not start after this time, in monotonic seconds.
-        stalls: The client's own stalls, which are subtracted from each pause.
-
-    Returns:
-        The longest pause; None if the client never paused.
-    """
-    least = least_gap_seconds(client.rate, client.usual_pause)
-    commits = [attempt for attempt in attempts if attempt.outcome == "acknowledged"]
-    moments = [*(commit.finished for commit in commits), end]
-    pauses = {
-        position: seconds
-        for position, seconds in pauses_between(moments, least, stalls)
-        if moments[position + 1] > begin and moments[position] <= min(end - least, latest_begin)
-    }
-    if not pauses:
-        return None
-    longest = max(pauses, key=pauses.__getitem__)
-    gap = Gap(client.client, commits[longest], commits[longest + 1] if longest + 1 < len(commits) else None)
-    stalls_in_attempt = stalls_between(stalls, gap.before.at, gap.before.finished)
-    return replace(gap, before=replace(gap.before, finished=stalls_in_attempt[0].begin)) if stalls_in_attempt else gap
 
 
 def find_fault(recording: Recording) -> Mark | None:
@@ -99,8 +62,8 @@ def measure_outage(
 
     Args:
         recording: The recording, which may still be running.
-        fault: The incident's mark. By default the latest marked incident, or else the first fault that the containers'
-            states or the leader key show.
+        fault: The incident's mark. By default the latest marked incident, or else the first fault that the nodes,
+            the leader key or a client's pause show.
         client: The client's name in the tables or in the records. By default the recording's ``main_client``.
 
     Returns:
@@ -117,6 +80,9 @@ def measure_outage(
     leadership = _leadership(recording, window)
     writes = _writes_and_recovery(recording, info, window, leadership) if info else _Writes(window.end)
     last, first = (writes.gap.before, writes.gap.after) if writes.gap else (None, None)
+    failures = (
+        failures_of(recording, info, window.begin, window.next_begin) if info and not writes.is_out_of_reach else None
+    )
     fault_at, fault_source = _first_effect(window, leadership, last)
     return Outage(
         fault_at=fault_at,
@@ -143,7 +109,39 @@ def measure_outage(
         is_contradicted=writes.is_contradicted,
         least_gap_seconds=writes.least_gap_seconds,
         recovery=writes.recovery,
+        pauses=writes.pauses,
+        demotions=demotions_between(recording, window.begin, window.next_begin),
+        is_promoted=_is_promoted(recording, window, leadership, first),
+        failed_attempts=None if failures is None else len(failures),
+        own_limit_seconds=_own_limit(failures or ()),
+        slowdown=writes.slowdown,
+        is_out_of_reach=writes.is_out_of_reach,
     )
+
+
+def demotions_between(recording: Recording, begin: float, end: float) -> int | None:
+    """Count the times that a primary stopped being one, between two monotonic times; None if that is unknown."""
+    if not recording.samples or recording.is_damaged(begin, end):
+        return None
+    return sum(begin <= demotion.at < end for demotion in recording.primaries.demotions)
+
+
+def failures_of(recording: Recording, client: ClientInfo, begin: float, end: float) -> list[Attempt] | None:
+    """Return a client's failed attempts between two monotonic times, and before it was stopped; None if unknown."""
+    end = min(end, recording.client_ends.get(client.client, end))
+    ended = recording.program_ends.get(client.client)
+    is_unread = client.is_program and (not client.prints_failures or (ended and ended.is_pattern_slow))
+    if is_unread or recording.is_damaged(begin, end):
+        return None
+    attempts = between(recording.failures.get(client.client, []), begin, end, FINISHED)
+    return [attempt for attempt in attempts if attempt.outcome == "failed" or not client.is_program]
+
+
+def _own_limit(failures: Sequence[Attempt]) -> float | None:
+    """Return the time limit of a client that has abandoned one attempt after another, and has had no other error."""
+    if len(failures) < 2 or any(attempt.error != NO_ANSWER for attempt in failures):
+        return None
+    return min(attempt.seconds for attempt in failures)
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,6 +155,8 @@ class _Window:
         ordered_at: The earliest time at which it can have had an effect.
         fault_until: The time at which it was undone; None if it was not.
         end: The start of the next incident, or the end of the recording.
+        next_begin: The ``begin`` of the next incident, so that what is counted belongs to only one; else infinite.
+        spares_programs: Whether the fault only cuts off the built-in client's network, in which no program runs.
     """
 
     fault_at: float
@@ -165,6 +165,8 @@ class _Window:
     ordered_at: float
     fault_until: float | None
     end: float
+    next_begin: float
+    spares_programs: bool
 
     @property
     def begin(self) -> float:
@@ -182,8 +184,11 @@ def _window(recording: Recording, fault: Mark | None) -> _Window | None:
     if hiding_stall:
         ordered_at = min(ordered_at, hiding_stall.begin)
     is_exact = source != "mark" and not hiding_stall
-    end = _end(recording, fault, at)
-    return _Window(at, source, is_exact, ordered_at, _undone_at(recording, fault) if fault else None, end)
+    following = _next_fault(recording, fault, at)
+    ends = (following.at, following.begun_at - MARK_DELAY_SECONDS) if following else (recording.end, float("inf"))
+    undone_at = _undone_at(recording, fault) if fault else None
+    spares_programs = fault is not None and (fault.cuts_only_client or fault.what == "primary-cut-from-client")
+    return _Window(at, source, is_exact, ordered_at, undone_at, *ends, spares_programs)
 
 
 def _undone_at(recording: Recording, fault: Mark) -> float | None:
@@ -195,11 +200,10 @@ def _undone_at(recording: Recording, fault: Mark) -> float | None:
     return next(starts, fault.until)
 
 
-def _end(recording: Recording, fault: Mark | None, fault_at: float) -> float:
-    """Return the start of the next incident, else the end of the recording."""
+def _next_fault(recording: Recording, fault: Mark | None, fault_at: float) -> Mark | None:
     position = bisect_right(recording.faults, fault_at, key=AT)
     later_marks = recording.faults[position : position + 2]  # the first may be the fault's own
-    return next((mark.at for mark in later_marks if not (fault and mark.id == fault.id)), recording.end)
+    return next((mark for mark in later_marks if not (fault and mark.id == fault.id)), None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,6 +233,14 @@ def _leadership(recording: Recording, window: _Window) -> _Leadership:
     return _Leadership(old_leader, acquisition.holder, gone_at, taken_at, released_at, promotion)
 
 
+def _is_promoted(recording: Recording, window: _Window, leadership: _Leadership, first_commit: Attempt | None) -> bool:
+    """Return whether the member that has acquired the leader key is known to have become a primary."""
+    leader = leadership.new_leader
+    if leadership.promotion is not None or (first_commit is not None and first_commit.node == leader):
+        return True
+    return any(change.member == leader for change in between(recording.primaries.promotions, window.begin, window.end))
+
+
 def _first_effect(window: _Window, leadership: _Leadership, last_commit: Attempt | None) -> tuple[float, str]:
     """Return the time of the fault and its source. An action takes time, and may have an effect before it completes."""
     at = window.fault_at if leadership.released_at is None else min(window.fault_at, leadership.released_at)
@@ -254,7 +266,18 @@ def _marked_fault(recording: Recording, fault: Mark) -> tuple[float, str]:
 
 
 def _unmarked_fault(recording: Recording) -> tuple[float | None, str]:
-    """Return the time and source of an unmarked fault: the first node to stop running, else the first key loss."""
+    """Return the time and source of an unmarked fault: the cluster's first change, unless a pause ended before it."""
+    at, source = _first_change(recording)
+    pauses = (pause for client in recording.clients for pause in all_pauses(recording, client))
+    outages = [pause for pause in pauses if pause.seconds > BRIEF_SECONDS]
+    first = min(outages, key=lambda pause: pause.before.finished, default=None)
+    if first and (at is None or source == "sample" or (first.after is not None and first.after.finished < at)):
+        return min(first.before.finished, at or float("inf")), "client"
+    return at, source
+
+
+def _first_change(recording: Recording) -> tuple[float | None, str]:
+    """Return the time and source of the first node to stop running, else of the first key loss, else of a demotion."""
     running_nodes: set[str] = set()
     for change in recording.node_changes:
         if change.state == "running":
@@ -264,7 +287,7 @@ def _unmarked_fault(recording: Recording) -> tuple[float | None, str]:
     for event in recording.keys:
         if event.state == "absent" and event.exact:
             return event.at, "etcd watch"
-    return None, ""
+    return next(((demotion.at, "sample") for demotion in recording.primaries.demotions), (None, ""))
 
 
 def last_holder(keys: Sequence[KeyEvent], at: float) -> KeyEvent | None:
@@ -311,25 +334,29 @@ class _Writes:
 
     until: float
     wrote_before: bool = False
-    gap: Gap | None = None
+    gap: Pause | None = None
     stalls: tuple[Stall, ...] = ()
     program_end: ProgramEnd | None = None
     is_damaged: bool = False
     is_contradicted: bool = False
     least_gap_seconds: float = LEAST_GAP_SECONDS
     recovery: Recovery = field(default_factory=Recovery)
+    pauses: tuple[Pause, ...] | None = None
+    slowdown: Slowdown = field(default_factory=Slowdown)
+    is_out_of_reach: bool = False
 
 
 def _writes_and_recovery(recording: Recording, client: ClientInfo, window: _Window, leadership: _Leadership) -> _Writes:
     """Measure a client against its pace before the recording's first fault, which no earlier incident has slowed."""
-    first_fault_at = next((fault.begun_at for fault in recording.faults if fault.at >= recording.begin), window.end)
-    baseline = baseline_of(recording, client.client, min(window.begin, first_fault_at - MARK_DELAY_SECONDS))
+    baseline = baseline_of(recording, client.client, min(window.begin, first_fault_at(recording, window.begin)))
     client = with_pace(client, baseline)
     writes = _writes(recording, client, window, leadership)
     if not writes.wrote_before or writes.is_damaged:
         return writes
     if writes.program_end is not None and writes.program_end.is_pattern_slow:
         return _Writes(writes.until, True, program_end=writes.program_end)
+    if client.is_program and window.spares_programs:
+        return _Writes(writes.until, True, program_end=writes.program_end, is_out_of_reach=True)
     if client.is_program and impossible_commit(recording, client.client, window.begin, writes.until):
         return _Writes(writes.until, True, program_end=writes.program_end, is_contradicted=True)
     end = writes.until if window.fault_until is None else min(writes.until, window.fault_until - MARK_DELAY_SECONDS)
@@ -339,15 +366,17 @@ def _writes_and_recovery(recording: Recording, client: ClientInfo, window: _Wind
         end = min(end, exited.at)
     begin = window.fault_at if writes.gap is None else writes.gap.after.finished if writes.gap.after else end
     recovery = measure_recovery(recording, client, baseline, begin, end)
+    during = Period(recording, client.client, window.fault_at, end)
     return replace(
         writes,
+        slowdown=measure_slowdown(recording, client, baseline, during, writes.gap),
         least_gap_seconds=least_gap_seconds(client.rate, client.usual_pause),
         recovery=replace(recovery, is_complete=False) if has_crashed else recovery,
     )
 
 
 def _writes(recording: Recording, client: ClientInfo, window: _Window, leadership: _Leadership) -> _Writes:
-    """Find the client's longest pause with the stalls in it or, without a pause, its notable stalls."""
+    """Find the client's pauses, and the longest with the stalls in it or, without a pause, its notable stalls."""
     begin, end = window.begin, min(window.end, recording.client_ends.get(client.client, window.end))
     program_end = recording.program_ends.get(client.client)
     if program_end is not None and program_end.at > window.end:
@@ -360,22 +389,23 @@ def _writes(recording: Recording, client: ClientInfo, window: _Window, leadershi
     commits = all_commits[max(first - 1, 0) : last + 1]
     latest_begin = float("inf") if window.fault_until is None else window.fault_until + AFTERMATH_SECONDS
     stalls = recording.stalls.between(client.client, commits[0].at, max(commits[-1].finished, end), end)
-    if program_end is not None and program_end.status is not None:
-        gap = longest_gap(commits, client, begin, commits[-1].finished, latest_begin, stalls)
-        if not _outlived_fault(program_end, commits[-1], gap, leadership):
-            gap = Gap(client.client, commits[-1], None)
-    else:
-        gap = longest_gap(commits, client, begin, end, latest_begin, stalls)
+    exited = program_end if program_end is not None and program_end.status is not None else None
+    pauses = find_pauses(commits, client, begin, commits[-1].finished if exited else end, latest_begin, stalls)
+    gap = max(pauses, key=attrgetter("seconds"), default=None)
+    if exited and not _outlived_fault(exited, commits[-1], gap, leadership):
+        pauses.append(gap := pause_after(commits[-1], None, end, stalls))
     if gap is None:
         since, until, stalls = begin, min(end, latest_begin), tuple(notable(stalls))
     else:
         since, until = gap.before.finished, gap.after.finished if gap.after else end
     if recording.is_damaged(min(since, begin), until):
         return _Writes(end, True, program_end=program_end, is_damaged=True)
-    return _Writes(end, True, gap, stalls_between(stalls, since, until), program_end)
+    ends = [pause.after.finished if pause.after else end for pause in pauses]
+    counted = None if recording.is_damaged(begin, max([min(end, latest_begin), *ends])) else tuple(pauses)
+    return _Writes(end, True, gap, stalls_between(stalls, since, until), program_end, pauses=counted)
 
 
-def _outlived_fault(end: ProgramEnd, last_commit: Attempt, gap: Gap | None, leadership: _Leadership) -> bool:
+def _outlived_fault(end: ProgramEnd, last_commit: Attempt, gap: Pause | None, leadership: _Leadership) -> bool:
     """Return whether a program that exited had resumed first: on the new leader or, without one, to finish its work."""
     if leadership.key_taken_at is not None:
         return last_commit.finished > leadership.key_taken_at

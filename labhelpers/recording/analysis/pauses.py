@@ -6,10 +6,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from heapq import nlargest
 from itertools import pairwise
+from statistics import median
 
-from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS
+from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, MARK_DELAY_SECONDS, Pause, are_close, wait_bounds
 from labhelpers.recording.records import Attempt, ClientInfo
-from labhelpers.recording.stalls import Stall, running_seconds
+from labhelpers.recording.stalls import Stall, running_seconds, stalls_between
 from labhelpers.recording.storage import FINISHED, Recording, between
 
 MIN_MISSED_COMMITS = 3
@@ -44,6 +45,63 @@ def pauses_between(moments: Sequence[float], least: float, stalls: Sequence[Stal
             yield position, seconds
 
 
+def find_pauses(
+    commits: Sequence[Attempt],
+    client: ClientInfo,
+    begin: float,
+    end: float,
+    latest_begin: float = float("inf"),
+    stalls: Sequence[Stall] = (),
+) -> list[Pause]:
+    """Find a client's pauses in a period, in time order. Times are monotonic seconds.
+
+    Args:
+        commits: Its acknowledged attempts, sorted by the time at which they finished.
+        client: The client, whose pace determines the shortest pause that counts.
+        begin: A pause must end after this time.
+        end: A pause must start before this time.
+        latest_begin: A pause must not start after this time.
+        stalls: The client's own stalls, which are subtracted from each pause.
+    """
+    least = least_gap_seconds(client.rate, client.usual_pause)
+    moments = [*(commit.finished for commit in commits), end]
+    return [
+        pause_after(commits[position], commits[position + 1] if position + 1 < len(commits) else None, end, stalls)
+        for position, _ in pauses_between(moments, least, stalls)
+        if moments[position + 1] > begin and moments[position] <= min(end - least, latest_begin)
+    ]
+
+
+def pause_after(before: Attempt, after: Attempt | None, end: float, stalls: Sequence[Stall]) -> Pause:
+    """Measure a pause. A response that was read after a stall may have arrived at its start, so it starts there."""
+    if stalls_in_attempt := stalls_between(stalls, before.at, before.finished):
+        before = replace(before, finished=stalls_in_attempt[0].begin)
+    until = after.finished if after else end
+    least, most = wait_bounds(before.finished, until, stalls_between(stalls, before.finished, until))
+    return Pause(before, after, most if are_close(least, most) else least)
+
+
+def all_pauses(recording: Recording, client: ClientInfo) -> list[Pause]:
+    """Find a client's pauses in a whole recording, whatever their cause. Damage may hide commits, and is no pause."""
+    name, ended = client.client, recording.program_ends.get(client.client)
+    end = min(recording.client_ends.get(name, recording.end), ended.at if ended else recording.end)
+    if recording.faults or client.rate is None:  # otherwise it has the pace that was measured at its start
+        calm_until = first_fault_at(recording, min(end, recording.begin + LONGEST_BASELINE_SECONDS))
+        client = with_pace(client, baseline_of(recording, name, calm_until))
+    commits, stalls = recording.commits.get(name, []), recording.stalls.of(name, end)
+    return [
+        pause
+        for pause in find_pauses(commits, client, recording.begin, end, stalls=stalls)
+        if not recording.is_damaged(pause.before.finished, pause.after.finished if pause.after else end)
+    ]
+
+
+def first_fault_at(recording: Recording, default: float) -> float:
+    """Return the time up to which no incident of a recording has had an effect, in monotonic seconds."""
+    starts = (fault.begun_at - MARK_DELAY_SECONDS for fault in recording.faults if fault.at >= recording.begin)
+    return next(starts, default)
+
+
 class Period:
     """One client's commits from ``begin`` to ``end``, in monotonic seconds.
 
@@ -57,6 +115,12 @@ class Period:
         self.times = [commit.finished for commit in self.commits]
         self.stalls = recording.stalls.between(client, self.begin, end, end)
         self.seconds = running_seconds(self.stalls, self.begin, end)
+
+    @property
+    def latency_ms(self) -> float | None:
+        """The median duration of the commits; None if none is known."""
+        latencies = [latency for commit in self.commits if (latency := commit.latency_ms) is not None]
+        return median(latencies) if latencies else None
 
     def longest_silence(self, times: Sequence[float]) -> float:
         """Return the longest part of the period without one of these times, in seconds."""

@@ -1,4 +1,4 @@
-"""Judges whether a client that commits again has recovered: by its rate, and by each of its workers.
+"""Compares a client with its earlier pace: under an incident, and once it commits again, also by each of its workers.
 
 The time from the outage's end to the undo is judged, because the undo frees hung workers. Only its second half gives
 the rate: in the first, late workers reconnect and the others catch up.
@@ -9,14 +9,29 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from labhelpers.recording.analysis.pauses import MIN_USUAL_PAUSES, Period, least_gap_seconds, pauses_between
-from labhelpers.recording.analysis.times import Recovery
+from labhelpers.recording.analysis.pauses import (
+    MIN_MISSED_COMMITS,
+    MIN_USUAL_PAUSES,
+    Period,
+    least_gap_seconds,
+    pauses_between,
+)
+from labhelpers.recording.analysis.times import BRIEF_SECONDS, Pause, Recovery, Slowdown
 from labhelpers.recording.records import ClientInfo
 from labhelpers.recording.stalls import running_seconds
 from labhelpers.recording.storage import Recording
 
 RECOVERED_SHARE = 0.75
+COLLAPSED_SHARE = 0.5
 LEAST_RATE_SECONDS = 4.0
+MARKED_FACTOR, MARKED_MS = 2.0, 5.0
+
+
+def is_markedly_slower(before_ms: float | None, after_ms: float | None) -> bool:
+    """Return whether a latency has doubled, and grown by more than the noise of a busy machine."""
+    if before_ms is None or after_ms is None:
+        return False
+    return after_ms >= max(MARKED_FACTOR * before_ms, before_ms + MARKED_MS)
 
 
 def seconds_for_rate(client: ClientInfo) -> float:
@@ -35,8 +50,33 @@ def measure_recovery(recording: Recording, client: ClientInfo, baseline: Period,
     workers = dict(_workers(baseline, Period(recording, client.client, begin, end)))
     idle = tuple(sorted(name for name, is_back in workers.items() if is_back is False))
     if idle or after < RECOVERED_SHARE * before:
-        return Recovery(before, after, False, idle)
-    return Recovery(before, after, None if None in workers.values() else True)
+        return Recovery(before, after, False, idle, bool(workers))
+    return Recovery(before, after, None if None in workers.values() else True, (), bool(workers))
+
+
+def measure_slowdown(
+    recording: Recording, client: ClientInfo, baseline: Period, during: Period, longest: Pause | None
+) -> Slowdown:
+    """Compare a client's commits under an incident with its baseline, given its longest pause."""
+    if recording.is_damaged(during.begin, during.end):
+        return Slowdown()
+    before, rate = _rate(recording, client, baseline), _rate(recording, client, during)
+    if before is None and not client.is_program:  # it keeps an even pace, so its first commits are enough
+        baseline = Period(recording, client.client, recording.commits[client.client][0].finished, baseline.end)
+        if (
+            baseline.times[MIN_MISSED_COMMITS:]
+            and baseline.seconds > 0
+            and not recording.is_damaged(baseline.begin, baseline.end)
+        ):
+            before = (len(baseline.times) - 1) / baseline.seconds
+    seconds = during.seconds
+    if longest is not None and longest.seconds >= BRIEF_SECONDS:
+        until = min(longest.after.finished, during.end) if longest.after else during.end
+        seconds -= max(running_seconds(during.stalls, max(longest.before.finished, during.begin), until), 0.0)
+    has_collapsed = (
+        seconds >= seconds_for_rate(client) and len(during.times) < COLLAPSED_SHARE * (before or 0) * seconds
+    )
+    return Slowdown(before, rate, baseline.latency_ms, during.latency_ms, has_collapsed)
 
 
 def _rate(recording: Recording, client: ClientInfo, period: Period) -> float | None:

@@ -11,16 +11,16 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 from operator import itemgetter
-from statistics import median
 
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.contradictions import impossible_commit
-from labhelpers.recording.analysis.outage import last_holder, measure_outage
+from labhelpers.recording.analysis.outage import demotions_between, failures_of, last_holder, measure_outage
+from labhelpers.recording.analysis.pauses import Period, all_pauses
 from labhelpers.recording.analysis.split_brain import SAMPLED_SECONDS, SplitBrain, member_lanes, writers_of
-from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
+from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS, Pause
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.records import PROGRAM, SWITCHOVER, Attempt, ClientInfo, Mark, ProgramEnd
-from labhelpers.recording.storage import AT, FINISHED, Recording, between
+from labhelpers.recording.records import PROGRAM, ROUND_TRIP, SWITCHOVER, Attempt, ClientInfo, Mark, ProgramEnd
+from labhelpers.recording.storage import AT, Recording
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,15 +31,35 @@ class ClientResult:
         client: The client.
         outage: Its outage; None if there was no fault.
         lost: The number of its acknowledged commits that this incident lost.
-        latency_seconds: The median duration of its commits since the incident before; None for a program.
+        latency_ms: The median duration of its commits since the incident before.
         program_end: The end of a program, if it came before the next incident.
+        pauses: Its pauses; those of the whole recording if there was no fault.
+        failed_attempts: The number of its attempts that failed.
+        names_nodes: Whether its commits tell which node acknowledged them; None if it never committed.
     """
 
     client: ClientInfo
     outage: Outage | None
     lost: int | None
-    latency_seconds: float | None
+    latency_ms: float | None
     program_end: ProgramEnd | None
+    pauses: tuple[Pause, ...] | None
+    failed_attempts: int | None
+    names_nodes: bool | None
+
+    @property
+    def outages(self) -> int | None:
+        """The number of its pauses."""
+        if self.outage is not None:
+            return self.outage.outages
+        return None if self.pauses is None else len(self.pauses)
+
+    @property
+    def downtime_seconds(self) -> float | None:
+        """The total of its pauses."""
+        if self.outage is not None:
+            return self.outage.downtime_seconds
+        return None if self.pauses is None else sum(pause.seconds for pause in self.pauses)
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +72,8 @@ class IncidentResult:
         clients: The result of each client.
         split_brain_seconds: The time in which two nodes both acknowledged commits.
         two_primaries_seconds: The time in which two nodes were primaries, which includes that.
+        demotions: The number of times that a primary stopped being one.
+        strengths: The strengths of the faults by their names, and the round trip of any distance.
     """
 
     faults: tuple[Mark, ...]
@@ -59,6 +81,8 @@ class IncidentResult:
     clients: tuple[ClientResult, ...]
     split_brain_seconds: float | None
     two_primaries_seconds: float | None
+    demotions: int | None
+    strengths: Mapping[str, float | None]
 
     @property
     def lost(self) -> int | None:
@@ -105,7 +129,9 @@ def results_of(recording: Recording, accounts: Sequence[Account] = ()) -> list[I
     acknowledged = blame.seconds_of(writers.split_brains(lanes=()))
     primaries = blame.seconds_of(writers.split_brains(member_lanes(recording)))
 
-    results, calm_since = [], float("-inf")
+    names_nodes = {name: any(commit.node for commit in commits) for name, commits in recording.commits.items()}
+
+    results, calm_since = [], recording.begin
     for number, faults in enumerate(stages):
         fault = faults[-1] if faults else None
         main_outage = measure_outage(recording, fault)
@@ -115,13 +141,52 @@ def results_of(recording: Recording, accounts: Sequence[Account] = ()) -> list[I
             is_main = client is recording.main_client
             outage = main_outage if is_main else measure_outage(recording, fault, client=client.client)
             lost = losses[client.client][number] if client.client in losses else None
-            program_end = outage.program_end if outage else recording.program_ends.get(client.client)
-            clients.append(ClientResult(client, outage, lost, _latency(recording, client, *calm), program_end))
-        is_damaged = recording.is_damaged(starts[number], main_outage.observed_until if main_outage else recording.end)
-        split_brain = (None, None) if is_damaged else (acknowledged[number], primaries[number])
-        results.append(IncidentResult(faults, main_outage, tuple(clients), *split_brain))
+            latency = Period(recording, client.client, *calm).latency_ms
+            found = (outage.program_end, outage.pauses, outage.failed_attempts) if outage else _calm(recording, client)
+            clients.append(ClientResult(client, outage, lost, latency, *found, names_nodes.get(client.client)))
+        until = main_outage.observed_until if main_outage else recording.end
+        is_damaged = recording.is_damaged(starts[number] if number else recording.begin, until)
+        writing, leading = (None, None) if is_damaged else (acknowledged[number], primaries[number])
+        demotions = main_outage.demotions if main_outage else demotions_between(recording, *calm)
+        strengths = _strengths(recording, faults, max(calm_since, recording.begin), until)
+        results.append(IncidentResult(faults, main_outage, tuple(clients), writing, leading, demotions, strengths))
         calm_since = calm[1]
     return results
+
+
+def _calm(recording: Recording, client: ClientInfo) -> tuple[ProgramEnd | None, tuple[Pause, ...] | None, int | None]:
+    """Return a client's end, its pauses and the number of its failures, in a recording without a fault."""
+    end = recording.program_ends.get(client.client)
+    is_known = client.client in recording.commits and not recording.damage and not (end and end.is_pattern_slow)
+    failures = failures_of(recording, client, recording.begin, recording.end)
+    return end, tuple(all_pauses(recording, client)) if is_known else None, None if failures is None else len(failures)
+
+
+def _strengths(recording: Recording, faults: Sequence[Mark], since: float, until: float) -> dict[str, float | None]:
+    """Return the faults' strengths, and the round trip from the incident before to the undo; None if two apply."""
+    strengths: dict[str, float | None] = {}
+    for name, value in (item for fault in faults for item in fault.strength.items()):
+        strengths[name] = value if strengths.get(name, value) == value else None
+    if faults:
+        since = faults[-1].at if ROUND_TRIP in faults[-1].strength else since
+        until = min(until, faults[-1].until or until)
+    distances = [mark for mark in recording.marks if ROUND_TRIP in mark.strength]
+    changes = (at for mark in distances for at in (mark.at, mark.until) if at is not None)
+    in_force = (mark.strength[ROUND_TRIP] for mark in distances if mark.at <= since and _lasts(mark, since))
+    has_changed = any(since < at < until - MARK_DELAY_SECONDS for at in changes)
+    return strengths | {ROUND_TRIP: None if has_changed else next(in_force, 0.0)}
+
+
+def pauses_of_client(
+    recording: Recording, results: Sequence[IncidentResult], client: ClientInfo
+) -> tuple[list[Pause], list[Pause]] | None:
+    """Return a client's pauses in the incidents, each once, and those outside all of them; None if any are unknown."""
+    rows = [row for result in results for row in result.clients if row.client.client == client.client]
+    if any(row.pauses is None for row in rows):
+        return None
+    inside = {pause.before.finished: pause for row in rows for pause in row.pauses or ()}
+    outside = [pause for pause in all_pauses(recording, client) if pause.before.finished not in inside]
+    return list(inside.values()), outside
 
 
 def credible(recording: Recording, accounts: Sequence[Account]) -> list[Account]:
@@ -167,13 +232,6 @@ def _is_continued(recording: Recording, fault: Mark, following: Mark) -> bool:
     keys = (last_holder(recording.keys, mark.begun_at) for mark in (fault, following))
     holders = {key.holder if key else None for key in keys}
     return fault.what == following.what and _lasts(fault, following.at) and len(holders) == 1
-
-
-def _latency(recording: Recording, client: ClientInfo, begin: float, end: float) -> float | None:
-    if client.is_program:  # the time between its lines includes its own pauses
-        return None
-    commits = between(recording.commits.get(client.client, []), begin, end, FINISHED)
-    return median([commit.finished - commit.at for commit in commits]) if commits else None
 
 
 class _Blame:

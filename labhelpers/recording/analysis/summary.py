@@ -1,35 +1,42 @@
-"""Summarises a recording's latest incident: for its reader, for a batch's report, and for the progress log."""
+"""Summarises a recording's latest incident in sentences."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import asdict
-from typing import TYPE_CHECKING, Any, Protocol
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Protocol
 
+from labhelpers.common.i18n import LazyText, plural, tr
 from labhelpers.common.i18n import seconds as format_seconds
-from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE, title_of
-from labhelpers.lab import progress
 from labhelpers.recording.analysis.results import (
-    ClientResult,
+    IncidentResult,
     credible,
     lost_elsewhere,
+    pauses_of_client,
     result_of,
     results_of,
-    total_lost,
 )
-from labhelpers.recording.analysis.wording import Outage, exit_sentence, lost_elsewhere_sentences
-from labhelpers.recording.records import PROGRAM, SWITCHOVER, Mark, client_label
+from labhelpers.recording.analysis.times import BRIEF_SECONDS
+from labhelpers.recording.analysis.wording import Outage, exit_sentence, first_few, lost_elsewhere_sentences
+from labhelpers.recording.records import SWITCHOVER, Mark, client_label
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
     from labhelpers.recording.analysis.audit import Account
     from labhelpers.recording.storage import Recording
-    from labhelpers.simulation.settings import Timing
+
+ROLES = {
+    "leader": LazyText("leader"),
+    "synchronous standby": LazyText("synchronous standby"),
+    "replica": LazyText("asynchronous replica"),
+    "etcd leader": LazyText("etcd leader"),
+    "etcd follower": LazyText("etcd follower"),
+}
+"""The words for each of a mark's ``roles``."""
 
 
 class EndedSession(Protocol):
-    """The part of a stopped ``Session`` that this module reads.
+    """The part of a stopped ``Session`` that its summaries read.
 
     Attributes:
         lab: The recorded lab.
@@ -57,6 +64,8 @@ def summary_sentences(session: EndedSession) -> list[str]:
     sentences = [outage.sentence()] if outage else []
     if outage and outage.was_observed and (client := measured_client(recording)):
         sentences.append(tr("Measured with the client {client}.", client=client))
+    if latest.faults and latest.faults[-1].what != SWITCHOVER and (nodes := nodes_words(latest.faults[-1])):
+        sentences.append(tr("The incident hit {nodes}.", nodes=nodes))
     for program in latest.programs:
         if program.outage is not None:
             sentences.append(program.outage.sentence())
@@ -65,6 +74,7 @@ def summary_sentences(session: EndedSession) -> list[str]:
     for other in latest.clients:
         if other.outage and not other.client.is_program and other.client is not recording.main_client:
             sentences += other.outage.recovery_sentences()
+    sentences += _other_pauses(recording, results)
     sentences += [account.sentence() for account in credible(recording, session.accounts)]
     sentences += lost_elsewhere_sentences(lost_elsewhere(results, latest))
     if no_commit_sentence := without_commit(recording):
@@ -77,98 +87,33 @@ def summary_sentences(session: EndedSession) -> list[str]:
     return sentences
 
 
-def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[str, Any] | None:
-    """Describe the latest incident of a recording for the report of a batch run.
-
-    Args:
-        session: A recording that has ended.
-        timing: Patroni's timings when it began; None if they could not be read.
-
-    Returns:
-        JSON-compatible data; None if there was no fault. Its ``seconds`` is the time that clients waited: 0 if they
-        noticed nothing, None if they were still waiting or were not measured. The built-in clients share it, and
-        ``programs`` has, for each program, the fields that differ.
-    """
-    outage = session.outage()
-    if outage is None:
-        return None
-    fault, prediction = outage.fault, outage.prediction
-    accounts = [account for account in session.accounts if not account.client.startswith(PROGRAM)]
-    results = results_of(session.recording, session.accounts)
-    latest = result_of(results, outage)
-    interval = [prediction.low_seconds, prediction.high_seconds] if prediction and prediction.has_interval else None
-    return {
-        "kind": "outage",
-        "name": session.name,
-        "title": title_of_fault(fault) if fault else session.name,
-        "seconds": outage.waited_seconds,
-        "client": measured_client(session.recording),
-        "client_name": session.recording.client_names.get(outage.client or ""),
-        "recovered": outage.recovered,
-        "programs": [_program_finding(program, session.accounts) for program in latest.programs],
-        # A list, because a notebook's file sorts dictionaries.
-        "phases": [[phase.title, phase.seconds] for phase in outage.phases],
-        "predicted": interval,
-        "measure": prediction.measure if prediction else None,
-        "measured": outage.measured_seconds,
-        "as_predicted": outage.within_prediction,
-        "outcome_predicted": outage.outcome_predicted,
-        "leader": [outage.old_leader, outage.new_leader],
-        "acknowledged": sum(account.acknowledged for account in accounts) if accounts else None,
-        "lost": total_lost(latest.built_in),
-        "sentence": " ".join([outage.sentence(), *lost_elsewhere_sentences(lost_elsewhere(results, latest))]),
-        **_timing_fields(timing),
-    }
+def _other_pauses(recording: Recording, results: Sequence[IncidentResult]) -> Iterator[str]:
+    """Name each client's pauses that belong to no incident, except for hiccups."""
+    for client in recording.clients:
+        _, outside = pauses_of_client(recording, results, client) or ((), ())
+        if durations := [format_seconds(pause.seconds) for pause in outside if pause.seconds > BRIEF_SECONDS]:
+            yield plural(
+                "Client {client} had {count} pause outside any incident: {durations}.",
+                "Client {client} had {count} pauses outside any incident: {durations}.",
+                len(durations),
+                client=client_label(client.client),
+                durations=first_few(durations),
+            )
 
 
-def _program_finding(program: ClientResult, accounts: Sequence[Account]) -> dict[str, Any]:
-    outage, name = program.outage, program.client.client
-    return {
-        "client": client_label(name),
-        "client_name": client_label(name),
-        "seconds": outage.waited_seconds if outage else None,
-        "recovered": outage.recovered if outage else None,
-        "acknowledged": next((account.acknowledged for account in accounts if account.client == name), None),
-        "lost": program.lost,
-        "remark": " ".join([outage.client_sentence(), *outage.recovery_sentences()]) if outage else None,
-    }
+def nodes_words(fault: Mark) -> str:
+    """Name the nodes of an incident with their roles, such as ``pg-1 (leader), e1 e2 (etcd follower)``."""
+    by_role: dict[str | None, list[str]] = {}
+    for node, role in fault.roles_by_node.items():
+        by_role.setdefault(role, []).append(node)
+    return ", ".join(
+        " ".join(nodes) + (f" ({ROLES[role]})" if role in ROLES else "") for role, nodes in by_role.items()
+    )
 
 
 def measured_client(recording: Recording) -> str | None:
     """Return the label of the client whose outage a recording reports; None if there is no other client."""
     return client_label(recording.main_client.client) if recording.main_client and recording.clients[1:] else None
-
-
-def duration_finding(name: str, kind: str, seconds: float, timing: Timing | None) -> dict[str, Any]:
-    """Describe an outage that a chapter measured without a recording, so that its lost commits are unknown.
-
-    Args:
-        kind: Its cause: an id of the catalogue, ``SWITCHOVER``, or any other word.
-        seconds: The time that the client waited.
-        timing: Patroni's timings; None if they could not be read.
-
-    Returns:
-        Those fields of ``outage_finding`` that are known.
-    """
-    title = known_title(kind) or kind
-    return {"kind": "outage", "name": name, "title": title, "seconds": seconds, **_timing_fields(timing)}
-
-
-def _timing_fields(timing: Timing | None) -> dict[str, float]:
-    return asdict(timing) if timing else {}
-
-
-def note_outage(session: EndedSession) -> None:
-    """Write a recording's outage into the trainee's progress log, if it was measured.
-
-    Args:
-        session: A recording that has ended.
-    """
-    outage = session.outage() if progress.is_kept() else None
-    if outage is not None and outage.was_observed and outage.fault is not None:
-        lost = result_of(results_of(session.recording, session.accounts), outage).lost
-        entry = progress.OutageEntry(session.name, outage.fault.what, outage.waited_seconds, lost)
-        progress.write(session.lab.paths, entry)
 
 
 def without_commit(recording: Recording) -> str | None:

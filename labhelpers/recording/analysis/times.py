@@ -6,22 +6,70 @@ such a stall, only a lower and an upper bound are known.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
 from labhelpers.common.i18n import tr
-from labhelpers.recording.records import Mark, ProgramEnd
+from labhelpers.recording.records import Attempt, Mark, ProgramEnd
 from labhelpers.recording.stalls import Stall
 from labhelpers.simulation.prediction import Prediction
 
 LEAST_GAP_SECONDS = 0.3
 """A shorter pause between a client's commits is normal, not an outage."""
+BRIEF_SECONDS = 2.0
+"""A shorter pause without a change of role is a hiccup, which a busy machine causes too."""
 TOLERATED_SHARE = 0.1
 """A wait is reported as one duration, not as two bounds, if at most this share of it was not measured."""
 MARK_DELAY_SECONDS = 0.3
 """A mark is written just after its action, so the action's effects may precede the mark by this much."""
 
 type PhaseName = Literal["writes go on", "detect", "elect", "promote", "reconnect", "wait"]
+
+
+def wait_bounds(begin: float, end: float, stalls: Sequence[Stall]) -> tuple[float, float]:
+    """Return the lower and the upper bound, in seconds, of a wait that contains these stalls of the client."""
+    most = end - begin + sum(stall.slept_seconds for stall in stalls)
+    return most - sum(stall.seconds for stall in stalls), most
+
+
+def are_close(least: float, most: float) -> bool:
+    """Return whether the bounds of a wait can be given as one duration."""
+    return most - least <= max(LEAST_GAP_SECONDS, TOLERATED_SHARE * most)
+
+
+@dataclass(frozen=True, slots=True)
+class Pause:
+    """A time in which a client had no acknowledged commit.
+
+    Attributes:
+        before: Its last commit before.
+        after: Its first commit after; None if it is still waiting.
+        seconds: The duration so far; the lower bound if the client itself was stalled for much of it.
+    """
+
+    before: Attempt
+    after: Attempt | None
+    seconds: float
+
+
+@dataclass(frozen=True, slots=True)
+class Slowdown:
+    """How a client fared from a fault to its undo. Rates are commits a second, latencies are medians; None is unknown.
+
+    Attributes:
+        rate_before: Its rate before the first incident. For a built-in client, a few commits suffice.
+        rate_during: Its rate under the incident, with its pauses.
+        latency_before_ms: Its latency before the first incident.
+        latency_during_ms: Its latency under the incident.
+        has_collapsed: Whether its rate was below half, even outside its longest outage.
+    """
+
+    rate_before: float | None = None
+    rate_during: float | None = None
+    latency_before_ms: float | None = None
+    latency_during_ms: float | None = None
+    has_collapsed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,12 +110,14 @@ class Recovery:
         rate_after: Its commits a second after the outage.
         is_complete: Whether it is back to three quarters of its rate, with all its workers.
         idle_workers: The workers that committed before, and no longer do.
+        has_workers: Whether its commits name workers. Otherwise only its rate was judged.
     """
 
     rate_before: float | None = None
     rate_after: float | None = None
     is_complete: bool | None = None
     idle_workers: tuple[str, ...] = ()
+    has_workers: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +126,7 @@ class OutageTimes:
 
     Attributes:
         fault_at: The time of the fault.
-        fault_source: The origin of ``fault_at``: ``mark``, ``lxc``, ``etcd watch`` or ``client``.
+        fault_source: The origin of ``fault_at``: ``mark``, ``lxc``, ``etcd watch``, ``sample`` or ``client``.
         client: The name of the client whose wait was measured.
         last_commit_at: The time of the client's last acknowledged commit before its wait.
         key_gone_at: The time when the old leader lost the leader key.
@@ -99,6 +149,13 @@ class OutageTimes:
         is_contradicted: Whether a program reported commits while no node was a primary, so that its times are unknown.
         least_gap_seconds: The shortest pause of this client that counts as an outage.
         recovery: The client's rates and workers, before the fault and after its wait.
+        pauses: All pauses of the client, of which the times above describe the longest; None if they are unknown.
+        demotions: The number of times that a primary stopped being one; None if that is unknown.
+        is_promoted: Whether ``new_leader`` was seen as a primary after it acquired the leader key.
+        failed_attempts: The number of the client's attempts that failed; None for a program without ``failed``.
+        own_limit_seconds: The client's own time limit, if nothing else made its attempts fail.
+        slowdown: The client's rate and latency under the incident.
+        is_out_of_reach: Whether the client is a program that this incident cannot affect, so that nothing was tested.
     """
 
     fault_at: float
@@ -125,11 +182,19 @@ class OutageTimes:
     is_contradicted: bool = False
     least_gap_seconds: float = LEAST_GAP_SECONDS
     recovery: Recovery = field(default_factory=Recovery)
+    pauses: tuple[Pause, ...] | None = None
+    demotions: int | None = None
+    is_promoted: bool = True
+    failed_attempts: int | None = None
+    own_limit_seconds: float | None = None
+    slowdown: Slowdown = field(default_factory=Slowdown)
+    is_out_of_reach: bool = False
 
     @property
     def was_observed(self) -> bool:
         """True if the records show what the fault did to the client."""
-        return self.wrote_before and not (self.is_damaged or self.is_contradicted or self.is_pattern_slow)
+        is_unknown = self.is_damaged or self.is_contradicted or self.is_pattern_slow or self.is_out_of_reach
+        return self.wrote_before and not is_unknown
 
     @property
     def is_pattern_slow(self) -> bool:
@@ -152,6 +217,40 @@ class OutageTimes:
         return not self.interrupted or self.first_commit_at is not None
 
     @property
+    def is_hiccup(self) -> bool:
+        """True if the client's longest pause lasted less than two seconds, and no member changed its role."""
+        is_brief = self.interrupted and self.is_over and self.bounds[1] < BRIEF_SECONDS
+        return is_brief and not self.demotions and self.key_gone_at is None and not self.failed_over
+
+    @property
+    def is_waiting_again(self) -> bool:
+        """True if the client has resumed after its longest pause, and now is in another one of two seconds or more."""
+        last = self.pauses[-1] if self.pauses else None
+        return self.is_over and last is not None and last.after is None and last.seconds >= BRIEF_SECONDS
+
+    @property
+    def outages(self) -> int | None:
+        """The number of the client's pauses; None if it is unknown."""
+        return len(self.pauses) if self.pauses is not None and (self.pauses or self.is_measured) else None
+
+    @property
+    def downtime_seconds(self) -> float | None:
+        """The total of the client's pauses so far; None if it was not measured, or the program exited in one."""
+        if self.pauses is None or not self.is_measured or (not self.is_over and self.exit_status is not None):
+            return None
+        return sum(pause.seconds for pause in self.pauses)
+
+    @property
+    def rate_during(self) -> float | None:
+        """The client's commits a second from the fault to its undo; None if that time was too short."""
+        return self.slowdown.rate_during
+
+    @property
+    def latency_during_ms(self) -> float | None:
+        """The median duration of the client's commits from the fault to its undo; None without any."""
+        return self.slowdown.latency_during_ms
+
+    @property
     def resumed_after_undo(self) -> bool:
         """True if the client was waiting when the fault was undone, and resumed then."""
         if self.last_commit_at is None or self.first_commit_at is None or self.fault_until is None:
@@ -170,7 +269,7 @@ class OutageTimes:
         """True if the client is back to its rate, with all its workers; None if it was not observed long enough."""
         if not self.is_over:
             return False if self.is_measured else None
-        return self.recovery.is_complete
+        return False if self.is_waiting_again else self.recovery.is_complete
 
     @property
     def exit_status(self) -> int | None:
@@ -193,14 +292,12 @@ class OutageTimes:
         if self.last_commit_at is None:
             return 0.0, max((stall.seconds for stall in self.stalls), default=0.0)
         until = self.observed_until if self.first_commit_at is None else self.first_commit_at
-        most = until - self.last_commit_at + sum(stall.slept_seconds for stall in self.stalls)
-        return most - sum(stall.seconds for stall in self.stalls), most
+        return wait_bounds(self.last_commit_at, until, self.stalls)
 
     @property
     def is_measured(self) -> bool:
         """True if the client ran nearly all the time, so that its wait can be given as one duration."""
-        least, most = self.bounds
-        return most - least <= max(LEAST_GAP_SECONDS, TOLERATED_SHARE * most)
+        return are_close(*self.bounds)
 
     @property
     def waited_seconds(self) -> float | None:
@@ -219,8 +316,19 @@ class OutageTimes:
 
     @property
     def failed_over(self) -> bool:
-        """True if another member has become the leader."""
+        """True if another member has acquired the leader key."""
         return self.new_leader is not None and self.new_leader != self.old_leader
+
+    @property
+    def took_over(self) -> bool:
+        """True if another member has acquired the leader key, and was promoted."""
+        return self.failed_over and self.is_promoted
+
+    @property
+    def took_over_after_undo(self) -> bool:
+        """True if another member was promoted, but only after the fault was undone."""
+        at = self.promoted_at or self.key_taken_at
+        return self.took_over and at is not None and self.fault_until is not None and at > self.fault_until
 
     @property
     def undone_early(self) -> bool:
@@ -264,7 +372,12 @@ class OutageTimes:
         they resume, or until a second leader is promoted.
         """
         measure = self.prediction.measure if self.prediction is not None else "first commit"
-        if measure is None or self.undone_early or not self.was_observed:
+        if (
+            measure is None
+            or self.undone_early
+            or not self.was_observed
+            or (self.is_hiccup and measure == "last commit")
+        ):
             return None
         if not self.is_measured and measure != "promotion":
             return None
@@ -279,14 +392,14 @@ class OutageTimes:
     @property
     def writing_seconds(self) -> float | None:
         """The time for which the client still committed after the fault; None if it stopped at once, or never."""
-        if self.last_commit_at is None or self.last_commit_at - self.fault_at <= LEAST_GAP_SECONDS:
+        if self.last_commit_at is None or self.is_hiccup or self.last_commit_at - self.fault_at <= LEAST_GAP_SECONDS:
             return None
         return self.last_commit_at - self.fault_at
 
     @property
     def phases(self) -> tuple[Phase, ...]:
-        """The consecutive phases of the outage; empty if the client did not wait or was not measured."""
-        if self.last_commit_at is None or not self.is_measured:
+        """The consecutive phases of the outage; empty if the client had at most a hiccup, or was not measured."""
+        if self.last_commit_at is None or self.is_hiccup or not self.is_measured:
             return ()
         stamps: list[tuple[PhaseName, float | None, str]] = [
             ("detect", self.key_gone_at, "etcd watch"),

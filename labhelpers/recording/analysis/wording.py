@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import LazyText, decimal, plural, tr
 from labhelpers.common.i18n import seconds as format_seconds
+from labhelpers.recording.analysis.recovery import is_markedly_slower
 from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, OutageTimes
 from labhelpers.recording.records import PROGRAM, ProgramEnd, client_label
 from labhelpers.simulation.prediction import Prediction
@@ -18,7 +20,7 @@ _MEASURED_EVENTS = {
 SUM_TOLERANCE_SECONDS = 0.2
 """Phases that exceed the client's wait by less than this look like a difference of rounding."""
 QUOTED_LINES, QUOTED_CHARACTERS = 4, 400
-NAMED_WORKERS = 5
+NAMED_ITEMS = 5
 RECONNECTING_SECONDS = 5.0
 """An error so long after a program has resumed shows that it keeps failing."""
 
@@ -31,43 +33,30 @@ class Outage(OutageTimes):
         """Return a translated summary of the outage and, once it is over, of how it compares with the prediction."""
         if self.is_damaged:
             return tr("The recording is damaged here, so the outage is unknown.")
-        if self.client is not None and self.client.startswith(PROGRAM):
+        if self._is_program:
             return " ".join([self.client_sentence(), *self.recovery_sentences(), *self._resolution(), *self._log()])
-        return " ".join([self._built_in_sentence(), *self.recovery_sentences()])
+        return " ".join([self._built_in_sentence(), *self._demotions(), *self.recovery_sentences(), *self._own_limit()])
+
+    @property
+    def _is_program(self) -> bool:
+        return self.client is not None and self.client.startswith(PROGRAM)
 
     def _built_in_sentence(self) -> str:
         if not self.wrote_before:
             return tr("No client had written before the fault, so the outage was not measured.")
         if self.undisturbed:
-            return tr("Clients noticed nothing: writes continued.")
-        waited = self._bounds_text()
-        new = self.new_leader
-        old = self.old_leader
+            is_slower = self.recovery_sentences()
+            return tr("Writes did not stop.") if is_slower else tr("Clients noticed nothing: writes continued.")
+        waited = self.waits_text
+        if self.is_hiccup and self.is_measured:
+            is_predicted = self.prediction is not None and self.prediction.measure != "last commit"
+            return " ".join([hiccup_sentence(waited), *(self._verdicts() if is_predicted else ())])
         if not self.is_over and self.is_measured:
             return " ".join([tr("Writes had not resumed after {since}.", since=waited), *self._caveats()])
         if not self.is_over:
             sentences = [tr("The client was still waiting after {waited}.", waited=waited), self._stall_sentence()]
-            if self.failed_over:
-                sentences.insert(
-                    0, tr("{new_leader} took over from {old_leader}", new_leader=new, old_leader=old) + "."
-                )
-            return " ".join(sentences)
-        if self.failed_over:
-            timeline = f" (timeline {self.new_timeline})" if self.new_timeline else ""
-            text = tr(
-                "{new_leader}{timeline} took over from {old_leader}; clients waited {waited}",
-                new_leader=new,
-                timeline=timeline,
-                old_leader=old,
-                waited=waited,
-            )
-        elif self.key_gone_at is not None and self.key_taken_at is not None:
-            text = tr(
-                "{leader} lost the leader key and acquired it again; clients waited {waited}", leader=new, waited=waited
-            )
-        else:
-            leader = self.old_leader or tr("the leader")
-            text = tr("{leader} remained the leader; clients waited {waited}", leader=leader, waited=waited)
+            return " ".join([f"{self._leadership()}.", *sentences] if self.failed_over else sentences)
+        text = self._leadership() + tr("; ") + tr("clients waited {waited}", waited=waited)
         waiting = [phase for phase in self.phases if phase.name != "writes go on"]
         parts = ", ".join(f"{phase.title} {format_seconds(phase.seconds)}" for phase in self.phases)
         if sum(phase.seconds for phase in self.phases) > self.bounds[1] + SUM_TOLERANCE_SECONDS:
@@ -77,11 +66,44 @@ class Outage(OutageTimes):
         stall_sentences = [] if self.is_measured else [self._stall_sentence()]
         return " ".join([f"{text}.", *stall_sentences, *self._verdicts()])
 
+    def _leadership(self) -> str:
+        """Say what became of the leader, in a sentence without its full stop."""
+        old, new = self.old_leader or tr("the leader"), self.new_leader
+        if self.took_over:
+            successor = f"{new} (timeline {self.new_timeline})" if self.new_timeline else new
+            text = tr("{new_leader} took over from {old_leader}", new_leader=successor, old_leader=self.old_leader)
+            return tr("{took_over} after the incident had ended", took_over=text) if self.took_over_after_undo else text
+        if self.failed_over:
+            return tr("{holder} took the leader key, but was not promoted", holder=new)
+        if self.key_gone_at is not None and self.key_taken_at is not None:
+            return tr("{leader} lost the leader key and acquired it again", leader=new)
+        if not self.demotions:
+            return tr("{leader} remained the leader", leader=old)
+        has_crashed = self.fault is not None and self.fault.what == "postgres-crash"
+        if has_crashed or (self.new_timeline is not None and self.new_timeline == self.old_timeline):
+            return tr("PostgreSQL restarted on {leader}", leader=old)
+        return tr("{leader} was demoted, and promoted again", leader=old)
+
+    def _demotions(self) -> list[str]:
+        count = self.demotions or 0
+        return [tr("A primary stopped being one {count} times.", count=count)] if count > 1 else []
+
+    def _own_limit(self) -> list[str]:
+        """Blame the client's own limit, unless a change of role or the prediction explains its outage."""
+        is_explained = self.demotions or self.failed_over or (self.fault is not None and self.fault.measure)
+        if self.own_limit_seconds is None or is_explained:
+            return []
+        sentence = tr(
+            "No attempt was refused: they exceeded the client's own limit of {limit}, so a more patient client may "
+            "still commit.",
+            limit=format_seconds(self.own_limit_seconds),
+        )
+        return [sentence]
+
     def client_sentence(self) -> str:
         """Return a translated sentence that names the client, and says only what happened to it."""
-        waited = self._bounds_text()
-        if self.is_contradicted or self.is_pattern_slow:
-            reason = slow_pattern_words() if self.is_pattern_slow else contradiction_words()
+        waited = self.waits_text
+        if reason := self._reason_for_unknown():
             text = tr("its outage is unknown, because {reason}", reason=reason)
         elif not self.was_observed:
             text = tr("its outage was not measured")
@@ -91,29 +113,67 @@ class Outage(OutageTimes):
             text = tr("writes did not resume")
         elif not self.is_over:
             text = tr("writes had not resumed after {waited}", waited=waited)
+        elif self.is_hiccup:
+            text = tr("writes paused briefly, for {waited}", waited=waited)
         elif self.resumed_after_undo:
             text = tr("writes stopped for {waited}, and resumed only when the incident was undone", waited=waited)
         else:
             text = tr("writes stopped for {waited}", waited=waited)
+        if self._is_program and self.failed_attempts:
+            text += tr("; ") + plural("{count} attempt failed", "{count} attempts failed", self.failed_attempts)
         if self.exit_status is not None:
             text += tr("; ") + exit_words(self.exit_status)
+        return self._about_client(text)
+
+    def _about_client(self, text: str) -> str:
         return tr("Client {client}: {audit}.", client=client_label(self.client or ""), audit=text)
 
+    def _reason_for_unknown(self) -> str | None:
+        if self.is_out_of_reach:
+            return tr("this incident cuts off only the built-in client, and cannot reach a program")
+        if self.is_pattern_slow:
+            return slow_pattern_words()
+        return contradiction_words() if self.is_contradicted else None
+
     def recovery_sentences(self) -> list[str]:
-        """Say, with its rate or its workers, if a client has resumed but not recovered."""
-        recovery = self.recovery
-        if recovery.is_complete is not False or recovery.rate_before is None or recovery.rate_after is None:
-            return []
-        after, before = decimal(recovery.rate_after), decimal(recovery.rate_before)
-        text = tr("{after} commits a second, {before} before", after=after, before=before)
-        if idle := recovery.idle_workers:
-            names = ", ".join([*idle[:NAMED_WORKERS], "…"] if idle[NAMED_WORKERS:] else idle)
-            text += tr("; ") + tr("no commit from {workers}", workers=names)
-        return [tr("Client {client} did not recover: {rates}.", client=client_label(self.client or ""), rates=text)]
+        """Say, with the figures, if a client was slow under the incident, has not recovered, or is waiting again."""
+        sentences = self._slowness()
+        recovery, client = self.recovery, client_label(self.client or "")
+        is_told = sentences and (self.is_hiccup or not self.interrupted) and not recovery.idle_workers
+        if recovery.is_complete is False and not is_told and (text := self._rates()):
+            if idle := recovery.idle_workers:
+                text += tr("; ") + tr("no commit from {workers}", workers=first_few(idle))
+            sentences.append(tr("Client {client} did not recover: {rates}.", client=client, rates=text))
+        if self.is_waiting_again:
+            sentences.append(tr("Client {client} was waiting again at the end.", client=client))
+        return sentences
+
+    def _rates(self) -> str | None:
+        after, before = self.recovery.rate_after, self.recovery.rate_before
+        if after is None or before is None:
+            return None
+        return tr("{after} commits a second, {before} before", after=decimal(after), before=decimal(before))
+
+    def _slowness(self) -> list[str]:
+        slowdown = self.slowdown
+        if slowdown.has_collapsed and slowdown.rate_during is not None and slowdown.rate_before is not None:
+            during, before = decimal(slowdown.rate_during), decimal(slowdown.rate_before)
+            text = tr("its rate fell from {before} to {during} commits a second", before=before, during=during)
+            return [self._about_client(text)]
+        before_ms, during_ms = slowdown.latency_before_ms, slowdown.latency_during_ms
+        if (self.is_hiccup or not self.interrupted) and is_markedly_slower(before_ms, during_ms):
+            during, before = decimal(during_ms or 0.0), decimal(before_ms or 0.0)
+            text = tr("its commits took {during} ms instead of {before} ms", before=before, during=during)
+            return [self._about_client(text)]
+        return []
 
     def _resolution(self) -> list[str]:
+        """Name what the figures of a program cannot show."""
         least = format_seconds(self.least_gap_seconds)
-        return [tr("At its pace, a pause below {least} cannot be seen.", least=least)] if self.was_observed else []
+        sentences = [tr("At its pace, a pause below {least} cannot be seen.", least=least)] if self.was_observed else []
+        if self.recovered and not self.recovery.has_workers:
+            sentences.append(tr("It recovered, judged by its rate alone: {rates}.", rates=self._rates()))
+        return sentences
 
     def _log(self) -> list[str]:
         """Quote the log of a program that hung, exited or keeps failing."""
@@ -131,6 +191,18 @@ class Outage(OutageTimes):
         None if the client noticed nothing, is still waiting, or was not measured at all.
         """
         return None if self.is_measured and self.client_seconds is None else self._bounds_text()
+
+    @property
+    def waits_text(self) -> str:
+        """The client's wait as text and, if it is one of several, their number and their total."""
+        if self.outages is None or self.outages < 2 or self.downtime_seconds is None:
+            return self._bounds_text()
+        return tr(
+            "{longest} in the longest of {count} pauses, {total} in total",
+            longest=self._bounds_text(),
+            count=self.outages,
+            total=format_seconds(self.downtime_seconds),
+        )
 
     def _bounds_text(self) -> str:
         least, most = self.bounds
@@ -169,6 +241,16 @@ class Outage(OutageTimes):
         is_wait = prediction.measure == "first commit" and abs(measured - self.bounds[1]) < LEAST_GAP_SECONDS
         event = _MEASURED_EVENTS.get(prediction.measure or "")
         return [] if is_wait or event is None else [event.translate(seconds=format_seconds(measured))]
+
+
+def hiccup_sentence(waited: str) -> str:
+    """Describe a pause that is too brief to say that writes stopped."""
+    return tr("Writes paused briefly, for {waited}.", waited=waited)
+
+
+def first_few(items: Sequence[str]) -> str:
+    """List the first items, and an ellipsis for any others."""
+    return ", ".join([*items[:NAMED_ITEMS], "…"] if items[NAMED_ITEMS:] else items)
 
 
 def exit_words(status: int) -> str:

@@ -5,17 +5,19 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from html import escape
+from math import ceil
 from typing import Any
 
-from labhelpers.common.i18n import bytes_text, in_seconds, tr
+from labhelpers.common.i18n import bytes_text, in_seconds, number, tr
 from labhelpers.recording.charts import traces
 from labhelpers.recording.charts.axes import FLAT_LAG_BYTES, TimeAxis, byte_ticks
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.frame import row_axis
 from labhelpers.recording.charts.palette import FAINT, GRID
+from labhelpers.recording.charts.strips import ClientStrip
 from labhelpers.recording.records import client_label
 
-ROLES, LAG, CLIENTS, LEASE, ADDRESSES = "y", "y2", "y3", "y4", "y5"
+ROLES, LAG, CLIENTS, LEASE, ADDRESSES, LATENCY = "y", "y2", "y3", "y4", "y5", "y6"
 """Plotly's names for the vertical axes of the bands."""
 TICK_PIXELS = 12
 """The height of a tick's label."""
@@ -36,6 +38,7 @@ class Height:
 ROW, HEADING = Height(16, 30), Height(21, 27)
 LEASE_CURVE = Height(30, 76)
 LAG_CURVE = Height(26, 60)
+LATENCY_CURVE = Height(26, 60)
 FLAT_CURVE = Height(14, 16)
 
 
@@ -79,8 +82,8 @@ def bands_of(chart_data: ChartData, axis: TimeAxis) -> list[Band]:
     """Build the bands for the period of an axis.
 
     Returns:
-        From the top: the roles, the lease, the lag, the virtual IP addresses and the clients. Only the roles and the
-        lag are there without any data.
+        From the top: the roles, the lease, the lag, the virtual IP addresses, the clients, and their latency if it
+        changes markedly. Only the roles and the lag are there without any data.
     """
     lanes = [*chart_data.shown_members, tr("leader key")]
     bands = [_lanes(ROLES, tr("Role and timeline"), lanes, traces.lane_bars(chart_data, axis))]
@@ -92,7 +95,18 @@ def bands_of(chart_data: ChartData, axis: TimeAxis) -> list[Band]:
         bands.append(_lanes(ADDRESSES, tr("Who has the address"), lanes, traces.address_bars(chart_data, axis)))
     if lanes := list(map(client_label, chart_data.clients)):
         bands.append(_lanes(CLIENTS, tr("Client writes"), lanes, traces.client_bars(chart_data, axis)))
+    clients = sorted(chart_data.clients.values(), key=lambda client: client.info.precedence)
+    if changing := next((client for client in clients if client.latency.changes_markedly(axis.end)), None):
+        bands.append(_latency(changing, axis, is_alone=len(clients) == 1))
     return bands
+
+
+def _latency(client: ClientStrip, axis: TimeAxis, *, is_alone: bool) -> Band:
+    label, points = client_label(client.info.client), client.latency.points(axis.begin, axis.end)
+    title = tr("Commit latency") if is_alone else tr("Commit latency of {client}", client=escape(label, quote=False))
+    highest = ceil(max((latency_ms or 0.0 for _, latency_ms in points), default=0.0)) or 1
+    ticks = {0.0: "0", highest: f"{number(highest)}\u00a0ms"}
+    return Band(LATENCY, title, LATENCY_CURVE, ticks=ticks, lines=[traces.latency_trace(label, points, axis, LATENCY)])
 
 
 def _lanes(yaxis: str, title: str, lanes: Sequence[str], bars: Sequence[traces.Bar]) -> Band:

@@ -10,8 +10,8 @@ from labhelpers.recording.analysis.episodes import episode_starts
 from labhelpers.recording.analysis.outage import AFTERMATH_SECONDS
 from labhelpers.recording.analysis.results import ClientResult, IncidentResult, lost_elsewhere, result_of
 from labhelpers.recording.analysis.split_brain import WRITABLE
-from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, MARK_DELAY_SECONDS
-from labhelpers.recording.analysis.wording import Outage, lost_elsewhere_sentences
+from labhelpers.recording.analysis.times import BRIEF_SECONDS, LEAST_GAP_SECONDS, MARK_DELAY_SECONDS
+from labhelpers.recording.analysis.wording import Outage, hiccup_sentence, lost_elsewhere_sentences
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.markers import mark_words
 from labhelpers.recording.charts.strips import WAITING_SECONDS
@@ -90,7 +90,7 @@ def final_headline(
         findings = [outage.sentence()]
     else:
         leader = _final_leader(chart_data, outage, since, until)
-        writes = _final_writes(chart_data, outage, since, until, fault)
+        writes = _final_writes(chart_data, outage, since, fault)
         client = outage.client if outage else None
         findings = list(filter(None, (leader, writes and _with_client(writes, chart_data, since, until, client))))
     if findings and fault is not None and (not is_last or _has_earlier_effects(chart_data, since)):
@@ -140,8 +140,10 @@ def _client_loss(result: ClientResult) -> str:
 
 def _final_leader(chart_data: ChartData, outage: Outage | None, since: float, until: float) -> str | None:
     """Say who led in the end. A member was "still the leader" only if neither its lane nor the key's says otherwise."""
+    if outage is not None and outage.took_over_after_undo:
+        return tr("{leader} took over after the incident had ended.", leader=outage.new_leader)
     if outage is not None and outage.failed_over:
-        return tr("{leader} took over.", leader=outage.new_leader)
+        return _took_key(outage.new_leader, is_promoted=outage.took_over)
     if outage is not None and outage.new_leader is None:
         return None
     keys = list(chart_data.key.stretches.between(float("-inf"), until))
@@ -156,7 +158,7 @@ def _final_leader(chart_data: ChartData, outage: Outage | None, since: float, un
     states = [stretch.what for stretch in lane if stretch.end > since and stretch.begin < until]
     if states and states[-1] not in WRITABLE:
         return tr("{leader} still held the leader key.", leader=key.note)
-    if any(state in NOT_PRIMARY for state in states):
+    if outage.demotions if outage else any(state in NOT_PRIMARY for state in states):
         return tr("{leader} became the primary again.", leader=key.note)
     return tr("{leader} was still the leader.", leader=key.note)
 
@@ -191,32 +193,38 @@ def _latest_fault(chart_data: ChartData) -> tuple[float, Mark | None]:
 
 
 def _takeover(chart_data: ChartData, since: float, until: float = float("inf")) -> str | None:
-    holders = [holder for at, holder in chart_data.key.changes if since - MARK_DELAY_SECONDS <= at <= until]
-    return tr("{leader} took over.", leader=holders[-1]) if holders else None
+    changes = [(at, holder) for at, holder in chart_data.key.changes if since - MARK_DELAY_SECONDS <= at <= until]
+    if not changes:
+        return None
+    at, holder = changes[-1]
+    lane = chart_data.lanes[holder].stretches.between(at, until) if holder in chart_data.lanes else ()
+    return _took_key(holder, is_promoted=any(stretch.what in WRITABLE for stretch in lane))
 
 
-def _pause_seconds(chart_data: ChartData, since: float, fault: Mark | None, until: float = float("inf")) -> list[float]:
-    latest_begin = until - MARK_DELAY_SECONDS
-    if fault is not None and fault.until is not None:
-        latest_begin = min(latest_begin, fault.until + AFTERMATH_SECONDS)
-    return [pause.seconds for pause in chart_data.pauses if pause.end > since and pause.begin <= latest_begin]
+def _took_key(holder: str | None, *, is_promoted: bool) -> str:
+    if is_promoted:
+        return tr("{leader} took over.", leader=holder)
+    return tr("{holder} took the leader key, and has not been promoted.", holder=holder)
 
 
-def _writes_stopped(waited: str, pauses: int) -> str:
-    """Name the longest of several pauses as such: the text below the figure may give their total."""
+def _writes_stopped(waited: str, pauses: int, *, is_hiccup: bool) -> str:
+    """Name the longest of several pauses as such: the text below the figure gives their total."""
     if pauses > 1:
-        return tr("Writes stopped for {waited} (the longest pause).", waited=waited)
-    return tr("Writes stopped for {waited}.", waited=waited)
+        waited = tr("{waited} (longest of {count})", waited=waited, count=pauses)
+    return hiccup_sentence(waited) if is_hiccup else tr("Writes stopped for {waited}.", waited=waited)
 
 
 def _longest_pause(chart_data: ChartData, since: float, fault: Mark | None) -> str | None:
-    durations = _pause_seconds(chart_data, since, fault)
-    return _writes_stopped(seconds(max(durations)), len(durations)) if durations else None
+    """Describe the pauses in the strip, for a recording that has no results yet or no incident."""
+    latest_begin = float("inf") if fault is None or fault.until is None else fault.until + AFTERMATH_SECONDS
+    durations = [pause.seconds for pause in chart_data.pauses if pause.end > since and pause.begin <= latest_begin]
+    if not durations:
+        return None
+    is_hiccup = max(durations) < BRIEF_SECONDS and not any(at >= since for at in chart_data.key_changes)
+    return _writes_stopped(seconds(max(durations)), len(durations), is_hiccup=is_hiccup)
 
 
-def _final_writes(
-    chart_data: ChartData, outage: Outage | None, since: float, until: float, fault: Mark | None
-) -> str | None:
+def _final_writes(chart_data: ChartData, outage: Outage | None, since: float, fault: Mark | None) -> str | None:
     if chart_data.main_client is None:
         return None
     if outage is not None and not outage.was_observed:
@@ -227,13 +235,13 @@ def _final_writes(
         return _longest_pause(chart_data, since, fault) or tr("Writes did not stop.")
     if outage.undisturbed:
         return tr("Writes did not stop.")
-    return _writes_stopped(outage.waited_words or "", len(_pause_seconds(chart_data, since, fault, until)))
+    return _writes_stopped(outage.waited_words or "", outage.outages or 1, is_hiccup=outage.is_hiccup)
 
 
 def _is_measured(chart_data: ChartData, fault: Mark) -> bool:
     """Return whether the event whose time was predicted for an incident has happened."""
     if fault.measure == "promotion" or not chart_data.clients:
-        return _takeover(chart_data, fault.begun_at) is not None
+        return any(at >= fault.begun_at - MARK_DELAY_SECONDS for at, _ in chart_data.key.changes)
     pauses = [pause for pause in chart_data.pauses if pause.end > fault.at + WAITING_SECONDS]
     return bool(pauses) and (fault.measure == "last commit" or pauses[-1].what == "interrupted")
 

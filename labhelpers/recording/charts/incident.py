@@ -63,6 +63,8 @@ def incident_figure(
 ) -> Figure:
     """Draw a recording in bands: roles, lease, replication lag, virtual IP addresses and the clients' writes.
 
+    A further band shows the commits' latency if it changes markedly: to twice its level, and by at least 5 ms.
+
     Args:
         recording: The recording to draw.
         outage: The outage that the headline describes; by default that of the last incident in the period shown.
@@ -161,7 +163,7 @@ def _legend(chart_data: ChartData, axis: TimeAxis, most: int) -> tuple[list[Mark
     entries = [
         tr("since earlier: {incident}", incident=escape(mark_words(mark), quote=False))
         for mark in chart_data.shown_marks()
-        if mark.is_incident and mark.at < axis.begin < (mark.until or float("inf"))
+        if (mark.is_incident or mark.strength) and mark.at < axis.begin < (mark.until or float("inf"))
     ]
     for position, marker in enumerate(markers, start=1):
         entries.append(f"<b>{position}</b>\u00a0{escape(marker.text, quote=False)}")

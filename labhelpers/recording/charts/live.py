@@ -154,7 +154,8 @@ class LiveFigure:
         if self._follower is not None:
             self.chart_data.feed(self._follower.records())
         axis = live_axis(self.chart_data)
-        for series in self.chart_data.lag.values():
+        latencies = (client.latency.medians for client in self.chart_data.clients.values())
+        for series in (*self.chart_data.lag.values(), *latencies):
             series.forget_before(axis.begin)
         return axis, live_headline(self.chart_data)
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 from labhelpers.recording.analysis.lanes import LIMIT, Stretch
 from labhelpers.recording.analysis.pauses import least_gap_seconds, pauses_between
 from labhelpers.recording.analysis.wording import exit_words
+from labhelpers.recording.charts.latency import LatencyCurve
 from labhelpers.recording.records import Attempt, ClientInfo, ProgramEnd
 from labhelpers.recording.stalls import Stall, notable, parts_outside
 
@@ -21,11 +22,13 @@ class ClientStrip:
     Attributes:
         ended_at: The time at which the client was asked to stop, in monotonic seconds; None while it runs.
         exit: The end of a user's program that exited by itself.
+        latency: The duration of its commits.
     """
 
     def __init__(self, info: ClientInfo) -> None:
         self.ended_at: float | None = None
         self.exit: ProgramEnd | None = None
+        self.latency = LatencyCurve()
         self._began_at: float | None = None
         self._commits: list[Stretch] = []
         self.describe(info)
@@ -49,6 +52,7 @@ class ClientStrip:
             self._began_at = attempt.finished if is_acknowledged else attempt.at
         if not is_acknowledged:
             return
+        self.latency.add(attempt)
         state = "lost" if is_lost else "writing"
         self._append(Stretch(attempt.finished, attempt.finished, state, note=attempt.node or ""))
 

@@ -219,6 +219,12 @@ def lag_traces(chart_data: ChartData, axis: TimeAxis, yaxis: str) -> list[Trace]
     return traces
 
 
+def latency_trace(client: str, points: Sequence[Point], axis: TimeAxis, yaxis: str) -> Trace:
+    """Build the line of a client's latency, in milliseconds, on the band with Plotly's name ``yaxis``."""
+    placed = [(axis.position(at), latency_ms) for at, latency_ms in thin(list(points), LINE_POINTS)]
+    return _line(client, (), placed, yaxis, "%{y:.1f} ms")
+
+
 def lease_traces(chart_data: ChartData, axis: TimeAxis, yaxis: str) -> list[Trace]:
     """Build the lines of the time that is left on the lease. Compressed periods are left out: they would be a blur.
 

@@ -35,6 +35,7 @@ _QUOTED_KEY = re.compile(rf"""(?<![^\s=(\[{{<'"`:,/#|_-])({_UUID})(?![^\s)\]}}>'
 _CUT = re.compile(r"^ (?! )| $")
 """A line that begins or ends between two arguments of ``print``."""
 _WORD = re.compile(r"(?=.*\d)[\w.:-]+")
+_MILLISECONDS = re.compile(r" *\d{1,9}(?:\.\d*)? *")
 _COLOUR = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 _ERROR = re.compile(r'(Error|Exception)\b|\b(ERROR|FATAL|cannot|could not|failed|refused)\b|\b(error|panic)[:"]')
 
@@ -111,13 +112,15 @@ class Output:
     Args:
         client: The client's name in the records.
         pattern: The program's ``pattern``.
+        failed: Its pattern for a failed attempt.
     """
 
-    def __init__(self, client: str, pattern: str | None) -> None:
+    def __init__(self, client: str, pattern: str | None, failed: str | None = None) -> None:
         self.stdout, self.stderr = Stream(), Stream()
-        self.commit_count = 0
+        self.commit_count = self.failure_count = 0
         self._client = client
         self._pattern = None if pattern is None else re.compile(pattern)
+        self._failed = None if failed is None else re.compile(failed)
         self._pattern_seconds = PATTERN_SECONDS
         self._is_pattern_slow = False
         self._log_count = 0
@@ -130,17 +133,19 @@ class Output:
         return self._is_pattern_slow or (not self.commit_count and len(self._words) >= FIRST_COMMITS)
 
     def attempts(self, stream: Stream, output: bytes, at: float, *, is_ending: bool = False) -> Iterator[Attempt]:
-        """Yield the commits in the next part of a stream, and keep the rest as the log.
+        """Yield the commits and the failures in the next part of a stream, and keep all but the commits as the log.
 
         Args:
             is_ending: Whether the program is being stopped, so that its errors are not those of the incident.
         """
         lines = stream.lines(output)
-        for line, matches in zip(lines, self._search(stream, lines), strict=True):
+        for line, (matches, is_failure) in zip(lines, self._search(stream, lines), strict=True):
             for match in matches:
                 self.commit_count += 1
-                key, worker = match["key"].strip()[:KEY_CHARACTERS], match.groupdict().get("worker")
-                yield Attempt(at, at, self._client, self.commit_count, 1, "acknowledged", key=key, worker=worker)
+                yield self._commit(match, at)
+            if is_failure and not matches:
+                self.failure_count += 1
+                yield Attempt(at, at, self._client, 0, 1, "failed", error=line[:ERROR_CHARACTERS])
             for key in self._in_doubt(stream, line, [match["key"].strip() for match in matches], at):
                 yield Attempt(at, at, self._client, 0, 1, "unknown", key=key[:KEY_CHARACTERS])
             if not matches and line.strip():
@@ -152,16 +157,25 @@ class Output:
         """Note that no output waits to be read."""
         self._pattern_seconds = PATTERN_SECONDS
 
-    def _search(self, stream: Stream, lines: list[str]) -> list[list[re.Match[str]]]:
-        """Return the commits of each line; none once the pattern has fallen behind."""
+    def _commit(self, match: re.Match[str], at: float) -> Attempt:
+        groups = match.groupdict()
+        key, worker, ms = groups["key"].strip()[:KEY_CHARACTERS], groups.get("worker"), groups.get("ms")
+        printed_ms = float(ms) if ms and _MILLISECONDS.fullmatch(ms) else None
+        number = self.commit_count
+        return Attempt(at, at, self._client, number, 1, "acknowledged", key=key, worker=worker, printed_ms=printed_ms)
+
+    def _search(self, stream: Stream, lines: list[str]) -> list[tuple[list[re.Match[str]], bool]]:
+        """Return the commits of each line, and whether it reports a failure; nothing once a pattern is too slow."""
         limit, began = self._pattern_seconds + CHARACTER_SECONDS * sum(map(len, lines)), time.thread_time()
         if limit > 0 and not self._is_pattern_slow:
             with suppress(TimeoutError), _time_limit(limit):
-                matches = [self._matches(stream, line) for line in lines]
+                found = [
+                    (self._matches(stream, line), bool(self._failed and self._failed.search(line))) for line in lines
+                ]
                 self._pattern_seconds = min(limit - (time.thread_time() - began), PATTERN_SECONDS)
-                return matches
+                return found
         self._is_pattern_slow = True
-        return [[] for _ in lines]
+        return [([], False) for _ in lines]
 
     def _matches(self, stream: Stream, line: str) -> list[re.Match[str]]:
         if self._pattern is not None:

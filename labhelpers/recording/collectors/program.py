@@ -50,11 +50,15 @@ class Program:
         env: Variables to add to its environment, or to override; None removes one. With ``PGHOST`` among them,
             ``PGTARGETSESSIONATTRS`` is not set.
         pattern: A regular expression that finds a commit in a line of standard output or standard error. Its group
-            ``key`` is the key, and its optional group ``worker`` the stable name of a thread or connection. By default,
-            only a line of standard output with nothing but UUIDs counts. Other lines are the program's log.
+            ``key`` is the key. The optional group ``worker`` is the stable name of a thread or connection, and ``ms``
+            the commit's duration in milliseconds, such as ``12.5``. By default, only a line of standard output with
+            nothing but UUIDs counts. Other lines are the program's log.
+        failed: A regular expression that finds a failed attempt in a line of that log. Without it, their number is
+            unknown.
 
     Raises:
-        UsageError: ``argv`` is not a list of words, ``name`` is empty or too long, or ``pattern`` has no group ``key``.
+        UsageError: ``argv`` is not a list of words, ``name`` is empty or too long, ``pattern`` has no group ``key``, or
+            ``failed`` is no regular expression.
     """
 
     argv: Sequence[str | os.PathLike[str]]
@@ -63,6 +67,7 @@ class Program:
     stored: str | None = None
     env: Mapping[str, object] = field(default_factory=dict, repr=False)
     pattern: str | None = None
+    failed: str | None = None
 
     def __post_init__(self) -> None:
         if isinstance(self.argv, str | bytes) or not isinstance(self.argv, Sequence) or not self.argv:
@@ -80,7 +85,7 @@ class Program:
                 name=name,
             )
             raise UsageError(message)
-        if self.pattern is not None and not _has_key_group(self.pattern):
+        if self.pattern is not None and "key" not in (_groups(self.pattern) or ()):
             message = tr(
                 "A program's pattern must be the text of a regular expression with a group key, such as {example}, "
                 "unlike {pattern!r}.",
@@ -88,13 +93,21 @@ class Program:
                 pattern=self.pattern,
             )
             raise UsageError(message)
+        if self.failed is not None and _groups(self.failed) is None:
+            message = tr(
+                "failed must be the text of a regular expression, such as {example}, unlike {pattern!r}.",
+                example=r'r"order \S+ failed"',
+                pattern=self.failed,
+            )
+            raise UsageError(message)
 
 
-def _has_key_group(pattern: object) -> bool:
+def _groups(pattern: object) -> Collection[str] | None:
+    """Return the named groups of a regular expression; None if it is none, or empty."""
     try:
-        return isinstance(pattern, str) and "key" in re.compile(pattern).groupindex
+        return re.compile(pattern).groupindex if isinstance(pattern, str) and pattern else None
     except re.error:
-        return False
+        return None
 
 
 class UnknownLossError(LabError):
@@ -131,12 +144,13 @@ class ProgramClient(ClientProcess):
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
         variables = {**inherited, **PLAIN_OUTPUT, **libpq, **program.env}
         environment = {name: str(value) for name, value in variables.items() if value is not None}
-        self._settings = RelaySettings(self.name, [str(word) for word in program.argv], environment, program.pattern)
+        argv = [str(word) for word in program.argv]
+        self._settings = RelaySettings(self.name, argv, environment, program.pattern, program.failed)
         self.postgres = Postgres(topology, lambda _: environment.get("PGPASSWORD") or lab.secret(CLIENT_ROLE))
 
     def info(self) -> ClientInfo:
         """Return the record that describes this client, stamped with the current time."""
-        return ClientInfo(time.monotonic(), self.name)
+        return ClientInfo(time.monotonic(), self.name, prints_failures=self.program.failed is not None)
 
     def start(self, log: Path) -> None:
         """Note the keys that are stored already, and start the program.

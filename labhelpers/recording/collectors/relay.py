@@ -38,12 +38,13 @@ PR_SET_CHILD_SUBREAPER = 36
 
 @dataclass(frozen=True, slots=True)
 class RelaySettings:
-    """The client's name in the records, and the program's command line, whole environment and pattern."""
+    """The client's name in the records, and the program's command line, whole environment and patterns."""
 
     client: str
     argv: list[str]
     environment: dict[str, str]
     pattern: str | None
+    failed: str | None = None
 
     def to_line(self) -> str:
         """Return the settings as one line of JSON, with its newline."""
@@ -64,7 +65,7 @@ class Relay:
         self._stdout, self._terminal = os.openpty()
         tty.setraw(self._terminal)
         self._stderr, self._stderr_end = os.pipe()
-        self._output = Output(settings.client, settings.pattern)
+        self._output = Output(settings.client, settings.pattern, settings.failed)
         self._is_stopping = False
 
     def run(self) -> None:
@@ -92,7 +93,7 @@ class Relay:
         try:
             while (
                 not (self._is_stopping or output.is_unreadable)
-                and output.commit_count < MOST_COMMITS
+                and output.commit_count + output.failure_count < MOST_COMMITS
                 and _reap(process)
                 and process.returncode is None
             ):
@@ -105,8 +106,8 @@ class Relay:
         while self._poll(0) and time.monotonic() < deadline:
             pass
         end = output.end(ended_at, None if was_stopped else process.returncode)
-        if output.commit_count >= MOST_COMMITS:
-            reason = f"The recording stopped this program after {MOST_COMMITS:,} commits."
+        if output.commit_count + output.failure_count >= MOST_COMMITS:
+            reason = f"The recording stopped this program after {MOST_COMMITS:,} commits and failures."
             end = replace(end, stderr=f"{end.stderr}\n{reason}", error=reason)
         emit(end)
 

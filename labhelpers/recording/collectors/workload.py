@@ -34,7 +34,7 @@ from typing import Any
 import psycopg
 from psycopg import pq
 
-from labhelpers.recording.records import TABLE, Attempt, Reading, Record, to_json
+from labhelpers.recording.records import NO_ANSWER, TABLE, Attempt, Reading, Record, to_json
 from labhelpers.recording.stalls import BEAT_SECONDS, Heartbeat
 
 CREATE_TABLE = (
@@ -253,7 +253,7 @@ class Writer:
             return ended("unknown", node=node, error=str(error), sqlstate=error.sqlstate)
         except NoReplyError:
             self.drop()
-            return ended("unknown", node=node, error="no answer in time")
+            return ended("unknown", node=node, error=NO_ANSWER)
         except psycopg.Error as error:
             self.drop()
             return ended("unknown", node=node, error=one_line(error), sqlstate=error.sqlstate)

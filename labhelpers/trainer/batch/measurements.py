@@ -6,12 +6,13 @@ import csv
 import io
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 import msgspec
 
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
+from labhelpers.recording.tables import FIGURES
 from labhelpers.trainer.batch.parameters import value_text
 
 SAME_START_SECONDS = 1.0
@@ -44,6 +45,7 @@ class Measurement:
         client: The translated name of the client that waited, if there were several.
         client_name: Its name in ``results``. The lost commits of a built-in client are those of all built-in ones.
         recovered: Whether it was back to its earlier rate, with all its workers.
+        figures: Further columns of ``results``, by their names.
     """
 
     run: int
@@ -63,6 +65,7 @@ class Measurement:
     client: str | None = None
     client_name: str | None = None
     recovered: bool | None = None
+    figures: dict[str, Any] = field(default_factory=dict)
 
     @property
     def predicts_wait(self) -> bool:
@@ -128,6 +131,7 @@ def _csv_row(row: Measurement, parameter_names: Sequence[str]) -> dict[str, obje
         "event_seconds": _seconds(row.measured) if row.predicted else None,
         "client": row.client_name,
         "recovered": row.recovered,
+        **{name: row.figures.get(name) for name in FIGURES},
     }
 
 

@@ -10,6 +10,7 @@ from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.parameters import parameters_of
 from labhelpers.course.authoring.source import Chapter
+from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.recording.parameters import Lease, ordinary_client
 
@@ -45,8 +46,8 @@ def require_in_range(parameters: Mapping[str, Any]) -> None:
         parameters: The values to set, by name.
 
     Raises:
-        UsageError: The lease is longer than the chapters wait, the target is not an etcd node, or Patroni or the
-            client does not accept a value.
+        UsageError: The lease is longer than the chapters wait, the target is not an etcd node, or Patroni, the
+            client or an incident does not accept a value.
     """
     ttl, target = parameters.get("ttl"), parameters.get("target")
     if ttl is not None:
@@ -63,6 +64,9 @@ def require_in_range(parameters: Mapping[str, Any]) -> None:
             )
     if "pace" in parameters:
         ordinary_client(parameters["pace"])
+    for spec in CATALOGUE.values():
+        if spec.strength is not None and spec.strength.name in parameters:
+            spec.checked_strength({spec.strength.name: parameters[spec.strength.name]})
     etcd_nodes = load_topology().etcd
     if target and target not in etcd_nodes:
         message = tr(

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -50,7 +50,8 @@ class ReportItem(msgspec.Struct, frozen=True):
         as_predicted: True if the measurement matches the prediction.
         lost: The number of lost commits.
         acknowledged: The number of acknowledged commits.
-        remark: What happened to a user's program.
+        remark: What happened to a user's program, or to a client that had several pauses or did not recover.
+        figures: Further columns of ``results``, by their names.
     """
 
     title: str | None = None
@@ -67,6 +68,12 @@ class ReportItem(msgspec.Struct, frozen=True):
     lost: int | None = None
     acknowledged: int | None = None
     remark: str | None = None
+    figures: dict[str, Any] = {}
+
+    @property
+    def least_seconds(self) -> float | None:
+        """The duration of the outage or, for a client that still waited, its lower bound."""
+        return (self.figures.get("waited_seconds") or None) if self.seconds is None else self.seconds
 
 
 def write_report(record: RunRecord, directory: Path) -> None:
@@ -144,7 +151,7 @@ def report_html(record: RunRecord, directory: Path) -> str:
         marks=MARKS,
         started=html_templates.moment(record.started_at, record.language),
         outages=outages,
-        longest=max([item.seconds or 0.0 for _, item in outages], default=0.0) or 1.0,
+        longest=max([item.least_seconds or 0.0 for _, item in outages], default=0.0) or 1.0,
         checks=checks,
         of_chapter=lambda pairs, chapter: [item for owner, item in pairs if owner is chapter],
         charts=charts,

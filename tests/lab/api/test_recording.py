@@ -239,7 +239,7 @@ def test_experiment_that_is_tried_again_ends_its_earlier_recording(lab: Lab) -> 
 
 
 def test_experiment_quotes_the_error_of_a_client_that_cannot_commit(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(experiment, "FIRST_COMMITS_TIMEOUT_SECONDS", 5)
+    monkeypatch.setattr("labhelpers.recording.warm_up.FIRST_COMMITS_TIMEOUT_SECONDS", 5)
     replica = others(lab, lab.patroni.wait_for_leader(timeout=30))[0]
     with pytest.raises(WaitTimeoutError, match="read-only"):
         experiment.start(lab, "on-a-replica", pinned_to=replica)

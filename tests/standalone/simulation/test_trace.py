@@ -35,7 +35,7 @@ def test_log_message_built_by_an_f_string_is_located_in_patronis_source() -> Non
 
 
 def test_log_is_folded_in_a_notebook(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(experiment, "in_batch", lambda: False)
+    monkeypatch.setattr("labhelpers.recording.explanation.in_batch", lambda: False)
     monkeypatch.setattr("IPython.display.display", display := Mock())
     monkeypatch.setattr("IPython.core.getipython.get_ipython", Mock())
     experiment.explain(Mock(question=lambda: healthy(MEMBERS, ETCD_MEMBERS).ask(Fault("freeze", ("pg-1",)))))

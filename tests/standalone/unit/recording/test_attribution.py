@@ -131,14 +131,14 @@ def test_split_brains_add_up_for_the_incident_that_replaced_the_leader() -> None
 
 @pytest.mark.parametrize(("commits", "roles", "expected"), [(0, 1, True), (2, 2.9, False), (None, None, False)])
 def test_primary_is_idle_if_commits_lack_a_second_of_the_overlap(commits: float, roles: float, expected: bool) -> None:
-    assert IncidentResult((), None, (), commits, roles).has_idle_primary == expected
+    assert IncidentResult((), None, (), commits, roles, 0, {}).has_idle_primary == expected
 
 
 def test_latency_is_the_median_since_the_incident_before() -> None:
     commits = [commit(at, seconds=seconds) for at, seconds in ((10, 1), (20, 2), (30, 6), (100.5, 4))]
     results = results_of(recording_of(*commits, commit(10, client=SHOP), ClientInfo(0, "idle")))
-    latencies = [[client.latency_seconds for client in result.clients] for result in results]
-    assert latencies == [[2, None, None], [4, None, None], [None, None, None]]
+    latencies = [[client.latency_ms for client in result.clients] for result in results]
+    assert latencies == [[2000, None, None], [4000, None, None], [None, None, None]]
     assert [[client.client.client for client in part] for part in (results[0].built_in, results[0].programs)] == [
         [APP, "idle"],
         [SHOP],
@@ -164,7 +164,7 @@ def test_recording_without_a_fault_has_one_result() -> None:
         [scenes.header(0), lost := commit(9, seconds=1), commit(9, client=SHOP), ProgramEnd(9, SHOP, 1)]
     )
     [result] = results_of(recording, [account(recording, APP, lost)])
-    assert (result.outage, result.lost, result.clients[0].latency_seconds) == (measure_outage(recording), 1, 1)
+    assert (result.outage, result.lost, result.clients[0].latency_ms) == (measure_outage(recording), 1, 1000)
     assert result.clients[1].program_end == ProgramEnd(9, SHOP, 1) and result_of([result], None) is result
 
 

@@ -83,7 +83,7 @@ def test_headline_names_the_longest_of_several_pauses_as_such() -> None:
     recording = Recording([record for record in scenes.frozen_primary() if not is_in_short_pause(record)])
     chart_data = chart_data_of(recording.records)
     for headline in (live_headline(chart_data), final_headline(chart_data, measure_outage(recording))):
-        assert "Writes stopped for 32.2 s (the longest pause)." in headline.findings
+        assert "Writes stopped for 32.2 s (longest of 2)." in headline.findings
 
 
 def test_each_band_has_a_trace_even_without_data() -> None:

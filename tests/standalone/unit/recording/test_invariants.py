@@ -8,12 +8,12 @@ import pytest
 
 from labhelpers.recording.analysis.audit import account_for
 from labhelpers.recording.analysis.invariants import dual_acknowledgement, report
-from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.analysis.results import results_of
 from labhelpers.recording.records import Attempt, AttemptOutcome, Reading
 from labhelpers.recording.storage import Recording
 from tests.support import scenes
 from tests.support.incident_series import CLIENTS, Series
+from tests.support.scenes import report_on
 
 pytestmark = pytest.mark.usefixtures("english")
 
@@ -36,23 +36,23 @@ def test_consecutive_writers_are_not_a_split_brain() -> None:
 def test_old_leader_without_patroni_breaks_the_single_writer_invariant() -> None:
     recording = Recording(scenes.two_leaders())
     both = [*recording.attempts, *acknowledged("pg-2", *(scenes.ZERO + 37 + tick / 4 for tick in range(80)))]
-    result = report(both, [], None)
+    result = report_on(both, [])
     assert [finding.holds for finding in result.judged] == [False] and not result.holds
     assert "two did for 19.8 s" in str(result)
 
 
 def test_commits_that_were_not_counted_are_not_judged() -> None:
-    text = str(report(acknowledged("pg-1", 1.0), [], None))
+    text = str(report_on(acknowledged("pg-1", 1.0), []))
     assert "no acknowledged commit is lost" not in text
     assert "the commits were not counted" in text
-    assert "counted" not in str(report([], [], None))
+    assert "counted" not in str(report_on([], []))
 
 
 def test_lossless_failover_keeps_both_invariants_and_reports_the_outage() -> None:
     recording = Recording(scenes.frozen_primary())
     rows = {"pg-2": {"app-1": {a.sequence for a in recording.attempts if a.outcome == "acknowledged"}}}
     accounts = [account_for("app-1", recording.attempts, rows, "pg-2")]
-    result = report(recording.attempts, accounts, measure_outage(recording))
+    result = report_on(recording.records, accounts)
     assert result.holds
     assert str(result).endswith("clients waited for 32.2 s")
 
@@ -60,7 +60,7 @@ def test_lossless_failover_keeps_both_invariants_and_reports_the_outage() -> Non
 def test_report_ticks_nothing_for_a_program_whose_losses_and_node_are_unknown() -> None:
     session = Series().failover("primary-power-cut", dict.fromkeys(CLIENTS, 8)).session()
     accounts = session.accounts[:2]
-    text = str(report(session.recording.attempts, accounts, None, results_of(session.recording, accounts)))
+    text = str(report_on(session.recording.records, accounts))
     assert text.splitlines() == [
         "What must hold",
         "  ✓ multi-host: no acknowledged commit is lost (0 lost of 261)",
@@ -69,6 +69,7 @@ def test_report_ticks_nothing_for_a_program_whose_losses_and_node_are_unknown() 
         "Other observations",
         "  · shop: the commits were not counted, so it is unknown whether any were lost",
         "  · shop: it is unknown which node acknowledged the commits",
+        "  · clients waited for 8.0 s",
         "  · Client shop: writes stopped for 8.0 s.",
     ]
 
@@ -76,7 +77,7 @@ def test_report_ticks_nothing_for_a_program_whose_losses_and_node_are_unknown() 
 def test_report_names_the_program_that_lost_or_repeated_commits() -> None:
     session = Series().failover("primary-power-cut", dict.fromkeys(CLIENTS, 8), lost=2).session()
     accounts = [*session.accounts[:2], replace(session.accounts[2], duplicates=1)]
-    text = str(report(session.recording.attempts, accounts, None))
+    text = str(report_on(session.recording.records, accounts))
     assert "✗ shop: no acknowledged commit is lost (2 lost of 261)" in text
     assert "· shop: 1 key is stored more than once" in text
 
@@ -85,7 +86,7 @@ def test_two_primaries_of_which_one_commits_are_named_apart_from_a_split_brain()
     recording = Recording(scenes.two_leaders())
     results = results_of(recording)
     assert (results[0].two_primaries_seconds, results[0].split_brain_seconds) == (23.5, 0)
-    assert "· two nodes were primaries for 23.5 s" in str(report(recording.attempts, [], None, results))
+    assert "· two nodes were primaries for 23.5 s" in str(report(results, []))
 
 
 def one(sequence: int, outcome: AttemptOutcome, at: float = 0.0) -> Attempt:
@@ -98,11 +99,11 @@ def test_lost_rows_that_a_client_had_already_read_are_counted() -> None:
     account = account_for("app", attempts, {"pg-2": {"app": range(1, 51)}}, "pg-2", readings)
     assert (len(account.lost), account.lost_were_read) == (51, 1)
     assert account.lost_within_seconds == pytest.approx(0.5)
-    assert "1 of the lost rows had already been read by a client" in str(report(attempts, [account], None))
+    assert "1 of the lost rows had already been read by a client" in str(report_on(attempts, [account]))
 
 
 def test_commit_whose_wait_was_cancelled_is_no_acknowledgement() -> None:
     account = account_for("app", [one(1, "cancelled"), one(2, "cancelled")], {"pg-2": {"app": {1}}}, "pg-2")
     assert (account.acknowledged, account.lost, account.unknown) == (0, (), 0)
     assert (account.cancelled_present, account.cancelled_absent) == (1, 1)
-    assert "cancelled: 1 kept, 1 gone" in str(report([], [account], None))
+    assert "cancelled: 1 kept, 1 gone" in str(report_on([], [account]))

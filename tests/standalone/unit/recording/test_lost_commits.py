@@ -10,9 +10,10 @@ import pytest
 
 from labhelpers.common.errors import LabError
 from labhelpers.recording.analysis.audit import Account, account_for, account_on, lost_commits
-from labhelpers.recording.analysis.invariants import dual_acknowledgement, report
+from labhelpers.recording.analysis.invariants import dual_acknowledgement
 from labhelpers.recording.records import Attempt, AttemptOutcome, Reading
 from labhelpers.recording.storage import Recording
+from tests.support.scenes import report_on
 
 pytestmark = pytest.mark.usefixtures("english")
 
@@ -31,7 +32,7 @@ def attempts_on(node: str | None, *times: float, outcome: AttemptOutcome = "ackn
 def test_node_that_acknowledges_nothing_is_no_second_writer(outcome: AttemptOutcome) -> None:
     attempts = attempts_on("pg-1", 1, 2, 3) + attempts_on("pg-2", 1, 2, 3, outcome=outcome)
     assert dual_acknowledgement(attempts) == 0
-    assert report(attempts, [], None).holds
+    assert [line.holds for line in report_on(attempts, []).judged] == [True]
 
 
 def test_commits_of_an_unknown_node_make_no_second_writer() -> None:
@@ -165,7 +166,7 @@ def test_each_node_is_queried_once_with_the_clients_as_sql_literals() -> None:
 
 
 def test_invariants_hold_without_lost_commits() -> None:
-    result = report(attempts_on("pg-1", 1), [NO_LOSS], None)
+    result = report_on(attempts_on("pg-1", 1), [NO_LOSS])
     assert result.holds
     assert str(result).splitlines() == [
         "What must hold",
@@ -175,7 +176,7 @@ def test_invariants_hold_without_lost_commits() -> None:
 
 
 def test_one_lost_commit_breaks_the_no_data_loss_invariant() -> None:
-    result = report(attempts_on("pg-1", 1), [replace(NO_LOSS, lost=(10,))], None)
+    result = report_on(attempts_on("pg-1", 1), [replace(NO_LOSS, lost=(10,))])
     assert not result.holds
     assert [line.holds for line in result.judged] == [False, True]
 
@@ -183,7 +184,7 @@ def test_one_lost_commit_breaks_the_no_data_loss_invariant() -> None:
 def test_report_separates_broken_invariants_from_observations() -> None:
     attempts = attempts_on("pg-1", 1, 2, 3) + attempts_on("pg-2", 2, 3)
     accounts = [replace(TWO_LOST, lost_were_read=1), replace(NO_LOSS, cancelled_absent=3)]
-    assert str(report(attempts, accounts, None)).splitlines() == [
+    assert str(report_on(attempts, accounts)).splitlines() == [
         "What must hold",
         "  ✗ no acknowledged commit is lost (2 lost of 20)",
         "  ✗ only one node at a time acknowledges commits: two did for 1.0 s",
@@ -194,5 +195,6 @@ def test_report_separates_broken_invariants_from_observations() -> None:
 
 
 def test_report_warns_when_the_commits_were_not_counted() -> None:
-    result = report(attempts_on("pg-1", 1), [], None)
+    result = report_on(attempts_on("pg-1", 1), [])
+    assert result.holds is None
     assert str(result).endswith("· the commits were not counted, so it is unknown whether any were lost")

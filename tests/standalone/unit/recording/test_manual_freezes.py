@@ -69,7 +69,13 @@ def frozen(*nodes: str, at: float = 10.0) -> list[Record]:
 def test_manual_freeze_is_named_after_the_matching_incident(nodes: tuple[str, ...], kind: str) -> None:
     mark = session(*frozen(*nodes)).marks.by_hand()
     assert mark is not None
-    assert (mark.what, mark.nodes, mark.at, mark.until) == (kind, nodes, Z + 10, None)
+    assert (mark.what, mark.nodes, mark.at, mark.until) == (kind, nodes, Z + (10.1 if nodes[1:] else 10), None)
+
+
+def test_time_counts_from_the_freeze_that_took_the_quorum_as_its_prediction_does() -> None:
+    recorded = session(*frozen("e1"), *frozen("e2", "e3", at=24))
+    recorded.marks.by_hand()
+    assert (outage := recorded.outage()) and outage.fault_at == Z + 24
 
 
 def test_nodes_that_freeze_one_after_the_other_are_one_incident_that_ends_with_the_last_thaw() -> None:

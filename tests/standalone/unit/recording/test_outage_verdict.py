@@ -9,8 +9,8 @@ import pytest
 
 from labhelpers.common.errors import UsageError
 from labhelpers.incidents.prediction import Prediction
-from labhelpers.recording.analysis.outage import last_holder, longest_gap, measure_outage
-from labhelpers.recording.analysis.pauses import least_gap_seconds
+from labhelpers.recording.analysis.outage import last_holder, measure_outage
+from labhelpers.recording.analysis.pauses import find_pauses, least_gap_seconds
 from labhelpers.recording.analysis.times import Phase
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import (
@@ -245,7 +245,7 @@ def test_outage_is_at_least_three_missed_commits(rate: float | None, seconds: fl
     ],
 )
 def test_outage_is_the_longest_gap_after_the_fault(times: tuple[float, ...], gap_begin: float | None) -> None:
-    gap = longest_gap(commits(*times), CLIENT, begin=10, end=20)
+    gap = max(find_pauses(commits(*times), CLIENT, begin=10, end=20), key=lambda pause: pause.seconds, default=None)
     assert (gap.before.finished if gap else None) == gap_begin
 
 
@@ -261,7 +261,8 @@ def test_failover_is_assembled_from_the_client_the_watch_and_the_history_file() 
         NodeEvent(37.5, "pg-2", "leads", 4, "patroni api"),
         NodeEvent(38, "pg-2", "promoted", 4, "history file"),
     )
-    assert outage == replace(FAILOVER, fault_until=45, fault=replace(FAULT, until=45), least_gap_seconds=3)
+    counted = {"pauses": outage.pauses, "failed_attempts": 0, "slowdown": outage.slowdown}
+    assert outage == replace(FAILOVER, fault_until=45, fault=replace(FAULT, until=45), least_gap_seconds=3, **counted)
 
 
 def test_promotion_is_the_new_leaders_first_after_the_key_expired() -> None:

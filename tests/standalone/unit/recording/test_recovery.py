@@ -73,7 +73,8 @@ def test_one_hung_worker_among_many_shows_only_by_its_name() -> None:
     workers = {f"w{number}": BEFORE + AFTER for number in range(5)} | {"stuck": BEFORE + ticks(UNDO, END, 0.1)}
     session = service(workers, ProgramEnd(Z + END, SHOP, error="OperationalError: timeout", error_at=Z + 40))
     assert all("no commit from stuck" in text for text in texts(session)) and "OperationalError" in texts(session)[1]
-    assert row(service({None: [at for times in workers.values() for at in times]})).recovered
+    unnamed = service({None: [at for times in workers.values() for at in times]})
+    assert "judged by its rate alone: 50.1 commits a second, 60.2 before" in texts(unnamed)[1]
 
 
 def test_worker_that_hangs_is_found_although_the_others_never_paused() -> None:

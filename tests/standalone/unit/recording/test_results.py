@@ -19,11 +19,12 @@ from labhelpers.common.errors import UsageError
 from labhelpers.recording.analysis.lanes import Stretches
 from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.analysis.results import results_of
-from labhelpers.recording.analysis.summary import outage_finding, summary_sentences
+from labhelpers.recording.analysis.summary import summary_sentences
 from labhelpers.recording.archive import PastSession, load_session, save_audit
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.headline import final_headline
 from labhelpers.recording.charts.svg import picture
+from labhelpers.recording.findings import outage_finding
 from labhelpers.recording.records import Attempt, KeyEvent, Mark, ProgramEnd, Record, to_json
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.settings import Settings, Timing

@@ -127,7 +127,8 @@ def test_unfinished_outage_after_a_stall_names_the_new_leader() -> None:
     )
     sentence = measured(recording).sentence()
     assert sentence.startswith(
-        "pg-2 took over from pg-1. The client was still waiting after at least 3.1 s, at most 93.1 s."
+        "pg-2 took the leader key, but was not promoted. The client was still waiting after at least 3.1 s, at most "
+        "93.1 s."
     )
     assert "Nobody" not in sentence
 

@@ -15,7 +15,8 @@ from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab import progress
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.outage import find_fault, measure_outage
-from labhelpers.recording.analysis.summary import note_outage, outage_finding, title_of_fault
+from labhelpers.recording.analysis.summary import title_of_fault
+from labhelpers.recording.findings import note_outage, outage_finding
 from labhelpers.recording.records import ClientInfo, Mark, Record
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.settings import Timing

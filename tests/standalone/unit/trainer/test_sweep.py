@@ -15,7 +15,7 @@ from labhelpers.cli.classroom.run import run as class_run
 from labhelpers.cli.run import run as run_command
 from labhelpers.common.errors import UsageError
 from labhelpers.course.execution.results import RunRecord
-from labhelpers.recording.analysis.summary import outage_finding
+from labhelpers.recording.findings import outage_finding
 from labhelpers.trainer.batch.parameters import parse_parameters
 from labhelpers.trainer.batch.report import report_html
 from labhelpers.trainer.batch.resume import RunRequest, begin, read_request
@@ -159,8 +159,9 @@ def test_french_summary_has_the_same_csv_and_json(tmp_path: Path) -> None:
     assert (tmp_path / "summary.csv").read_text(encoding="utf-8").splitlines()[:2] == [
         "run,parameter_ttl,chapter,outcome,experiment,outage_seconds,lost_commits,ttl_seconds,loop_wait_seconds,"
         "retry_timeout_seconds,predicted_event,predicted_low_seconds,predicted_high_seconds,event_seconds,"
-        "client,recovered",
-        "1,20,07,passed,07-freeze,21,4,20,6,5,first commit,13,23,20.95,,",
+        "client,recovered,waited_seconds,outages,downtime_seconds,demotions,failed_attempts,rate_during,latency_ms,"
+        "latency_during_ms,nodes,roles,round_trip_ms,loss_percent,fsync_ms,cpu_percent",
+        "1,20,07,passed,07-freeze,21,4,20,6,5,first commit,13,23,20.95,," + "," * 14,
     ]
     summary = document(tmp_path)
     assert summary.pop("format") == 1
