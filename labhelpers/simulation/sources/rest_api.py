@@ -38,7 +38,7 @@ class TlsFiles:
     """The PEM files for a REST API that uses HTTPS.
 
     Attributes:
-        cacert: The certificates of the authorities to trust, or None for the usual ones.
+        cacert: The certificates of the authorities to trust, or None for the public ones.
         cert: The client's certificate, or None if the server asks for none.
         key: The client's private key, or None if ``cert`` contains it.
     """
@@ -56,7 +56,10 @@ class TlsFiles:
         if self.key and not self.cert:
             raise UsageError(tr("--key needs --cert."))
         try:
-            context = ssl.create_default_context(cafile=self.cacert)
+            # Without cacert, public authorities only, whatever SSL_CERT_FILE says.
+            context = ssl.create_default_context(cafile=self.cacert or certifi.where())
+            if self.cacert:  # as curl does: a CA from a plain `openssl req -x509` has no key usage
+                context.verify_flags &= ~ssl.VERIFY_X509_STRICT
             if self.cert:
                 context.load_cert_chain(self.cert, self.key)
         except OSError as error:
@@ -159,8 +162,7 @@ class RestApi:
         self.address = f"{parts.scheme.lower()}://{name}:{port}"
         if tls != TlsFiles() and self.address.startswith("http:"):
             raise UsageError(tr("--cacert, --cert and --key need an address that begins with https://."))
-        # Public authorities only, whatever SSL_CERT_FILE says: httpx2's default would take the system's.
-        self._verify = (tls if tls != TlsFiles() else TlsFiles(Path(certifi.where()))).context()
+        self._verify = tls.context()
 
     def get(self, path: str) -> Mapping[str, Any]:
         """Return the JSON object at an endpoint.

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import ssl
+import subprocess
 import threading
 from collections.abc import Iterator
+from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
@@ -26,6 +28,17 @@ class ConfigHandler(BaseHTTPRequestHandler):
         """Suppress the request log."""
 
 
+@contextmanager
+def serving(context: ssl.SSLContext) -> Iterator[int]:
+    with HTTPServer(("127.0.0.1", 0), ConfigHandler) as server:
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        try:
+            yield server.server_port
+        finally:
+            server.shutdown()
+
+
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("tls")
@@ -42,11 +55,8 @@ def port(folder: Path) -> Iterator[int]:
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=folder / "client.crt")
     context.load_cert_chain(folder / "server.pem")
     context.verify_mode = ssl.CERT_REQUIRED
-    with HTTPServer(("127.0.0.1", 0), ConfigHandler) as server:
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-        yield server.server_port
-        server.shutdown()
+    with serving(context) as port:
+        yield port
 
 
 def tls_files(folder: Path, names: str) -> TlsFiles:
@@ -73,10 +83,28 @@ def test_tls_handshake_error_names_the_certificate_options(folder: Path, port: i
         RestApi(f"https://{host}:{port}", tls_files(folder, names)).get("/config")
 
 
-def test_only_an_option_adds_an_authority(folder: Path, port: int, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("has_cert", [False, True])
+def test_only_cacert_adds_an_authority(
+    folder: Path, port: int, monkeypatch: pytest.MonkeyPatch, has_cert: bool
+) -> None:
     monkeypatch.setenv("SSL_CERT_FILE", str(folder / "server.crt"))
+    tls = TlsFiles(cert=folder / "client.pem" if has_cert else None)
     with pytest.raises(LabError, match="CERTIFICATE_VERIFY_FAILED"):
-        RestApi(f"https://localhost:{port}", TlsFiles()).get("/config")
+        RestApi(f"https://localhost:{port}", tls).get("/config")
+
+
+@pytest.mark.slow
+def test_authority_from_a_plain_openssl_command_is_accepted(tmp_path: Path) -> None:
+    request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+    for options in (
+        "-subj /CN=ca -keyout ca.key -out ca.crt",
+        "-subj /CN=db -addext subjectAltName=DNS:localhost -CA ca.crt -CAkey ca.key -keyout db.key -out db.crt",
+    ):
+        subprocess.run(["openssl", *request.split(), *options.split()], cwd=tmp_path, check=True)
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(tmp_path / "db.crt", tmp_path / "db.key")
+    with serving(context) as port:
+        assert RestApi(f"https://localhost:{port}", TlsFiles(tmp_path / "ca.crt")).get("/config") == {"ttl": 40}
 
 
 def test_a_key_of_another_certificate_is_refused(folder: Path) -> None:
