@@ -23,7 +23,7 @@ from typing import Any
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import LANGUAGES, Language, bytes_text, language, number, tr
-from labhelpers.common.yaml_text import YamlLimitError, require_within_limits
+from labhelpers.common.yaml_text import YamlMistakeError, load_documents, require_within_limits
 from labhelpers.lifecycle.playbook import ansible_playbook
 
 SSH_PORT = 22
@@ -44,9 +44,13 @@ STRICT = {
 
 HOST_VARIABLES = (
     "ansible_host", "ansible_port", "ansible_ssh_private_key_file", "ansible_user",
+    "ansible_ssh_host", "ansible_ssh_port", "ansible_private_key_file", "ansible_ssh_user",
     "language", "trainee", "private_address", "private_port",
 )  # fmt: skip
 """The variables of a machine that a :class:`TraineeHost` is made of."""
+
+YAML_SUFFIXES = (".yml", ".yaml", ".json")
+"""Ansible reads a file with another suffix as INI."""
 
 TEMPLATE = re.compile(r"{[{%]")
 HOST_RANGE = re.compile(r"\[(\d*|[a-zA-Z]):(\d+|[a-zA-Z])(?::(\d+))?\]", re.ASCII)
@@ -135,7 +139,7 @@ def read_class(file: Path) -> Classroom:
     """
     if not file.is_file():
         raise _inventory_error(file, tr("there is no such file"))
-    _require_within_limits(file)
+    _check_text(file)
     listing = json.loads(_run_ansible(file, "ansible-inventory", "--list"))
     _fill_in_templates(file, listing["_meta"]["hostvars"])
     hosts = {host.name: host for host in hosts_in(listing, file)}
@@ -143,17 +147,27 @@ def read_class(file: Path) -> Classroom:
     return Classroom(file.resolve(), tuple(hosts.values()), gateway)
 
 
-def _require_within_limits(file: Path) -> None:
-    """Refuse what would keep Ansible busy for minutes, which has no limits of its own."""
+def _check_text(file: Path) -> None:
+    """Refuse what Ansible would misread or report obscurely, and what would keep it busy for minutes."""
     if file.stat().st_size > LARGEST_BYTES:
         raise _inventory_error(file, tr("it is larger than {size}", size=bytes_text(LARGEST_BYTES)))
     try:
-        text = file.read_text(encoding="utf-8", errors="replace")
-        require_within_limits(text)
+        text = file.read_text(encoding="utf-8")
+        if file.suffix in YAML_SUFFIXES and not re.search("!(vault|unsafe)", text):  # only Ansible knows these tags
+            load_documents(text)
+        else:
+            require_within_limits(text)
     except OSError as error:
         raise _inventory_error(file, tr("it can't be read ({reason})", reason=error.strerror)) from None
-    except YamlLimitError as limit:
-        raise _inventory_error(file, str(limit)) from None
+    except UnicodeDecodeError:
+        raise _inventory_error(file, tr("save it as UTF-8, without a byte order mark")) from None
+    except YamlMistakeError as mistake:
+        raise _inventory_error(file, str(mistake)) from None
+    is_yaml = re.search(r"(?m)^\s+\"?hosts\"?:", text)
+    if is_yaml and file.suffix not in ("", *YAML_SUFFIXES):
+        raise _inventory_error(file, tr("it is YAML, so its name must end in .yml"))
+    if text.startswith("\N{BYTE ORDER MARK}") and not is_yaml:  # in INI, it becomes part of the first name
+        raise _inventory_error(file, tr("save it as UTF-8, without a byte order mark"))
     words = re.sub(r"(?m)(^|\s)[#;].*", "", text).split()
     if (
         sum(prod(map(_range_size, ranges)) for ranges in map(HOST_RANGE.findall, words) if ranges)
@@ -222,7 +236,7 @@ def hosts_in(listing: Mapping[str, Any], file: Path) -> tuple[TraineeHost, ...]:
 
     Raises:
         UsageError: There is no trainee's machine, two have the same address and port, a group is named ``gateway``,
-            or a language or a port is invalid.
+            or a variable is misspelt or invalid.
     """
     variables: Mapping[str, Mapping[str, Any]] = listing["_meta"]["hostvars"]
     names = dict.fromkeys(name for group in listing.values() for name in group.get("hosts", ()))
@@ -245,22 +259,45 @@ def hosts_in(listing: Mapping[str, Any], file: Path) -> tuple[TraineeHost, ...]:
     return hosts
 
 
+def _check_variables(host: str, variables: Mapping[str, Any], file: Path) -> None:
+    """Refuse the typing mistakes that Ansible takes for another variable, or for a part of the value."""
+    for name, value in variables.items():
+        meant = re.split(r"\W", name)[0].lower()  # such as Trainee, or trainee:Ada without a space
+        if meant not in HOST_VARIABLES:
+            continue
+        if name != meant:
+            reason = tr("{name}: {typed!r} is not read as the variable {meant}", name=host, typed=name, meant=meant)
+        elif value in (None, ""):
+            reason = tr("{name}: {variable} has no value", name=host, variable=name)
+        elif name != "trainee" and re.search(r"\s[#;]", str(value)):
+            reason = tr("{name}: the comment after {variable} needs a line of its own", name=host, variable=name)
+        else:
+            continue
+        raise _inventory_error(file, reason)
+
+
 def _host(name: str, variables: Mapping[str, Any], file: Path) -> TraineeHost:
+    _check_variables(name, variables, file)
+
+    def ssh(option: str, default: object = None) -> Any:
+        """Return a setting of SSH. Of its two names, Ansible prefers the longer."""
+        return variables.get(f"ansible_ssh_{option}", variables.get(f"ansible_{option}", default))
+
     host_language = variables.get("language", language())
     if host_language not in LANGUAGES:
         reason = tr("{name}: the language {language!r} is neither en nor fr", name=name, language=host_language)
         raise _inventory_error(file, reason)
-    port, private_port = variables.get("ansible_port", SSH_PORT), variables.get("private_port", SSH_PORT)
+    port, private_port = ssh("port", SSH_PORT), variables.get("private_port", SSH_PORT)
     for given in (port, private_port):
         if not str(given).isdecimal():
             raise _inventory_error(file, tr("{name}: {port!r} is not a port", name=name, port=given))
-    key = variables.get("ansible_ssh_private_key_file")
+    key = ssh("private_key_file")
     return TraineeHost(
         name=name,
         trainee=str(variables.get("trainee", name)),
         language=host_language,
-        address=str(variables.get("ansible_host", name)),
-        user=variables.get("ansible_user"),
+        address=str(ssh("host", name)),
+        user=ssh("user"),
         port=int(port),
         key=None if key is None else os.path.expanduser(key),  # noqa: PTH111 (Ansible accepts what is no path of ours)
         private=(str(variables["private_address"]), int(private_port)) if "private_address" in variables else None,

@@ -21,7 +21,7 @@ from labhelpers.cli.printing import print_table
 from labhelpers.common.errors import HostError, UsageError
 from labhelpers.lifecycle.warnings import WARNING_MARK
 from labhelpers.trainer.classroom import preflight
-from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
+from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, hosts_in, read_class
 from labhelpers.trainer.classroom.playbook import PLAYBOOKS, HostResult, answer_of, play, task_count
 
 ADA = TraineeHost("ada", "Ada", "en", "10.9.0.1", "trainee", 22, "/keys/class")
@@ -97,6 +97,57 @@ def test_an_unusable_inventory_is_refused_in_one_sentence(tmp_path: Path, text: 
     with pytest.raises(UsageError, match=named) as error:
         read_class(inventory(tmp_path, text))
     assert "\n" not in str(error.value)
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "named"),
+    [
+        ("class.yml", TWO.encode("cp1252"), "UTF-8"),
+        ("class.yml", TWO.encode("utf-16"), "UTF-8"),
+        ("class.ini", "ada\n".encode("utf-8-sig"), "byte order mark"),
+        ("class.yml.txt", b"all:\n  hosts:\n    ada:\n", r"end in \.yml"),
+        ("class.yml", "all:\n  hosts:\n    ada:\n    \xa0\xa0language: fr".encode(), "line 4: .* no-break space"),
+    ],
+)
+def test_an_inventory_that_an_editor_has_altered_is_refused_with_the_cause(
+    tmp_path: Path, name: str, content: bytes, named: str
+) -> None:
+    (tmp_path / name).write_bytes(content)
+    with pytest.raises(UsageError, match=named):
+        read_class(tmp_path / name)
+
+
+def listed_host(variables: dict[str, object]) -> TraineeHost:
+    [host] = hosts_in({"_meta": {"hostvars": {"ada": variables}}, "ungrouped": {"hosts": ["ada"]}}, Path("class.yml"))
+    return host
+
+
+@pytest.mark.parametrize(
+    ("variables", "named"),
+    [
+        ({"Language": "fr"}, "'Language' is not read as the variable language"),
+        ({"ansible_host:10.9.0.1": None}, "not read as the variable ansible_host"),
+        ({"trainee": None}, "trainee has no value"),
+        ({"ansible_user": "trainee  # checked"}, "comment after ansible_user"),
+    ],
+)
+def test_a_mistyped_variable_is_refused(variables: dict[str, object], named: str) -> None:
+    with pytest.raises(UsageError, match=named):
+        listed_host(variables)
+
+
+def test_the_other_names_of_ansibles_ssh_variables_count() -> None:
+    names = ("ansible_ssh_host", "ansible_ssh_port", "ansible_ssh_user", "ansible_private_key_file")
+    host = listed_host(dict(zip(names, ("10.9.0.1", 2201, "trainee", "/key"), strict=True)))
+    assert (host.address, host.port, host.user, host.key) == ("10.9.0.1", 2201, "trainee", "/key")
+
+
+@pytest.mark.slow
+def test_yaml_that_notepad_has_saved_is_read_and_left_as_it_is(tmp_path: Path) -> None:
+    file, content = tmp_path / "class.yml", TWO.replace("\n", "\r\n").encode("utf-8-sig")
+    file.write_bytes(content)
+    assert [host.trainee for host in read_class(file).hosts] == ["Zoé", "ada"]
+    assert list(tmp_path.iterdir()) == [file] and file.read_bytes() == content
 
 
 def test_a_missing_inventory_is_reported(tmp_path: Path) -> None:
