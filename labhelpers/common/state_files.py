@@ -133,7 +133,7 @@ def decode(content: bytes | str, kind: type[T]) -> T:
     """Decode JSON text and validate it against a type.
 
     Args:
-        content: The JSON text; bytes must be UTF-8.
+        content: The JSON text; bytes must be UTF-8, with or without a byte order mark.
         kind: The type of the value; ``dict`` accepts any JSON object.
 
     Raises:
@@ -141,7 +141,7 @@ def decode(content: bytes | str, kind: type[T]) -> T:
     """
     if isinstance(content, bytes):
         try:
-            content = content.decode("utf-8")
+            content = content.decode("utf-8-sig")
         except UnicodeDecodeError:
             raise ValueError(tr("not UTF-8")) from None
     if not content.strip():

@@ -70,6 +70,11 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "thing.json"
 
 
+def test_byte_order_mark_of_an_editor_is_no_damage(path: Path) -> None:
+    path.write_bytes(b"\xef\xbb\xbf" + WHOLE)
+    assert read(path, Thing).name == "x"
+
+
 def test_state_file_round_trips(path: Path) -> None:
     write(path, THING, mode=0o600)
     assert read(path, Thing) == THING == try_read(path, Thing)
