@@ -30,7 +30,8 @@
 # In the table of the command below, no single failure loses a commit or stops writes for more than 60 s, unless a slow
 # shutdown or the replay of WAL adds to it. The table leaves out your load, and the keys of which it warns. Check yourself
 # that the members accept each other's certificates (ctl.certfile), addresses (restapi.allowlist) and password
-# (restapi.authentication), and for how long restore_command delays a promotion.
+# (restapi.authentication), and for how long restore_command delays a promotion. With Patroni 4.0.7 or 4.1.0, the row
+# dcs-no-leader stops writes too.
 #   workshop simulate patroni.yml --members 3 --dcs-placement dedicated --watchdog --restart always
 
 scope: 17-main  # Debian's scripts require VERSION-NAME
@@ -86,7 +87,7 @@ bootstrap:
     # effect: keep ttl - safety_margin at least 5 s above loop_wait + 2 * retry_timeout (chapter 27).
     ttl: 40
     loop_wait: 10
-    retry_timeout: 10
+    retry_timeout: 10  # with Patroni 4.0.7 or 4.1.0, at most 20 (chapter 14)
 
     # The leader continues without etcd while every other member answers it. This does not help if etcd shares the
     # members' machines, or if a member takes two seconds to answer. Without etcd, a synchronous standby that fails is
@@ -94,8 +95,8 @@ bootstrap:
     failsafe_mode: true
 
     # An automatic failover loses no acknowledged commit; each commit waits for a round trip (chapter 11). With no standby
-    # left, the primary commits alone, so alert on that (chapter 23). Strict mode stops writes instead, unless another
-    # replication client, such as a logical consumer or a diverged member, confirms them (chapter 15).
+    # left, the primary commits alone, so alert on that (chapter 23). Strict mode stops writes instead. Before Patroni 5.0,
+    # another replication client, such as a logical consumer or a diverged member, can still confirm them (chapter 15).
     synchronous_mode: true
     synchronous_mode_strict: false
 

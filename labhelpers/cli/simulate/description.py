@@ -50,8 +50,8 @@ def assumptions_sentence(spec: ClusterSpec) -> str:
 def limits_sentence() -> str:
     """Return the failures that a reader could wrongly take as covered by a scenario."""
     return tr(
-        "Not simulated: load; lag, except in *-lagging; a manual promotion; a lost backup host; stalled storage, which "
-        "caused no failover on a real cluster."
+        "Not simulated: load; lag, except in *-lagging; a manual promotion; a lost backup host; stalled storage. Under "
+        "a majority of etcd, stalled storage can demote the leader."
     )
 
 

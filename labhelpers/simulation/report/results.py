@@ -27,6 +27,7 @@ _SETTINGS = {
     "synchronous-loss": "synchronous_commit synchronous_mode_strict",
     "asynchronous-loss": "synchronous_mode maximum_lag_on_failover",
     "watchdog-reset": "ttl loop_wait retry_timeout watchdog.safety_margin",
+    "unread-error": "retry_timeout",
     "no-dcs": "failsafe_mode retry_timeout",
     "no-failover": "synchronous_mode",
     "lag-limit": "maximum_lag_on_failover",
@@ -254,6 +255,12 @@ def _dcs_outages(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
     )
     yield from _surprise("watchdog-reset", text, (one for one in endless if one.has_watchdog_reset))
     endless = [result for result in endless if not result.has_watchdog_reset]
+    text = tr(
+        "Patroni cannot read etcd's error, and demotes the leader at once, even in failsafe mode. Patroni 4.0.8 and "
+        "4.1.1 correct that. With three etcd members, a retry_timeout of at most 20 avoids it in a loss of quorum."
+    )
+    yield from _surprise("unread-error", text, filter(_has_unread_error, endless))
+    endless = list(filterfalse(_has_unread_error, endless))
     text = tr(  # https://github.com/patroni/patroni/issues/1588
         "The leader loses the DCS server on its own machine, and demotes itself. It still answers the replicas and has "
         "more WAL, so none of them takes over."
@@ -262,6 +269,10 @@ def _dcs_outages(results: Sequence[ScenarioResult]) -> Iterator[Surprise]:
     text = tr("Without the DCS, the leader demotes itself and nobody writes.")
     text += " " + tr("Failsafe mode prevents that only while every member answers the leader.")
     yield from _surprise("no-dcs", text, filterfalse(_is_leader_ahead, endless))
+
+
+def _has_unread_error(result: ScenarioResult) -> bool:
+    return result.has_logged("<Unknown error") and result.has_logged("failed to update leader lock")
 
 
 def _is_leader_ahead(result: ScenarioResult) -> bool:

@@ -168,17 +168,16 @@ def _dcs_scenarios(spec: ClusterSpec) -> Iterator[Scenario]:
     """Yield the scenarios in which only the DCS fails, and the loss of its machines if members share them."""
     cluster = spec.cluster
     servers = cluster.etcd
-    majority = servers[: len(servers) - len(servers) // 2]
+    majorities = _majorities(servers)
     targets: Mapping[TargetKind, tuple[str, ...]] = {
         "etcd-follower": servers[:1],
-        "etcd-majority": majority,
+        "etcd-majority": majorities[0],
         "etcd-all": servers,
     }
     for scenario in _merged(_incidents(spec, targets)):
         [fault] = scenario.faults
         variants = tuple((replace(fault, nodes=nodes),) for nodes in itertools.combinations(servers, len(fault.nodes)))
         yield replace(scenario, variants=variants)
-    majorities = itertools.combinations(servers, len(majority))
     if variants := tuple((Fault("power-cut", nodes),) for nodes in majorities if set(nodes) & set(cluster.members)):
         title = tr("A power cut stops the majority of {dcs}, and the members on those machines.", dcs=cluster.dcs.name)
         yield Scenario("machine-majority-lost", title, variants[0], variants=variants)
@@ -186,11 +185,18 @@ def _dcs_scenarios(spec: ClusterSpec) -> Iterator[Scenario]:
         yield Scenario("dcs-no-leader", tr("etcd answers every request with “no leader”."), (Fault("leaderless-etcd"),))
 
 
+def _majorities(servers: Sequence[str]) -> list[tuple[str, ...]]:
+    """Return each smallest set of servers without which the others have no quorum."""
+    return list(itertools.combinations(servers, len(servers) - len(servers) // 2))
+
+
 def _limits(spec: ClusterSpec) -> Iterator[Scenario]:
     """Yield the faults whose longest survivable duration is searched."""
     cluster, leader = spec.cluster, (spec.leader,)
-    title = tr("The longest freeze of {dcs} without a demotion.", dcs=cluster.dcs.name)
-    yield Scenario("longest-dcs-outage", title, (Fault("freeze-dcs", cluster.etcd),), finds_limit=True)
+    title = tr("The longest freeze of {dcs}, or of its majority, without a demotion.", dcs=cluster.dcs.name)
+    # A server that survives answers with errors, which can demote the leader sooner than silence does.
+    variants = tuple((Fault("freeze-dcs", nodes),) for nodes in (cluster.etcd, *_majorities(cluster.etcd)))
+    yield Scenario("longest-dcs-outage", title, variants[0], finds_limit=True, variants=variants)
     title = tr("The longest freeze of the leader's machine without a demotion.")
     yield Scenario("longest-leader-stall", title, (Fault("freeze", leader),), finds_limit=True)
     if others := tuple(name for name in cluster.machines if name != spec.leader):

@@ -191,6 +191,31 @@ def test_minority_serves_neither_writes_nor_linearizable_reads(bench: Bench, met
     assert bench.etcd.get("/key") is None
 
 
+@pytest.mark.parametrize(
+    ("method", "body", "error"),
+    [
+        ("kv/range", {"key": encode("/key")}, {"code": 14, "message": "etcdserver: request timed out"}),
+        ("lease/keepalive", {"ID": "1"}, {"error": {"code": 14, "message": "etcdserver: no leader"}}),
+    ],
+)
+def test_minority_gives_up_after_seven_seconds(bench: Bench, method: str, body: Any, error: Any) -> None:
+    """The answers and their delay are those of Debian's etcd 3.5.16, with two of three members suspended."""
+    bench.freeze("e2", "e3")
+    sent_at = bench.scheduler.now
+    response = bench.request(f"/v3/{method}", body, timeout=20)
+    assert (response.status, json.loads(response.data)) == (503, error)
+    assert bench.scheduler.now - sent_at == pytest.approx(7, abs=0.2)
+
+
+def test_error_whose_response_is_lost_reaches_nobody(bench: Bench) -> None:
+    bench.read("/key")
+    bench.freeze("e2", "e3")
+    bench.network.blocked_pairs = {("e1", CLIENT)}
+    with pytest.raises(HTTPError):
+        bench.request("/v3/kv/range", {"key": encode("/key")}, timeout=10)
+    assert bench.scheduler.errors == []
+
+
 def test_minority_serves_stale_serializable_reads_until_it_rejoins(bench: Bench) -> None:
     def value_and_revision(member: str) -> tuple[str, str]:
         reply = bench.call("kv/range", {"key": encode("/key"), "serializable": True}, member)

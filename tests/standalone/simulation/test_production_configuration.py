@@ -9,6 +9,7 @@ import subprocess
 import sys
 
 from labhelpers.course.authoring.catalogue import PRODUCTION
+from labhelpers.simulation.patroni_versions import patroni_version
 
 BEYOND_THE_CLAIM = {"replica-then-primary", "switchover-slow-stop", "replay-lagging"}
 """The rows that are no single failure: two lost members, and a shutdown or a replay of a minute or more."""
@@ -26,7 +27,8 @@ def test_table_and_warnings_are_those_that_the_header_describes() -> None:
         for row in document["scenarios"]
         if row["worst_outage_seconds"] > int(seconds) or row["worst_lost_seconds"] or row["worst_two_writers_seconds"]
     }
-    assert harmful == BEYOND_THE_CLAIM
+    [defective] = re.findall(r"With Patroni (\S+) or (\S+), the row\n# dcs-no-leader", header)
+    assert harmful == BEYOND_THE_CLAIM | ({"dcs-no-leader"} if patroni_version() in defective else set())
     assert document["caveats"] == document["ignored"] == []
     keys = [path.rpartition("recovery_conf.")[2] for path in document["not_simulated"]]
     assert keys and all(key in header for key in keys)

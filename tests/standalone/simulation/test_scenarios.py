@@ -178,6 +178,19 @@ def test_failsafe_mode_survives_a_dcs_outage_of_any_length() -> None:
     assert limit and limit.is_lower_bound
 
 
+@pytest.mark.parametrize(("retry_timeout", "receives_error"), [(21, False), (22, True)])
+def test_long_retry_timeout_defeats_failsafe_mode_in_two_versions(retry_timeout: int, receives_error: bool) -> None:
+    """The limit and the versions are those of Patroni's own client against a real etcd."""
+    is_demoted = receives_error and __version__ in ("4.0.7", "4.1.0")
+    cluster = configured(failsafe_mode=True, ttl=70, retry_timeout=retry_timeout)
+    loss = result(cluster, "dcs-majority-lost")
+    assert [summary.kind for summary in loss.effects] == ["read-only" if is_demoted else "steady"]
+    causes = [surprise.kind for surprise in surprises([loss], synchronous=False)]
+    assert causes == (["unread-error"] if is_demoted else [])
+    limit = result(cluster, "longest-dcs-outage", runs=1).limit
+    assert limit and limit.is_lower_bound != is_demoted
+
+
 def test_colocated_etcd_loses_quorum_with_the_members_machines() -> None:
     cluster = replace(configured(failsafe_mode=True), etcd=NAMES)
     assert effect(cluster, "dcs-majority-lost", runs=1).kind == "steady"

@@ -1,7 +1,7 @@
 """A simulated etcd cluster, as Patroni's client sees it: the JSON gateway, leases and watches.
 
 All nodes share one history. As in etcd, a node outside the majority keeps its last state, serves serializable reads
-from it, and blocks all other requests.
+from it, and lets all other requests time out.
 """
 
 from __future__ import annotations
@@ -28,6 +28,8 @@ ELECTION_SECONDS = (1.0, 2.2)
 etcd's election timeout is 1 s; a candidate waits up to twice as long
 (https://etcd.io/docs/v3.5/tuning/#time-parameters).
 """
+REQUEST_SECONDS = 7.0
+"""The time after which a node gives up a request: 5 s and two election timeouts (server/config/config.go)."""
 LEASES_EVERY_SECONDS = 0.5
 """The interval at which etcd's leader looks for expired leases (server/lease/lessor.go)."""
 FIRST_TERM = 2
@@ -173,8 +175,11 @@ class SimulatedEtcd(Dcs):
         if call == "kv/range" and body.get("serializable") and node not in self.majority:
             return self._range(self._stale.get(node, self._state), body)
         if self.is_leaderless:
-            raise EtcdRequestError(503, {"error": "etcdserver: no leader", "code": 14})
+            raise _unavailable(call, "no leader")
+        deadline = self.scheduler.now + REQUEST_SECONDS
         while not (node in self.majority and self._serves):
+            if self.scheduler.now >= deadline:
+                raise _unavailable(call, "no leader" if call == "lease/keepalive" else "request timed out")
             self.scheduler.sleep(0.1)
         return getattr(self, "_" + call.replace("/", "_"))(body)
 
@@ -303,6 +308,15 @@ class EtcdRequestError(Exception):
         self.status, self.body = status, body
 
 
+def _unavailable(call: str, reason: str) -> EtcdRequestError:
+    """Return the error of a node without quorum, as etcd 3.6 and Debian 13's etcd 3.5 write it.
+
+    A keepalive is a stream, whose error is nested. Older versions of Patroni cannot read that form, and demote at once.
+    """
+    error = {"code": 14, "message": f"etcdserver: {reason}"}
+    return EtcdRequestError(503, {"error": error} if call == "lease/keepalive" else error)
+
+
 @dataclass
 class Reply:
     """An HTTP response, with the attributes that Patroni reads.
@@ -411,14 +425,13 @@ class Http:
         def answer() -> WatchStream | Reply:
             if path.endswith("/watch"):
                 return etcd.watch(self.node, node, int(body["create_request"]["start_revision"]))
-            return Reply(json.dumps(etcd.answer(node, path, body)).encode())
+            try:
+                return Reply(json.dumps(etcd.answer(node, path, body)).encode())
+            except EtcdRequestError as refusal:
+                return Reply(json.dumps(refusal.body).encode(), refusal.status)
 
-        try:
-            reply = etcd.network.request(
-                self.node, etcd.processes[node], node, answer, connect, total, node in self._connected
-            )
-        except EtcdRequestError as refusal:
-            reply = Reply(json.dumps(refusal.body).encode(), refusal.status)
+        is_connected = node in self._connected
+        reply = etcd.network.request(self.node, etcd.processes[node], node, answer, connect, total, is_connected)
         self._connected.add(node)
         if isinstance(reply, WatchStream):
             reply.wait = response_waiter()
