@@ -44,8 +44,7 @@ class Events:
     @property
     def key_changes(self) -> list[float]:
         """The times at which the leader key was lost, or taken by another member."""
-        losses = [stretch.begin for stretch in list(self.key.stretches)[1:] if stretch.what == "absent"]
-        return [*losses, *(at for at, _ in self.key.changes)]
+        return [*self.key.losses, *(at for at, _ in self.key.changes)]
 
     def _node_changed(self, change: NodeChange) -> None:
         old_state = self.node_states.get(change.node)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from itertools import dropwhile
 from typing import Literal
 
 from labhelpers.recording.records import KeyEvent, MemberSample, NodeState
@@ -212,6 +213,12 @@ class KeyLane:
         self.stretches = Stretches()
         self.holder: str | None = None
         self.changes: list[tuple[float, str]] = []  # when another member got the key
+
+    @property
+    def losses(self) -> list[float]:
+        """The times at which the key disappeared. A cluster that is still being built has none to lose."""
+        since_held = dropwhile(lambda stretch: stretch.what != "held", self.stretches)
+        return [stretch.begin for stretch in since_held if stretch.what == "absent"]
 
     def changed(self, event: KeyEvent) -> None:
         """Record a change of the leader key.

@@ -175,9 +175,8 @@ def _together(events: Iterable[tuple[float, str]]) -> list[tuple[float, list[str
 
 
 def _leader_changes(chart_data: ChartData) -> Iterator[Marker]:
-    for stretch in list(chart_data.key.stretches)[1:]:
-        if stretch.what == "absent":
-            yield Marker(stretch.begin, tr("leader key gone"))
+    for at in chart_data.key.losses:
+        yield Marker(at, tr("leader key gone"))
     for at, holder in chart_data.key.changes:
         lane = chart_data.lanes[holder].stretches if holder in chart_data.lanes else ()
         times = [stretch.begin for stretch in lane if stretch.what == "leader"]

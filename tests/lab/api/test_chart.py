@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
+import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing
 from itertools import pairwise
 
 import pytest
@@ -14,13 +15,14 @@ from labhelpers import experiment, incidents
 from labhelpers.common.processes import Owner
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
+from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.charts.axes import final_axis
 from labhelpers.recording.charts.bands import LEASE
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.headline import live_headline
 from labhelpers.recording.charts.incident import incident_figure
 from labhelpers.recording.monitor import Monitor
-from labhelpers.recording.records import Mark, MemberSample, Record
+from labhelpers.recording.records import TABLE, Mark, MemberSample, Record
 from labhelpers.recording.session import Session
 from tests.support.cluster_lab import cluster_lab, ensure_app
 
@@ -59,6 +61,46 @@ def test_no_lease_is_drawn_while_etcd_has_no_quorum(lab: Lab) -> None:
         await_headline(session, "The lease has")
     assert chart_data_of(session.recording.records).lease.points(begin + 1, begin + 2) == {}
     lab.patroni.wait_for_healthy(timeout=120)
+
+
+@pytest.mark.parametrize(
+    ("earlier", "last"),
+    [
+        (["replica-lag", "replica-frozen"], "primary-frozen"),
+        (["etcd-node-lost"], "primary-shutdown"),
+        (["distance"], "replica-frozen"),
+        (["replica-frozen"], "dcs-majority-lost"),
+    ],
+)
+def test_headline_agrees_with_a_real_write_after_several_incidents(lab: Lab, earlier: list[str], last: str) -> None:
+    def is_settled() -> bool:
+        outage = measure_outage(session.recording)
+        if outage is None or outage.fault is None or outage.fault.what != last:
+            return False
+        return (outage.failed_over and outage.is_over) or outage.observed_until - outage.fault_at > 45
+
+    def writes(node: str) -> bool:
+        insert = f"insert into {TABLE} values ('by-hand', {time.monotonic_ns()})"
+        psql = ["psql", "-Xq", f"{lab.postgres.conninfo([node])} connect_timeout=5", "-c", insert]
+        return subprocess.run(["timeout", "10", *psql], check=False).returncode == 0
+
+    assert incidents.heal(lab).ok
+    leader = lab.patroni.wait_for_leader()
+    with experiment.start(lab, "several") as session, ExitStack() as undo:
+        for kind in (*earlier, last):
+            undo.enter_context(incidents.incident(lab, kind))
+        wait_until(is_settled, goal="the last incident's effect", timeout=120, every=1)
+        writers = [
+            node for node in lab.topology.postgres if lab.containers.states()[node] == "running" and writes(node)
+        ]
+        live = str(live_headline(chart_data_of(session.recording.records)))
+        session.stop()
+    final = incident_figure(session.recording, session.outage(), session.accounts).layout.meta
+    for headline, refusal in ((live, "No commit for"), (final, "Writes had not resumed")):
+        assert (refusal in headline) == (not writers), headline
+        assert re.findall(r"(pg-\d) took over", headline) == [node for node in writers if node != leader], headline
+        assert writers or not re.search("still the leader|writes resume", headline), headline
+    assert incidents.heal(lab).ok
 
 
 def test_address_lane_shows_a_duplicate_on_a_frozen_node(lab: Lab) -> None:

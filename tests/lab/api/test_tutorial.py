@@ -71,6 +71,8 @@ def test_tutorial_gives_the_results_it_describes(lab: Lab, tmp_path: Path, monke
     assert shop.resumed["timeouts"] and not shop.resumed_after_undo["timeouts"]
     assert shop.lost_commits["asynchronous"] > 0 and shop.lost_commits["synchronous"] == 0
     assert shop.recovered["timeouts"]
+    near_cost, synchronous_cost = namespace["costs"].latency_ms
+    assert namespace["costs"].round_trip_ms.tolist() == [8, 8] and synchronous_cost > max(near_cost, 8)
     switched = experiment.results(namespace["switched"]).set_index("client")
     assert switched.recovered[["shop", "proxied"]].all() and switched.outage_seconds["proxied"] > 0
     assert experiment.results(namespace["earlier"]).equals(experiment.results(namespace["cured"]))

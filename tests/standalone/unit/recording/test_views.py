@@ -20,6 +20,8 @@ from labhelpers.recording.analysis.invariants import report
 from labhelpers.recording.analysis.results import results_of
 from labhelpers.recording.analysis.summary import summary_sentences
 from labhelpers.recording.archive import PastSession
+from labhelpers.recording.charts.data import chart_data_of
+from labhelpers.recording.charts.markers import markers_of
 from labhelpers.recording.collectors.output import Output
 from labhelpers.recording.findings import outage_finding
 from labhelpers.recording.records import Attempt, ClientEnd, ClientInfo, KeyEvent, Mark, MemberSample, NodeEvent
@@ -249,6 +251,11 @@ def test_distance_reaches_a_batch_with_or_without_an_incident() -> None:
     )
     assert seen.row[["round_trip_ms", "latency_ms", "latency_during_ms"]].tolist() == [40, 4, 44]
     assert "its commits took 44.0 ms instead of 4.0 ms" in seen.summary and "noticed nothing" not in seen.summary
+
+
+def test_new_lab_has_no_leader_key_to_lose() -> None:
+    records = [scenes.header(), KeyEvent(Z, "unknown"), KeyEvent(Z + 9, "absent"), KeyEvent(Z + 20, "held", "pg-1")]
+    assert markers_of(chart_data_of(records)) == []
 
 
 def test_program_has_the_latency_and_the_failures_that_it_prints() -> None:
