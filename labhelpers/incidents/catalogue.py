@@ -24,8 +24,8 @@ from labhelpers.incidents.strength import CPU, FSYNC, LOSS, ROUND_TRIP, Strength
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.incidents import NAMED_INCIDENTS, TargetKind
 
-type LabTarget = TargetKind | Literal["sites", "any-leader", "any-etcd-followers"]
-"""The simulation's targets, the sites of a distance, and any nodes, with the default after ``any-``."""
+type LabTarget = TargetKind | Literal["sites", "nodes-or-leader", "nodes-or-etcd-followers"]
+"""The simulation's targets, the sites of a distance, and any nodes, with the default after ``nodes-or-``."""
 
 _WATCH = {
     "leader-key": LazyText("the leader key"),
@@ -325,7 +325,7 @@ _KINDS = (
         LazyText("Packets between {nodes} and the other nodes are lost at random. The clients lose none."),
         LazyText("Drop packets of {nodes}"), LazyText("Stop dropping packets"),
         ("leader-key", "leader", "lag", "client"),
-        LabOnly("any-leader", PacketLoss, LOSS),
+        LabOnly("nodes-or-leader", PacketLoss, LOSS),
     ),
     IncidentSpec(
         "slow-disk",
@@ -333,7 +333,7 @@ _KINDS = (
         LazyText("Each fsync of etcd, PostgreSQL and pgBackRest on {nodes} is delayed."),
         LazyText("Slow the disk of {nodes}"), LazyText("Restore the disk of {nodes}"),
         ("leader-key", "leader", "etcd", "client"),
-        LabOnly("any-etcd-followers", SlowDisk, FSYNC),
+        LabOnly("nodes-or-etcd-followers", SlowDisk, FSYNC),
     ),
     IncidentSpec(
         "cpu-starved",
@@ -341,7 +341,7 @@ _KINDS = (
         LazyText("All processes of {nodes} share a fraction of one core."),
         LazyText("Limit the CPU of {nodes}"), LazyText("Restore the CPU of {nodes}"),
         ("leader-key", "leader", "timeline", "client"),
-        LabOnly("any-leader", StarveCpu, CPU),
+        LabOnly("nodes-or-leader", StarveCpu, CPU),
     ),
 )  # fmt: skip
 

@@ -299,11 +299,21 @@ class Engine:
             current = self.journal.find(entry.id)
             if current is None or not current.act.gone(driver, current.id, current.since):
                 return False
-            if entry.act.needs_cleanup:
+            if entry.act.is_slowdown:
                 entry.act.undo(driver, entry.id)
             self.journal.remove(entry.id)
         self.say(tr("{title}, {nodes}: ended", title=title_of(entry.kind), nodes=entry.where))
         return True
+
+    def end_slowdowns(self) -> None:
+        """Undo what slows the nodes, so that they can be examined before they stop.
+
+        If a stale member could then take over, this is left to ``forget``.
+        """
+        slowdowns = [entry for entry in self.active() if entry.act.is_slowdown]
+        if slowdowns and not self.driver.needs_start_order():
+            for entry in slowdowns:
+                self.undo(entry.id)
 
     def forget(self, *, keep_data: bool) -> None:
         """Remove the helpers, watchdogs, network rules and journal before the nodes are stopped, replaced or destroyed.
@@ -317,7 +327,7 @@ class Engine:
         """
         with self.journal.locked("forget"):
             for entry in self.active():
-                if entry.act.needs_cleanup:
+                if entry.act.is_slowdown:
                     self.undo_locked(entry)
             for tag in self.driver.helpers.running():  # its entry is lost
                 self.driver.helpers.stop(tag)

@@ -11,6 +11,7 @@ from labhelpers.incidents.journal import DISTANCE, Incident
 from labhelpers.incidents.prediction import PredictionInput, Settings, SimQuery
 from labhelpers.incidents.prediction.query_builder import LONG_AGO_SECONDS
 from labhelpers.incidents.prediction.unmodelled import MemberDetails, Unmodelled
+from labhelpers.incidents.strength import ROUND_TRIP
 from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation import Fault
@@ -110,7 +111,13 @@ class LabState:
         if fault is None or any(entry.act.fault is None for entry in faults):
             return None
         query = replace(self, active=faults).as_predicted_from().ask(fault)
-        far = (node for entry in self.active if entry.kind == DISTANCE for site in entry.sides for node in site)
+        far = (
+            node
+            for entry in self.active
+            if entry.strength.get(ROUND_TRIP.name)
+            for site in entry.sides
+            for node in site
+        )
         distance = (Unmodelled(DISTANCE, node, "always") for node in far)
         return replace(query, unmodelled=(*query.unmodelled, *distance)) if query else None
 

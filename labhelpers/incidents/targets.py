@@ -242,8 +242,8 @@ TARGETS: Mapping[LabTarget, Target] = {
     ),
     "etcd-follower": Target(LazyText("one etcd node"), "etcd", _a_follower, needs_whole_etcd=True),
     "etcd-leader": Target(LazyText("etcd's leader"), "etcd", _etcds_leader, needs_whole_etcd=True),
-    "any-leader": Target(LazyText("the leader"), None, _any_or_the_leader),
-    "any-etcd-followers": Target(LazyText("etcd's followers"), None, _any_or_etcds_followers),
+    "nodes-or-leader": Target(LazyText("the leader"), None, _any_or_the_leader),
+    "nodes-or-etcd-followers": Target(LazyText("etcd's followers"), None, _any_or_etcds_followers),
 }
 """The rule for each kind of target except ``groups`` and ``sites``, which have several groups."""
 

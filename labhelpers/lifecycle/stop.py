@@ -35,6 +35,7 @@ def stop(lab: Lab, progress: ProgressCallback = no_progress) -> bool:
         if "running" not in states.values() and "frozen" not in states.values():
             return False
         end_recording(lab.paths.recordings, "stop")
+        incidents.engine(lab).end_slowdowns()
         warn_of_unlogged_tables(lab)
         prevent_election(lab)
         incidents.engine(lab).forget(keep_data=True)

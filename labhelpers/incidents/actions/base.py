@@ -115,13 +115,13 @@ class BaseAction(msgspec.Struct, frozen=True, tag_field="do"):
             frozen, stopped or partitioned, a link or a service that is down, a suspended process, a CPU limit or
             a helper program.
         holds_data: Whether data of the node's PostgreSQL is only in memory until the action is undone.
-        needs_cleanup: Whether it is undone also when it is ``gone``, and before the nodes stop, because a part of it
-            may remain on this machine. Its ``undo`` must not need a node.
+        is_slowdown: Whether it slows nodes from this machine, and its ``undo`` needs no node. It is then undone before
+            the nodes stop, and also when it is ``gone``, because a part of it may remain.
     """
 
     detection: ClassVar[Detection | None]
     holds_data: ClassVar[bool] = False
-    needs_cleanup: ClassVar[bool] = False
+    is_slowdown: ClassVar[bool] = False
 
     def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
         """Return whether somebody else has already undone the action, or it has ended by itself.

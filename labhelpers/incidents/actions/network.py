@@ -80,6 +80,7 @@ class PacketLoss(BaseAction, frozen=True, tag="packet-loss"):
     """An action that drops a share of the packets between some nodes and all others, in each direction."""
 
     detection = None
+    is_slowdown: ClassVar[bool] = True
 
     nodes: tuple[str, ...]
     loss_percent: float
@@ -102,7 +103,7 @@ class Distance(BaseAction, frozen=True, tag="distance"):
     """An action that delays the packets between sites. A node in no site stays near all others."""
 
     detection = None
-    needs_cleanup: ClassVar[bool] = True
+    is_slowdown: ClassVar[bool] = True
 
     sites: tuple[tuple[str, ...], ...]
     round_trip_ms: float

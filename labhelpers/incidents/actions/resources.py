@@ -13,7 +13,7 @@ class SlowDisk(BaseAction, frozen=True, tag="slow-disk"):
     """An action that delays each fsync of etcd, PostgreSQL and pgBackRest on some nodes."""
 
     detection = None
-    needs_cleanup: ClassVar[bool] = True
+    is_slowdown: ClassVar[bool] = True
 
     nodes: tuple[str, ...]
     fsync_ms: float
@@ -36,7 +36,7 @@ class StarveCpu(BaseAction, frozen=True, tag="starve-cpu"):
     """An action that leaves each of some nodes a share of one core."""
 
     detection = None
-    needs_cleanup: ClassVar[bool] = True
+    is_slowdown: ClassVar[bool] = True
 
     nodes: tuple[str, ...]
     cpu_percent: float

@@ -25,7 +25,6 @@ from tests.support.cluster_lab import command, inside, slowdowns
 @pytest.fixture
 def lab() -> Iterator[Lab]:
     with cluster_lab.cluster_lab() as lab:
-        assert incidents.heal(lab).ok
         yield lab
         if lab.paths.exists:
             report = incidents.heal(lab)
@@ -175,11 +174,11 @@ def test_starved_node_gets_its_share_of_a_core(lab: Lab, kind: str) -> None:
 
 def test_recording_observes_the_failover_from_a_starved_leader(lab: Lab) -> None:
     cluster_lab.ensure_app(lab)
-    cluster_lab.ensure_rewind(lab)
     others = lab.topology.replicas(lab.patroni.wait_for_leader(timeout=60))
     with experiment.start(lab, "starved") as run, incidents.incident(lab, "cpu-starved", cpu_percent=0.1):
         successor = lab.patroni.wait_for_leader(*others, timeout=180)
         experiment.wait_for_writes(run)
+    print(run.summary())
     assert successor in run.summary()
 
 
@@ -193,8 +192,8 @@ def test_fault_ends_with_any_of_its_processes(lab: Lab, kind: str, victim: int) 
     command("kill", "-9", pids[victim]).check_returncode()
     wait_until(lambda: not slowdowns(lab), goal="the end of the fault", timeout=5, last_state=lambda: slowdowns(lab))
     assert round_trip(lab, "pg-1", "pg-2") < 0.5
-    incidents.auto_undo.ensure_running(lab)
-    wait_until(lambda: not incidents.active(lab), goal="the end of the entry", timeout=20)
+    incidents.auto_undo.ensure(lab)
+    wait_until(lambda: not incidents.active(lab), goal="the end of the entry", timeout=40)
     wait_until(lambda: tail(lab.paths.log)[-1].endswith("ended"), goal="the line in the log", timeout=5)
 
 

@@ -85,6 +85,26 @@ def test_panel_button_injects_one_incident_and_heal_undoes_it(lab: Lab, page: Pa
     assert lxc_state(lab, node) == "RUNNING"
 
 
+def test_field_gives_an_incident_its_strength(lab: Lab, page: Page) -> None:
+    page.locator("button.workshop-all").click()
+    field = page.locator(".workshop-menu").get_by_label("Round trip (ms)")
+    field.fill("5000")
+    page.screenshot(path=SCREENSHOTS / "panel-strength-menu.png")
+    page.locator(".workshop-menu button.workshop-incident-distance").click()
+    expect(page.locator(".workshop-message")).to_contain_text("from 0 to 1000, not 5000")
+    expect(page.locator(".workshop-menu button.workshop-incident-distance")).not_to_have_class(re.compile("busy"))
+    page.locator("button.workshop-all").click()
+    field.fill("12.5")
+    page.locator(".workshop-menu button.workshop-incident-distance").click()
+    expect(button(page, "distance")).to_have_text("Remove the distance")
+    assert [incident.strength for incident in incidents.active(lab)] == [{"round_trip_ms": 12.5}]
+    expect(page.locator(".workshop-buttons").get_by_label("Round trip (ms)")).to_be_disabled()
+    expect(button(page, "distance")).not_to_have_class(re.compile("busy"))
+    page.screenshot(path=SCREENSHOTS / "panel-strength.png")
+    button(page, "distance").click()
+    nothing_runs(lab)
+
+
 def test_panel_works_by_keyboard(lab: Lab, page: Page) -> None:
     expect(button(page, "etcd-node-lost")).not_to_have_class(re.compile("workshop-busy"))
     button(page, "etcd-node-lost").focus()

@@ -44,7 +44,7 @@ def test_entry_and_test_in_the_contributors_recipe_use_names_that_exist() -> Non
     action, entry, test = recipe_blocks()
     action_names = dict(vars(base))
     exec(action, action_names)
-    [spec] = eval(entry, {**vars(catalogue), "LosePackets": action_names["LosePackets"]})
+    [spec] = eval(entry, {**vars(catalogue), "BlockPort": action_names["BlockPort"]})
     assert isinstance(spec, catalogue.IncidentSpec)
     [function] = symtable.symtable(test, "incident.md", "exec").get_children()[-1:]
     used_names = {symbol.get_name() for symbol in function.get_symbols() if symbol.is_global()}
@@ -55,7 +55,7 @@ def test_entry_and_test_in_the_contributors_recipe_use_names_that_exist() -> Non
 def test_action_in_the_contributors_recipe_runs(tmp_path: Path) -> None:
     names, driver = dict(vars(base)), ScriptedDriver(tmp_path)
     exec(recipe_blocks()[0], names)
-    action = names["LosePackets"]("pg-3")
+    action = names["BlockPort"]("pg-3")
     action.inject(driver, "")
     action.undo(driver, "")
     assert action.detection and len(driver.nodes.scripts_on("pg-3")) == 2

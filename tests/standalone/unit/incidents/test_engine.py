@@ -17,10 +17,8 @@ import pytest
 from labhelpers import incidents
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.incidents.actions import Partition
-from labhelpers.incidents.actions.base import NodeAction, run_on_host
 from labhelpers.incidents.actions.wal import SMALL_DISK, SmallDisk
-from labhelpers.incidents.catalogue import CATALOGUE, LabOnly
-from labhelpers.incidents.driver import LabDriver
+from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
 from labhelpers.incidents.errors import (
     AutoUndoNotRunningError,
@@ -30,10 +28,8 @@ from labhelpers.incidents.errors import (
 )
 from labhelpers.incidents.healing.leftovers import Leftover, Survey
 from labhelpers.incidents.healing.report import HealReport, add_repairs
-from labhelpers.incidents.journal import Incident, Journal, new_incident
-from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.network_faults import CLIENT
-from labhelpers.incidents.prediction import predict
 from labhelpers.lab.cluster import Cluster, Member
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with
 
@@ -489,28 +485,10 @@ def test_event_log_records_injections_and_undos(engine: Engine, driver: Scripted
     assert os.linesep not in log_tail[0]
 
 
-class LosePackets(NodeAction, frozen=True, tag="packet-loss"):
-    """An action for which the simulation has no fault."""
-
-    def inject(self, driver: LabDriver, tag: str) -> None:
-        run_on_host(driver, self.node, "lose")
-
-    def undo(self, driver: LabDriver, tag: str) -> None:
-        run_on_host(driver, self.node, "keep")
-
-
-def test_no_prediction_during_an_unsimulated_incident(engine: Engine, driver: ScriptedDriver) -> None:
-    spec = replace(CATALOGUE["replica-frozen"], id="packet-loss", lab_only=LabOnly("replica", LosePackets))  # type: ignore[arg-type]
-    state = engine.lab_state()
-    targets = engine.targets(spec, (), state)
-    action = spec.action(driver.topology, *targets)
-    action.inject(driver, "tag")
-    assert driver.network.scripts == [(*targets[0], "lose")] and not spec.freezes
-    assert predict(spec.question(state, *targets)).mechanism == "unknown"
-
-    running = new_incident(spec.id, targets, action, minutes=None, owner=None)
-    assert CATALOGUE["primary-frozen"].question(state, ("pg-1",)) is not None
-    assert CATALOGUE["primary-frozen"].question(LabState.of(driver, [running]), ("pg-1",)) is None
+def test_no_prediction_of_or_during_an_unsimulated_incident(engine: Engine) -> None:
+    assert CATALOGUE["primary-frozen"].question(engine.lab_state(), ("pg-1",)) is not None
+    assert engine.inject("packet-loss", ["pg-3"]).prediction.mechanism == "unknown"
+    assert CATALOGUE["primary-frozen"].question(engine.lab_state(), ("pg-1",)) is None
 
 
 def with_roles(second: str, third: str) -> Cluster:
@@ -604,3 +582,16 @@ def test_incident_whose_helper_has_died_is_cleaned_up_and_closed(engine: Engine,
     assert not engine.close_if_gone(entry)
     driver.helpers.clear()
     assert engine.close_if_gone(entry) and engine.active() == [] and not driver.network.diverts
+
+
+@pytest.mark.parametrize("order_matters", [False, True])
+def test_slowdowns_end_first_unless_a_stale_member_could_take_over(
+    engine: Engine, driver: ScriptedDriver, monkeypatch: pytest.MonkeyPatch, order_matters: bool
+) -> None:
+    for kind in ("replica-frozen", "distance", "slow-disk", "cpu-starved"):
+        engine.inject(kind)
+    monkeypatch.setattr(driver.cluster, "needs_start_order", lambda is_partitioned: order_matters)
+    engine.end_slowdowns()
+    assert len(engine.active()) == (4 if order_matters else 1)
+    engine.forget(keep_data=True)
+    assert not driver.helpers and not driver.cpu and not driver.network.diverts
