@@ -94,7 +94,8 @@ def ensure_up(lab: str, edition: Edition | None = None, *, as_json: bool = False
         changed = up.ensure_up(lab, report, say_waiting, edition=edition)
 
     if as_json:
-        schemas.print_document(schemas.UpJson(lab=lab, changed=changed, seconds=round(report.seconds, 1)))
+        seconds, nodes = round(report.seconds, 1), up.without_patroni(lab)
+        schemas.print_document(schemas.UpJson(lab=lab, changed=changed, seconds=seconds, patroni_not_running=nodes))
     elif changed:
         click.echo(up.up_text(lab, report.seconds))
     else:

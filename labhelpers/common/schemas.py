@@ -46,11 +46,13 @@ class UpJson(TypedDict):
         lab: The lab's name.
         changed: False if the lab was already up.
         seconds: How long the command took.
+        patroni_not_running: The nodes on which Patroni was not started, because that could lose commits.
     """
 
     lab: str
     changed: bool
     seconds: float
+    patroni_not_running: list[str]
 
 
 class GotoJson(TypedDict):

@@ -7,8 +7,7 @@ the process that undoes it is started, then the action runs. After a crash in be
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from labhelpers.common.errors import LabError, UsageError
@@ -218,18 +217,6 @@ class Engine:
         entry = new_incident(HEALING_STEP, groups, Partition(groups), minutes=None, owner=None)
         with self.journal.locked(tr("healing")):
             self._begin(entry, entry.where)
-
-    @contextmanager
-    def isolating_members(self) -> Iterator[Incident]:
-        """Partition the PostgreSQL nodes from etcd during a ``with`` block, whatever incidents they have."""
-        groups = (self.driver.topology.postgres, self.driver.topology.etcd)
-        entry = new_incident(HEALING_STEP, groups, Partition(groups), minutes=None, owner=Owner.of())
-        try:
-            with self.journal.locked(tr("healing")):
-                self._begin(entry, entry.where)
-            yield entry
-        finally:
-            self.undo(entry.id)
 
     def _begin(self, entry: Incident, where: str) -> None:
         self.journal.write(entry)

@@ -6,31 +6,21 @@ the PostgreSQL nodes boot without Patroni. Afterwards it is started only where t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from contextlib import nullcontext
+from collections.abc import Callable
 from dataclasses import replace
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
-from labhelpers.common.paths import LabPaths
 from labhelpers.incidents.cluster import LiveCluster
-from labhelpers.incidents.driver import LabDriver
-from labhelpers.incidents.healing.ordered_start import OrderedStart
+from labhelpers.incidents.engine import Engine
+from labhelpers.incidents.healing.ordered_start import OrderedStart, held_back, needs_order
 from labhelpers.incidents.healing.report import old_data_note
 from labhelpers.lab.diagnosis.restore import restore_probe, restores_in
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.playbook import ProgressCallback
 from labhelpers.lifecycle.starter import start_nodes
 from labhelpers.lifecycle.warnings import warn
-
-_UNFINISHED = "booting"
-"""A file in the lab's directory, which exists while Patroni is held back."""
-
-
-def is_unfinished(paths: LabPaths) -> bool:
-    """Return whether a boot was interrupted, so that nodes may be running without their Patroni."""
-    return (paths.root / _UNFINISHED).exists()
 
 
 def boot(lab: Lab, report: ProgressCallback, former_leader: str | None = None) -> bool:
@@ -39,7 +29,7 @@ def boot(lab: Lab, report: ProgressCallback, former_leader: str | None = None) -
     If no order of starting is safe, Patroni stays stopped, with a warning.
 
     Args:
-        former_leader: The leader when the nodes were stopped, if it is known.
+        former_leader: The leader when a snapshot of exactly this data was taken, if no node has run since.
 
     Returns:
         False if the members were to be started in order, and none of them leads.
@@ -48,60 +38,55 @@ def boot(lab: Lab, report: ProgressCallback, former_leader: str | None = None) -
         WaitTimeoutError: A node does not come up.
         NodesRefusedError: A node can't start.
     """
-    engine, states, is_resumed = incidents.engine(lab), lab.containers.states(), is_unfinished(lab.paths)
+    engine = incidents.engine(lab)
     driver = replace(engine.driver, nodes=lab.nodes, cluster=LiveCluster(lab, lab.nodes))  # one set of connections
-    awake = [node for node in lab.topology.postgres if states[node] != "stopped"]
-    needs_order = not awake or driver.needs_start_order()
-    report(tr("Waiting for the nodes"), states)
-    if not needs_order and not is_resumed:
-        start_nodes(lab)
+    return boot_with(
+        replace(engine, driver=driver),
+        lambda without_patroni: start_nodes(lab, without_patroni=without_patroni),
+        lambda step: report(step[0].upper() + step[1:], lab.containers.states()),
+        former_leader,
+    )
+
+
+def boot_with(
+    engine: Engine, boot_nodes: Callable[[bool], None], progress: Callable[[str], None], former_leader: str | None
+) -> bool:
+    """Do what ``boot`` does, with the parts of a lab. ``boot_nodes`` is told whether to boot without Patroni."""
+    driver, topology = engine.driver, engine.driver.topology
+    states, left = driver.containers.states(), held_back(driver.journal)
+    awake = [node for node in topology.postgres if states[node] != "stopped"]
+    is_ordered = not awake or needs_order(engine)
+    progress(tr("Waiting for the nodes"))
+    if not is_ordered and not left:
+        boot_nodes(False)
         return True
 
     running = [node for node in awake if states[node] == "running"]
-    units = lab.nodes.try_run(running, f"systemctl is-active {lab.topology.patroni_unit}")
+    units = driver.nodes.try_run(running, f"systemctl is-active {topology.patroni_unit}")
     idle = [unit.node for unit in units if unit.exited]
-    is_racing = needs_order and awake != idle
-    (lab.paths.root / _UNFINISHED).touch()
-    with engine.isolating_members() if is_racing else nullcontext():
-        start_nodes(lab, without_patroni=True)
-        due = [node for node in lab.topology.postgres if is_resumed or node not in idle]
-        start = _prepare(driver, due, None if is_resumed else former_leader)
-        if is_racing:
-            start.stop_others()
-    has_leader = bool(start.members) and _run(
-        start, lambda step: report(step[0].upper() + step[1:], lab.containers.states())
-    )
-    (lab.paths.root / _UNFINISHED).unlink()
-    return has_leader
+    due = [node for node in topology.postgres if node in left or node not in idle]
+    start = OrderedStart(engine)
+    start.hold_back(due, isolate=is_ordered and awake != idle)
+    boot_nodes(True)
 
-
-def _prepare(driver: LabDriver, due: Sequence[str], former_leader: str | None) -> OrderedStart:
-    """Find the members whose Patroni is enabled, without those that a restore in progress forbids."""
-    topology = driver.topology
     probe = f"systemctl is-enabled {topology.patroni_unit}\n{restore_probe(topology)}"
     outputs = {result.node: result.stdout for result in driver.nodes.try_run(topology.postgres, probe)}
     members = [node for node in due if outputs[node].startswith("enabled")]
-    if members:
-        for restore in restores_in(outputs, topology):
-            if restore.node != former_leader:  # it was the leader, so its restore is over
-                warn(str(restore))
-                members = [node for node in members if former_leader and node != restore.node]
-    return OrderedStart(driver, members, driver.cluster.wal_ends() if members else {}, former_leader)
-
-
-def _run(start: OrderedStart, progress: Callable[[str], None]) -> bool:
-    leader = None
+    restores = {restore.node: restore for restore in restores_in(outputs, topology) if restore.node and members}
+    start.compare(members, restores.keys(), former_leader)
+    warnings = [str(restore) for node, restore in restores.items() if node != former_leader]
     try:
-        leader = start.run(progress)
+        return start.run(progress) is not None
     except LabError as error:
-        warn(str(error))
-    for node, path in start.old_data.items():
-        warn(old_data_note(node, path))
-    return leader is not None
+        warnings.append(str(error))
+        return False
+    finally:
+        for warning in (*warnings, *(old_data_note(node, path) for node, path in start.old_data.items())):
+            warn(warning)
 
 
-def prevent_election(lab: Lab) -> None:
+def prevent_election(engine: Engine) -> None:
     """Stop etcd if nobody leads, so that no stale member takes over while the nodes are thawed and stopped."""
-    if incidents.engine(lab).driver.needs_start_order():
-        for node in lab.topology.etcd:
-            lab.containers.kill(node)
+    if needs_order(engine):
+        for node in engine.driver.topology.etcd:
+            engine.driver.containers.kill(node)

@@ -37,7 +37,7 @@ def stop(lab: Lab, progress: ProgressCallback = no_progress) -> bool:
         end_recording(lab.paths.recordings, "stop")
         incidents.engine(lab).end_slowdowns()
         warn_of_unlogged_tables(lab)
-        prevent_election(lab)
+        prevent_election(incidents.engine(lab))
         incidents.engine(lab).forget(keep_data=True)
         lab.containers.unfreeze(*(node for node, state in lab.containers.states().items() if state == "frozen"))
         step = tr("Stopping the nodes")

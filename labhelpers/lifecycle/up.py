@@ -10,14 +10,17 @@ from labhelpers.common.i18n import duration, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import report_once, set_aside
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents import auto_undo
+from labhelpers.incidents.healing.ordered_start import held_back
+from labhelpers.lab.diagnosis.problem import joined
 from labhelpers.lab.edition import Edition, lab_edition
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.lab.lock import locked
+from labhelpers.lab.lock import is_held, locked
 from labhelpers.lab.nodes.firewall import ensure_rules
 from labhelpers.lab.nodes.host import network_is_up
 from labhelpers.lab.nodes.topology import LabConfigDamagedError, Topology, load_topology, read_lab_config
-from labhelpers.lifecycle.boot import boot, is_unfinished
+from labhelpers.lifecycle.boot import boot
 from labhelpers.lifecycle.ownership import hand_over, is_mine
 from labhelpers.lifecycle.playbook import ProgressCallback, image_is_there, is_up, no_progress, play, warm_up
 from labhelpers.lifecycle.snapshots.operations import resume
@@ -59,7 +62,7 @@ def ensure_up(
                 warm_up(report, edition)
             play("setup.yml", topology, report, without="start" if existed else "")
             hand_over(load_topology(lab))
-        elif not is_unfinished(LabPaths(lab)):
+        elif not without_patroni(lab):
             return ensure_rules(topology) or has_changed
         if existed:  # new nodes have no data, so the playbook has started them together
             with closing(open_lab(lab)) as existing_lab:
@@ -71,12 +74,25 @@ def is_ready(lab: str) -> bool:
     """Return whether a lab is up and this user's. Where that can't be read, ``ensure_up`` repairs or reports it."""
     with suppress_and_log(LabError, PermissionError):
         topology = load_topology(lab)
-        return LabPaths(lab).exists and is_mine(topology) and is_up(topology) and not is_unfinished(LabPaths(lab))
+        return LabPaths(lab).exists and is_mine(topology) and is_up(topology) and not without_patroni(lab)
     return False
+
+
+def without_patroni(lab: str) -> list[str]:
+    """Return the nodes on which the last start has not started Patroni, because it was refused or interrupted."""
+    return held_back(LabPaths(lab).journal)
 
 
 def up_text(lab: str, seconds: float) -> str:
     """Return the message that a lab was built or restarted in that time."""
+    if nodes := without_patroni(lab):
+        return tr(
+            "The lab {lab!r} is up, but Patroni is not running on {nodes} ({took}). See why: {status}",
+            lab=lab,
+            nodes=joined(nodes),
+            took=duration(seconds),
+            status=command_hint("status", lab),
+        )
     return tr("The lab {lab!r} is up: SSH answers on every node ({took}).", lab=lab, took=duration(seconds))
 
 
@@ -87,9 +103,14 @@ def restart_auto_undo(lab: str) -> None:
 
 
 def ensure_up_after_reboot(lab: Lab, progress: Callable[[str], None]) -> None:
-    """Bring a lab up if this machine was rebooted: without the lab's network, no node can be repaired."""
+    """Bring a lab up if this machine was rebooted: without the lab's network, no node can be repaired.
+
+    An interrupted ``goto`` or ``snapshot`` is finished too, which the next ``up`` would do to the repaired lab.
+    """
     if not network_is_up(lab.topology):
         progress(tr("this machine was rebooted: starting the lab"))
+        ensure_up(lab.name)
+    elif is_interrupted(lab.paths) and not is_held(lab.name):
         ensure_up(lab.name)
 
 

@@ -22,7 +22,7 @@ from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncompleteError, LabBusyError
 from labhelpers.incidents.healing.leftovers import KINDS, OFFLINE, Leftover, Survey, survey
-from labhelpers.incidents.healing.ordered_start import OrderedStart
+from labhelpers.incidents.healing.ordered_start import OrderedStart, forget_held_back, needs_order
 from labhelpers.incidents.healing.recovery import wait_for_etcd, wait_for_health
 from labhelpers.incidents.healing.report import HealReport, add_problems, add_recovery, add_repairs, old_data_note
 
@@ -85,6 +85,7 @@ def heal(
         ordering.enter_context(engine.journal.ordering())
         start, stopped = _prepare_start(engine, report, repairs, progress)
         if start is None:
+            forget_held_back(engine.driver.journal)  # the repairs start each Patroni that may run
             ordering.close()
         for _ in range(UNDO_ATTEMPTS):
             stuck = _undo_all(engine, report, progress)
@@ -135,23 +136,22 @@ def _prepare_start(
         The start that is due after the other repairs, if any, and the leftovers that it will repair.
     """
     driver = engine.driver
-    if not driver.needs_start_order():
-        return None, []
-    if survey(driver).is_restoring:
+    if not needs_order(engine) or (before := survey(driver)).is_restoring:
         return None, []
     progress(tr("there is no leader: comparing the members' data"))
-    with engine.isolating_members() as isolation:
-        _undo_all(engine, report, progress, isolation.id)
-        with engine.journal.locked(tr("healing")):
-            offline = [item for item in survey(driver).leftovers if item.kind in _AWAITED]
-            _repair_once(driver, offline, repairs)
-        latest = survey(driver)
-        if latest.is_restoring or not latest.members:
-            return None, []
-        stopped = [item for item in latest.leftovers if item.detail == driver.topology.patroni_unit]
-        start = OrderedStart(driver, latest.members, driver.cluster.wal_ends())
-        start.stop_others()
-        return start, stopped
+    start = OrderedStart(engine)
+    start.hold_back(driver.topology.postgres, isolate=True)
+    _undo_all(engine, report, progress, keep_isolation=True)
+    with engine.journal.locked(tr("healing")):
+        offline = [item for item in survey(driver).leftovers if item.kind in _AWAITED]
+        _repair_once(driver, offline, repairs)
+    latest = survey(driver)
+    if latest.is_restoring or not latest.members:
+        return None, []
+    start.compare(latest.members)
+    booted = {item.node for item in before.leftovers if item.kind == "stopped"}  # their Patroni was about to start
+    unit = driver.topology.patroni_unit
+    return start, [item for item in latest.leftovers if item.detail == unit and item.node not in booted]
 
 
 def _start_in_order(
@@ -165,14 +165,16 @@ def _start_in_order(
     report.notes += [old_data_note(node, path) for node, path in start.old_data.items()]
 
 
-def _undo_all(engine: Engine, report: HealReport, progress: Callable[[str], None], kept: str = "") -> dict[str, str]:
-    """Undo the journal's incidents except ``kept``, and return the ids of those that remain, each with the reason."""
+def _undo_all(
+    engine: Engine, report: HealReport, progress: Callable[[str], None], *, keep_isolation: bool = False
+) -> dict[str, str]:
+    """Undo the journal's entries, and return the ids of those that remain, each with the reason."""
     stuck: dict[str, str] = {}
     with engine.journal.locked(tr("healing")):  # waits for an incident that is being injected
-        entries = [entry for entry in engine.active() if entry.id != kept]
+        entries = [entry for entry in engine.active() if not (keep_isolation and entry.is_healing_step)]
     for entry in entries:
-        label = label_of(entry)
-        progress(tr("undoing: {what}", what=label))
+        if not entry.is_healing_step:
+            progress(tr("undoing: {what}", what=label_of(entry)))
         try:
             if engine.undo(entry.id, tr("healed")):
                 report.add_ended(entry)

@@ -119,10 +119,12 @@ def why_not_following(
     positions = _positions(report, leader.timeline)
     outside = [place for place in positions if not is_writable and _is_outside(*place, history, leader.timeline)]
     timelines = _timelines(member, leader, next(iter(outside or positions), None), history, has_foreign_wal)
-    if outside or has_foreign_wal:
+    if outside or has_foreign_wal or report.is_cut:
         line = report.find_current(DIVERGED)
         line = line or (report.find_current(END_OF_WAL) if has_foreign_wal else None)
         text = tr("it has diverged from the leader: {timelines}", timelines=timelines)
+        if report.is_cut:
+            text = tr("its data is incomplete, because a rewind or a base backup was interrupted")
         remedy = tr(
             "{heal} keeps its old data and copies the leader; patronictl reinit {scope} {member} deletes the old data",
             heal=command_hint("heal", topology.lab),

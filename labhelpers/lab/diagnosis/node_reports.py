@@ -32,6 +32,31 @@ UNIT_LISTENS = 'ss -Hltnp | grep -qF "pid=$(systemctl show -P MainPID "$unit"),"
 """A shell test that succeeds if the main process of ``$unit`` listens on a TCP port."""
 IS_NOT_CLONING = "! pgrep -x pg_clonecluster >/dev/null"
 """A shell test to run after reading a control file. Debian's replica method first creates an instance of its own."""
+IS_CUT = """\
+is_cut() (
+  cd $data 2>/dev/null && ! pgrep -x 'pg_rewind|pg_basebackup' >/dev/null || exit
+  [ -e global/pg_control ] || { [ -e backup_label ] && [ ! -e backup.manifest ]; exit; }
+  control=$(LC_ALL=C $bin/pg_controldata . 2>/dev/null) || exit
+  value() { sed -n "s/^$1: *//p" <<<"$control"; }
+  later() {
+    find pg_wal/ -maxdepth 1 -regextype egrep "$@" -printf '%f\\n' 2>/dev/null |
+      awk -v own=$(printf %08X $(value "Latest checkpoint's TimeLineID")) 'substr($0, 1, 8) > own ""' | grep -q .
+  }
+  segment='.*/[0-9A-F]{24}'
+  case $(value 'Database cluster state') in
+    'shut down') later -regex "$segment" || later -name '*.history' -empty ;;
+    'shut down in recovery')
+      later -regex "$segment" ! -size $(value 'Bytes per WAL segment')c || later -name '*.history' -empty ;;
+    *) false ;;
+  esac
+)
+"""
+"""A shell function that succeeds if ``$data`` is provably a base backup or a rewind that was cut short.
+
+Both write the control file last. pgBackRest does too, and has its ``backup.manifest`` there until then. A rewind needs
+a server that was shut down, and empties each file before it fetches it. PostgreSQL itself never has an incomplete
+file under such a name, and a primary has no WAL of a later timeline.
+"""
 
 Position = tuple[int, int]
 """A timeline, and a WAL position on it in bytes."""
@@ -85,6 +110,7 @@ class NodeReport:
         accepts_writes: Whether its PostgreSQL has answered that it is not in recovery.
         has_other_scope: Whether Patroni's file names another cluster.
         replayed: The position up to which its PostgreSQL has replayed; None if it does not answer as a standby.
+        is_cut: Whether its data is provably a base backup or a rewind that was cut short.
     """
 
     node: str
@@ -97,6 +123,7 @@ class NodeReport:
     accepts_writes: bool = False
     has_other_scope: bool = False
     replayed: Position | None = None
+    is_cut: bool = False
 
     def find(self, pattern: re.Pattern[str], max_age_seconds: float) -> LogLine | None:
         """Search the log lines.
@@ -184,6 +211,7 @@ export LC_ALL=C
 echo "unit $(systemctl is-active $unit) $(systemctl is-enabled $unit 2>/dev/null)"
 echo "started $(systemctl show --timestamp=unix -P ExecMainStartTimestamp $unit)"
 control=$(timeout 5 $bin/pg_controldata -D $data 2>/dev/null) && is_not_cloning && sed 's/^/control /' <<<"$control"
+! is_cut || echo "setting is_cut yes"
 if [ -e $patroni_file ]; then
   python3 -c 'import sys, yaml
 print("setting scope", yaml.safe_load(open(sys.argv[1]))["scope"])' $patroni_file 2>/dev/null
@@ -244,7 +272,7 @@ def script(topology: Topology, rest: str = _LOGS) -> str:
     return (
         f"unit={topology.patroni_unit} patroni_file={topology.patroni_config} data={topology.data_directory}\n"
         f"bin=/usr/lib/postgresql/{version}/bin default_log={log_path(topology)} lines={LINES}\n"
-        f"is_not_cloning() {{ {IS_NOT_CLONING}; }}\n"
+        f"is_not_cloning() {{ {IS_NOT_CLONING}; }}\n{IS_CUT}"
         f"configuration=/etc/postgresql/{version}/{topology.instance_name}/postgresql.conf\n{_STATE}{rest}"
     )
 
@@ -317,6 +345,7 @@ def read(node: str, output: str, topology: Topology) -> NodeReport:
         accepts_writes=settings.get("in_recovery") == "f",
         has_other_scope=settings.get("scope", topology.scope) != topology.scope,
         replayed=_replayed(settings.get("replayed", "")),
+        is_cut="is_cut" in settings,
     )
 
 

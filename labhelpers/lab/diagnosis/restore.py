@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 
 from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText
-from labhelpers.lab.diagnosis.node_reports import SECONDS, Runs, log_path
+from labhelpers.lab.diagnosis.node_reports import IS_CUT, SECONDS, Runs, log_path
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.nodes.topology import Topology
 
@@ -30,7 +30,8 @@ _PROBE = """\
 (
 fact() {{ echo "{prefix}$*"; }}
 patroni=; ! systemctl is-active -q {unit} || {{ patroni=yes; fact patroni; }}
-cd {data} 2>/dev/null && [ -e PG_VERSION ] || exit 0
+data={data} bin={bin}
+{is_cut}cd $data 2>/dev/null && [ -e PG_VERSION ] && ! is_cut || exit 0
 fact data
 if pgrep -F postmaster.pid -x postgres >/dev/null 2>&1; then
   fact running
@@ -46,7 +47,7 @@ if [ -z "$patroni" ] && [ ! -e standby.signal ] && {{ [ -e recovery.signal ] || 
     grep -E 'starting PostgreSQL|(FATAL|PANIC):  |shutdown at recovery target' | tail -n 1 | grep -v 'LOG:  starting')"
 fi
 history=$(ls pg_wal/*.history 2>/dev/null | tail -n 1)
-[ -z "$history" ] || tail -n 1 "$history" | grep -q 'no recovery target' || fact forked
+if [ -s "$history" ] && ! tail -n 1 "$history" | grep -q 'no recovery target'; then fact forked; fi
 )
 """
 
@@ -107,6 +108,8 @@ def restore_probe(topology: Topology) -> str:
         prefix=_PREFIX,
         unit=topology.patroni_unit,
         data=topology.data_directory,
+        bin=topology.bin_directory,
+        is_cut=IS_CUT,
         port=topology.port,
         log=log_path(topology),
         has_target=HAS_RECOVERY_TARGET,

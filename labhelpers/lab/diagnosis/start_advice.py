@@ -1,4 +1,4 @@
-"""Makes the advice to start a service depend on the order of starting (``start_order``)."""
+"""Makes the advice to start a service depend on the order of starting (``start_plan``)."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.diagnosis.node_reports import Runs
 from labhelpers.lab.diagnosis.problem import Problem, joined, lsn_text
-from labhelpers.lab.diagnosis.start_order import first_to_start, needs_start_order, read_sync_members
-from labhelpers.lab.diagnosis.wal_ends import WalEnds, read_wal_ends
+from labhelpers.lab.diagnosis.start_order import needs_start_order, read_sync_members
+from labhelpers.lab.diagnosis.start_plan import first_to_start
+from labhelpers.lab.diagnosis.wal_ends import CUT, WalEnds, read_wal_ends
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import Topology
 
@@ -25,7 +26,9 @@ def must_wait(lab: Lab, nodes: Runs) -> list[str]:
 def _waiting(ends: WalEnds, sync: Sequence[str]) -> list[str]:
     """A standby that must lead may need the votes of the other members of ``sync``."""
     first = first_to_start(ends, sync)
-    voters = sync if first and sync and sync[0] not in ends else ()
+    voters = (
+        [node for node in sync if ends.get(node) != CUT] if first and sync and ends.get(sync[0], CUT) == CUT else []
+    )
     return [node for node in ends if node not in (*first, *voters)]
 
 

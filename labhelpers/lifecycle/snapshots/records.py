@@ -45,8 +45,7 @@ class Expected:
     Attributes:
         etcd: Whether etcd had a majority.
         replicas: The number of replicas that streamed from a running leader; None if there was no leader.
-        first: The former leader, which is started first. A replica stopped earlier lacks its last WAL: as leader it
-            would lose commits, and the old leader would diverge.
+        first: The leader. It comes first among members with equal data, and its point-in-time recovery is over.
     """
 
     etcd: bool = False

@@ -147,7 +147,7 @@ class Transition:
                 warn_of_unlogged_tables(lab)
             snapshot = new_snapshot(lab, name, kind, expectations(lab), state=state)
             step = tr("Taking the snapshot {name}", name=name)
-            prevent_election(lab)
+            prevent_election(incidents.engine(lab))
             self._stop(command, snapshot.expected, partial(self._shut_down, step))
             try:
                 generation = self._build(command, snapshot, snapshot)
@@ -176,15 +176,13 @@ class Transition:
         if position.leaving:
             message = tr("`{what}` did not finish, so the lab returns to its previous state.", what=position.command)
             notify(message)
-            holder = _leader_key_holder(lab)  # another may have taken over since
-            first = holder if holder in lab.topology.postgres else position.expected.first
-            self._stop(position.command, replace(position.expected, first=first), _kill)
+            self._stop(position.command, position.expected, _kill)
         else:
             message = tr("The lab had been restored to {where!r} and was not ready yet.", where=position.name)
             notify(message)
         # If a state does not become healthy, it must still be possible to leave it.
         with suppress_and_log(LabError), self._failure_is_final():
-            self._start()
+            self._start(None)  # the nodes may have run since the former leader was noted
         self._note_settled(None)  # somebody may have changed the nodes since the interruption
         self._parts.clear()
         return message
@@ -268,7 +266,7 @@ class Transition:
         with ThreadPoolExecutor() as pool:
             jobs: list[Future[Any]] = []
             with self._failure_is_final():
-                self._start(lambda: jobs.append(pool.submit(call, lab.paths, "collect", {})))
+                self._start(self._expected().first, lambda: jobs.append(pool.submit(call, lab.paths, "collect", {})))
             if is_good:
                 jobs.append(pool.submit(self._record_baseline))
             self._note_settled(fingerprint(lab))
@@ -277,7 +275,7 @@ class Transition:
         if new and new.kind == "automatic":
             _prune(lab)
 
-    def _start(self, while_waiting: Callable[[], None] = lambda: None) -> None:
+    def _start(self, former_leader: str | None, while_waiting: Callable[[], None] = lambda: None) -> None:
         """Start the nodes, and wait until the lab is as healthy as when the snapshot was taken.
 
         Args:
@@ -289,7 +287,7 @@ class Transition:
         """
         lab, expected = self._lab, self._expected()
         with self._timed("start"):
-            has_leader = boot(lab, self._report, expected.first)
+            has_leader = boot(lab, self._report, former_leader)
         self._report(tr("Waiting for the nodes"), lab.containers.states())
         while_waiting()
         if expected.etcd:
@@ -366,13 +364,6 @@ def _stop_order(lab: Lab) -> list[list[str]]:
     leader = lab.patroni.known_leader()
     groups = (lab.topology.replicas(leader), [leader] if leader else [], [*lab.topology.etcd, *lab.topology.backup])
     return [list(group) for group in groups if group]
-
-
-def _leader_key_holder(lab: Lab) -> str | None:
-    try:
-        return lab.etcd.get(lab.etcd.leader_key_path)
-    except LabError:
-        return None
 
 
 def _streaming(lab: Lab) -> int:

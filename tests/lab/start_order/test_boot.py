@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import json
+import signal
 import subprocess
 
 import pytest
 
+from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
+from tests.lab.start_order.states import interrupt
 from tests.support.cluster_lab import inside
 from tests.support.instance import DATA, UNIT
 from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, workshop
@@ -49,9 +53,14 @@ def test_without_a_safe_order_all_nodes_boot_and_only_patroni_is_held_back(lab, 
     warning = succeeds(lab, "snapshot", "held", "--force")
     assert "⚠ Patroni was not started" in warning and leader in warning and "heal" in warning
     assert active(lab) == [] and lab.etcd.has_quorum()
+    again = workshop("up", "--lab", lab.name)
+    assert again.returncode == 0 and "Patroni is not running on pg-1, pg-2 and pg-3" in again.stdout.splitlines()[-1]
+    assert json.loads(workshop("up", "--json", "--lab", lab.name).stdout)["patroni_not_running"] == [
+        *lab.topology.postgres
+    ]
     lab.nodes[leader].run(repair)
     succeeds(lab, "heal")
-    assert has_the_commit(lab)
+    assert has_the_commit(lab) and "already up" in workshop("up", "--lab", lab.name).stdout
 
 
 def test_disabled_replica_stays_stopped_and_delays_nobody(lab):
@@ -110,6 +119,19 @@ def test_killed_up_is_completed_by_the_next(lab):
     wait_until(lambda: all(result.ok for result in lab.nodes.try_run(["all"], "true")), goal="SSH", timeout=60)
     succeeds(lab, "up")
     assert has_the_commit(lab) and len(active(lab)) == 3
+
+
+def test_leader_of_an_interrupted_snapshot_does_not_pass_newer_data(lab):
+    former, state = lab.patroni.wait_for_leader(), lab.paths.root / "current/state.json"
+    interrupt(lab, ["snapshot", "held", "--force"], lambda: json.loads(state.read_text())["leaving"], signal.SIGKILL)
+    assert incidents.heal(lab).ok  # unlike the command, this leaves the snapshot unfinished
+    if lab.patroni.wait_for_leader() == former:
+        lab.patroni.switchover(lab.topology.replicas(former)[0])
+        lab.patroni.wait_for_healthy(timeout=60)
+    commit_without_replicas(lab)
+    take_down_like_a_reboot(lab.name)
+    succeeds(lab, "up")
+    assert has_the_commit(lab)
 
 
 def test_node_that_reboots_itself_starts_patroni(lab):

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import signal
+
+import pytest
+
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
+from tests.lab.start_order.states import cut_base_backup, cut_rewind, interrupt
 from tests.support import cluster_lab
-from tests.support.cluster_lab import sql
+from tests.support.cluster_lab import inside, sql
 from tests.support.instance import BIN, CONFIG, DATA, UNIT, VERSION
 from tests.support.writing_client import TABLE, WritingClient
 
@@ -114,3 +119,72 @@ def test_no_other_member_is_started_if_the_one_with_the_newest_data_fails(lab: L
         lab.nodes[primary].run(f"mv {CONFIG}.kept {CONFIG}")
     heal(lab)
     assert stored(lab) == [0, 1, 2]
+
+
+def rows_on(lab: Lab, node: str) -> list[tuple[int]]:
+    return lab.postgres.query(node, f"table {TABLE} order by id")[1]
+
+
+def fail_over(lab: Lab) -> tuple[str, str, str]:
+    """Stop the leader's Patroni, and return it, the new leader and its replica."""
+    former = lab.patroni.wait_for_leader()
+    lab.nodes[former].run(f"systemctl stop {UNIT}")
+    leader = lab.patroni.wait_for_leader(*lab.topology.replicas(former), timeout=60)
+    [replica] = set(lab.topology.postgres) - {former, leader}
+    insert(lab, leader, 1)
+    wait_until(lambda: rows_on(lab, replica) == [(1,)], goal="the replay", timeout=60)
+    return former, leader, replica
+
+
+@pytest.mark.parametrize("cut", [cut_rewind, cut_base_backup])
+def test_cut_copy_is_no_recovery_and_is_rebuilt(lab: Lab, cut) -> None:
+    former, leader, replica = fail_over(lab)
+    cut(lab, former, leader)
+    lab.nodes[replica].run(f"systemctl stop {UNIT}")
+    insert(lab, leader, 2)
+    lab.nodes[leader].run(f"systemctl stop {UNIT}")
+    remedies = advice(lab)
+    assert "start Patroni here first" in remedies[leader] and "patronictl remove" not in str(remedies)
+    heal(lab)
+    assert (lab.patroni.leader(), stored(lab), rows_on(lab, former)) == (leader, [1, 2], [(1,), (2,)])
+    assert inside(lab, former, f"ls -d {DATA}.diverged-*").returncode == 0
+
+
+def test_standby_whose_wal_ends_with_its_last_file_has_its_new_timeline(lab: Lab) -> None:
+    _, leader, replica = fail_over(lab)
+    end = sql(lab, leader, "select pg_switch_wal()")
+    caught_up = f"select pg_last_wal_replay_lsn() >= '{end}'"
+    wait_until(lambda: sql(lab, replica, caught_up) == "t", goal="the replay", timeout=30, every=0.02)
+    last = sql(lab, leader, f"select pg_walfile_name('{end}')")
+    inside(lab, leader, f"systemctl kill -s KILL {UNIT}; rm -rf {DATA}/*")
+    later_files = f"ls | grep -E '^[0-9A-F]{{24}}$' | awk '$0 > \"{last}\"'"  # recycled, or begun a moment later
+    inside(lab, replica, f"systemctl kill -s KILL {UNIT}; cd {DATA}/pg_wal && rm -f $({later_files})")
+    lab.etcd.release_leader_key(lab.topology.etcd)
+    heal(lab)
+    assert (lab.patroni.leader(), stored(lab)) == (replica, [1])
+
+
+def test_preallocated_wal_files_do_not_hide_the_end(lab: Lab) -> None:
+    primary, *_ = stop_one_by_one(lab)
+    # So many that one of them comes first in the directory, whatever its order is.
+    lab.nodes[primary].run(
+        f"cd {DATA}/pg_wal; last=$(ls | grep -E '^[0-9A-F]{{24}}$' | tail -n 1)\n"
+        "for n in $(seq 100); do truncate -s 16M ${last:0:16}$(printf %08X $((0x${last:16} + n))); done",
+        user="postgres",
+    )
+    assert "start Patroni here first" in advice(lab)[primary]
+
+
+@pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGKILL])
+def test_interrupted_healing_keeps_the_members_from_etcd_until_the_next(lab: Lab, how) -> None:
+    primary, *replicas = members(lab)
+    for number, node in enumerate([*replicas, primary]):
+        insert(lab, primary, number)
+        lab.containers.kill(node)
+    lab.etcd.release_leader_key(lab.topology.etcd)
+    interrupt(lab, ["heal"], lambda: lab.containers.state(replicas[0]) == "running", how)
+    wait_until(lambda: inside(lab, replicas[0], f"systemctl is-active {UNIT}").returncode == 0, goal="boot", timeout=60)
+    assert not any(cluster_lab.reaches(lab, replicas[0], member, 2379) for member in lab.topology.etcd)
+    heal(lab)
+    assert (lab.patroni.leader(), stored(lab)) == (primary, [0, 1, 2])
+    assert cluster_lab.left_outside(lab) == []

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import json
 import re
+import signal
+import time
 from itertools import count
 
 import pytest
 
 from labhelpers.common.waiting import wait_until
+from tests.lab.start_order.states import cut_rewind, interrupt
 from tests.support.cluster_lab import inside, sql
 from tests.support.dice import dice
 from tests.support.instance import DATA, SCOPE, UNIT
@@ -67,9 +70,9 @@ class Trial:
 
     def take_down(self, node, how):
         print(node, how)
-        self.had[node] = set() if how == "loses its data" else self.rows(node)
+        self.had[node] = set() if how in ("loses its data", "is rewound in part") else self.rows(node)
         self.up.remove(node)
-        if how == "is stopped":
+        if how in ("is stopped", "is rewound in part"):
             self.lab.nodes[node].run(f"systemctl stop {UNIT}")
             return
         if how == "loses its data":
@@ -82,6 +85,22 @@ def run(lab, *arguments):
     print(f"$ workshop {' '.join(arguments)}\n{result.stderr}{result.stdout}")
     assert result.returncode == 0
     return result.stdout
+
+
+def interrupt_a_command(lab, draw):
+    """The moment is drawn: some time after the first change of a node's state, or after a member has booted."""
+    arguments = draw.choice([["heal"], ["up"], ["snapshot", "interrupted", "--force"]])
+    before, member, delay = lab.containers.states(), draw.choice(lab.topology.postgres), draw.uniform(0, 4)
+    waits_for_boot, moments = draw.random() < 0.5, []
+
+    def is_time():
+        states = lab.containers.states()
+        if states != before and (states[member] == "running" or not waits_for_boot):
+            moments.append(time.monotonic() + delay)
+        return bool(moments) and time.monotonic() > moments[0]
+
+    print("interrupted:", *arguments)
+    interrupt(lab, arguments, is_time, draw.choice([signal.SIGINT, signal.SIGKILL]))
 
 
 def bring_back(lab, how):
@@ -113,15 +132,20 @@ def test_new_leader_has_every_acknowledged_row_that_a_member_still_had(lab, numb
         print("switchover to", successor)
         trial.settle(primary := trial.await_primary())
 
-    may_lose_data = draw.random() < 0.5
+    may_lose_data, needs_rebuild = draw.random() < 0.6, False
     for node in draw.sample(trial.up, len(trial.up)):
         hows = ["is stopped", "loses its power"]
         # Without the last primary's data, Patroni promotes only a member that was following it.
         if may_lose_data and (node != primary or len(trial.up) > 1):
             hows += ["loses its data"] * 2
+        if may_lose_data and node == primary and len(trial.up) > 1:
+            hows += ["is rewound in part"] * 6
         how = draw.choice(hows)
-        may_lose_data = may_lose_data and how != "loses its data"
-        if node == primary and how != "is stopped" and len(trial.up) > 1:
+        may_lose_data = may_lose_data and how in ("is stopped", "loses its power")
+        if primary and draw.random() < 0.4:
+            print("WAL switch at", position := sql(lab, primary, "select pg_switch_wal()"))
+            assert position
+        if node == primary and how in ("loses its power", "loses its data") and len(trial.up) > 1:
             lagging = draw.choice([other for other in trial.up if other != primary])
             sender = sql(lab, primary, f"select pid from pg_stat_replication where application_name = '{lagging}'")
             assert inside(lab, primary, f"kill -STOP {sender}").returncode == 0
@@ -129,13 +153,19 @@ def test_new_leader_has_every_acknowledged_row_that_a_member_still_had(lab, numb
         trial.take_down(node, how)
         if node == primary:
             primary = None
-            if trial.up and (how == "is stopped" or draw.random() < 0.3):
+            if trial.up and (how in ("is stopped", "is rewound in part") or draw.random() < 0.3):
                 trial.etcdctl(f"del {KEYS}/leader")  # as after the ttl
                 print("failover to", primary := trial.await_primary())
         if primary:
             trial.settle(primary)
+        if how == "is rewound in part":
+            cut_rewind(lab, node, primary)
+            lab.containers.kill(node)
+            needs_rebuild = True
     if draw.random() < 0.8:
         trial.etcdctl(f"del {KEYS}/leader")
+    if draw.random() < 0.4:
+        interrupt_a_command(lab, draw)
 
     bring_back(lab, COMMANDS[number % len(COMMANDS)])
 
@@ -143,3 +173,6 @@ def test_new_leader_has_every_acknowledged_row_that_a_member_still_had(lab, numb
     trial.up = list(lab.topology.postgres)
     leader = wait_until(trial.primary, goal="a new leader", timeout=90)
     assert expected and expected <= trial.rows(leader), f"{leader} leads; the members had {trial.had}"
+    if needs_rebuild:
+        run(lab, "heal")
+        assert all(expected <= trial.rows(node) for node in trial.up)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -9,14 +10,9 @@ import pytest
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.diagnosis.start_advice import ordered
-from labhelpers.lab.diagnosis.start_order import (
-    diverged_from,
-    first_to_start,
-    needs_start_order,
-    newest,
-    read_sync_members,
-)
-from labhelpers.lab.diagnosis.wal_ends import WalEnd, read_wal_ends
+from labhelpers.lab.diagnosis.start_order import needs_start_order, read_sync_members
+from labhelpers.lab.diagnosis.start_plan import diverged_from, first_to_start, newest
+from labhelpers.lab.diagnosis.wal_ends import CUT, WalEnd, read_wal_ends
 from labhelpers.lab.nodes.topology import load_topology
 
 TOPOLOGY = load_topology("test-unit")
@@ -133,8 +129,7 @@ def test_sync_key_names_the_leader_first(key, members):
     ],
 )
 def test_member_has_diverged_if_it_may_have_wal_that_the_leader_lacks(own, other, has_diverged):
-    nodes = nodes_that_print({"pg-1": "2\t0/32\tswitchover\n"})
-    assert diverged_from("pg-1", by_node(own, other, ...), nodes, TOPOLOGY) == ["pg-2"] * has_diverged
+    assert diverged_from("pg-1", by_node(replace(own, forks={2: 50}), other, ...)) == ["pg-2"] * has_diverged
 
 
 DOWN, UP, NEVER = "unit inactive enabled", "unit active enabled", "unit inactive disabled"
@@ -166,13 +161,29 @@ def test_order_matters_if_a_partition_keeps_the_others_from_the_race():
     assert needs_start_order(lab, nodes_that_print({}), is_partitioned=True)
 
 
+MEMBER = (
+    f"{DOWN}\ncontrol Database system identifier: 7\ncontrol Database cluster state: in archive recovery\n"
+    "control Latest checkpoint's TimeLineID: 1\ncontrol Latest checkpoint location: 0/10\nsetting has_data yes\n"
+)
+READ = f"{MEMBER}wal 0000000A between 0/20 and 0/30:\nfork 1\t0/20\tno recovery target specified\n"
+
+
 def test_wal_decides_over_the_control_file_and_a_failed_read_is_unknown():
-    member = (
-        f"{DOWN}\ncontrol Database system identifier: 7\ncontrol Database cluster state: in archive recovery\n"
-        "control Latest checkpoint's TimeLineID: 1\ncontrol Latest checkpoint location: 0/10\nsetting has_data yes\n"
-    )
-    outputs = {"pg-1": f"{member}wal 2 between 0/20 and 0/30:\n", "pg-2": member, "pg-3": DOWN}
-    assert read_wal_ends(nodes_that_print(outputs), TOPOLOGY) == {"pg-1": WalEnd(2, 0x30), "pg-2": None}
+    ends = read_wal_ends(nodes_that_print({"pg-1": READ, "pg-2": MEMBER, "pg-3": DOWN}), TOPOLOGY)
+    assert ends == {"pg-1": WalEnd(10, 0x30, forks={1: 0x20}), "pg-2": None}
+
+
+@pytest.mark.parametrize(("third", "ranked"), [(DOWN, []), (READ, ["pg-1", "pg-3"])])
+def test_different_instances_are_not_ranked_as_one(third, ranked):
+    outputs = {"pg-1": READ, "pg-2": READ.replace("identifier: 7", "identifier: 8"), "pg-3": third}
+    assert list(read_wal_ends(nodes_that_print(outputs), TOPOLOGY)) == ranked
+
+
+def test_cut_copy_is_never_advised_as_the_leader():
+    outputs = {"pg-1": f"{READ}setting is_cut yes\n", "pg-2": READ.replace("0000000A", "00000002"), "pg-3": DOWN}
+    ends = read_wal_ends(nodes_that_print(outputs), TOPOLOGY)
+    assert ends["pg-1"] == CUT
+    assert ordered(STOPPED, ends, TOPOLOGY)[0].node == "pg-2"
 
 
 def remedies(ends, sync=()):
