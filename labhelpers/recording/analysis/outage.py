@@ -116,6 +116,7 @@ def measure_outage(
         own_limit_seconds=_own_limit(failures or ()),
         slowdown=writes.slowdown,
         is_out_of_reach=writes.is_out_of_reach,
+        is_pinned=info is not None and info.pinned_to is not None,
     )
 
 

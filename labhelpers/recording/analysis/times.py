@@ -156,6 +156,7 @@ class OutageTimes:
         own_limit_seconds: The client's own time limit, if nothing else made its attempts fail.
         slowdown: The client's rate and latency under the incident.
         is_out_of_reach: Whether the client is a program that this incident cannot affect, so that nothing was tested.
+        is_pinned: Whether the client connects to only one node.
     """
 
     fault_at: float
@@ -189,6 +190,7 @@ class OutageTimes:
     own_limit_seconds: float | None = None
     slowdown: Slowdown = field(default_factory=Slowdown)
     is_out_of_reach: bool = False
+    is_pinned: bool = False
 
     @property
     def was_observed(self) -> bool:

@@ -139,12 +139,12 @@ class Outage(OutageTimes):
         """Say, with the figures, if a client was slow under the incident, has not recovered, or is waiting again."""
         sentences = self._slowness()
         recovery, client = self.recovery, client_label(self.client or "")
-        is_told = sentences and (self.is_hiccup or not self.interrupted) and not recovery.idle_workers
-        if recovery.is_complete is False and not is_told and (text := self._rates()):
+        is_only_slow = sentences and (self.is_hiccup or not self.interrupted) and not recovery.idle_workers
+        if recovery.is_complete is False and not is_only_slow and (text := self._rates()):
             if idle := recovery.idle_workers:
                 text += tr("; ") + tr("no commit from {workers}", workers=first_few(idle))
-            sentences.append(tr("Client {client} did not recover: {rates}.", client=client, rates=text))
-        if self.is_waiting_again:
+            sentences = [tr("Client {client} did not recover: {rates}.", client=client, rates=text)]
+        if self.is_waiting_again and not self.is_pinned:  # a former leader refuses its own client for good
             sentences.append(tr("Client {client} was waiting again at the end.", client=client))
         return sentences
 
