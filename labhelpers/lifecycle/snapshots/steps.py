@@ -143,6 +143,7 @@ class Transition:
             self.resume()
             require_room(lab, self._free)
             end_recording(lab.paths.recordings, "snapshot")
+            incidents.engine(lab).end_slowdowns()
             if kind != "state":  # the course creates none
                 warn_of_unlogged_tables(lab)
             snapshot = new_snapshot(lab, name, kind, expectations(lab), state=state)
@@ -196,6 +197,7 @@ class Transition:
             compatibility.require_usable(lab, target)
             require_room(lab, self._free)
             end_recording(lab.paths.recordings, "goto")
+            incidents.engine(lab).end_slowdowns()
             self._report(tr("Inspecting the current state"), lab.containers.states())
             if not keep or is_kept(lab):
                 return None
