@@ -318,24 +318,32 @@ def incident_text(incident: Incident, lab: str) -> str:
         lab: The lab's name, for the suggested ``heal`` command.
 
     Returns:
-        Its title, nodes, local start time and remaining time, and the command that undoes it.
+        Its title, nodes, strength, local start time and remaining time, and the command that undoes it.
     """
     from labhelpers.incidents.catalogue import title_of
 
     title, undo = title_of(incident.kind), command_hint("heal", lab)
     since = time_of_day(incident.since)
+    if incident.is_healing_step:
+        return tr(
+            "{title}: {where}, since {since}. If that command was interrupted, continue it: {undo}",
+            title=title,
+            where=incident.where,
+            since=since,
+            undo=undo,
+        )
     if incident.until_monotonic is None:
         return tr(
             "{title}: {where}, since {since}. It is undone when its notebook's kernel ends, or at once by: {undo}",
             title=title,
-            where=incident.where,
+            where=incident.summary,
             since=since,
             undo=undo,
         )
     return tr(
         "{title}: {where}, since {since}. It is undone in {left}, or at once by: {undo}",
         title=title,
-        where=incident.where,
+        where=incident.summary,
         since=since,
         left=duration(max(0.0, incident.remaining_seconds)),
         undo=undo,
