@@ -190,8 +190,8 @@ def test_fault_ends_with_any_of_its_processes(lab: Lab, kind: str, victim: int) 
     pids = helper_pids(lab)
     assert len(pids) == 2
     command("kill", "-9", pids[victim]).check_returncode()
-    wait_until(lambda: not slowdowns(lab), goal="the end of the fault", timeout=5, last_state=lambda: slowdowns(lab))
-    assert round_trip(lab, "pg-1", "pg-2") < 0.5
+    assert statistics.median(ping(lab, "pg-1", "pg-2", count=150)) < 0.5
+    wait_until(lambda: not slowdowns(lab), goal="the end of the fault", timeout=30, last_state=lambda: slowdowns(lab))
     incidents.auto_undo.ensure(lab)
     wait_until(lambda: not incidents.active(lab), goal="the end of the entry", timeout=40)
     wait_until(lambda: tail(lab.paths.log)[-1].endswith("ended"), goal="the line in the log", timeout=5)

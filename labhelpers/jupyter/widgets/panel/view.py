@@ -49,7 +49,9 @@ class PanelView:
         self.menu_buttons = {kind: self._new_button(kind) for kind in CATALOGUE}
         self._menu_texts = {kind: w.HTML() for kind in CATALOGUE}
         self.fields = {kind: _new_field(spec.strength) for kind, spec in CATALOGUE.items() if spec.strength}
-        entries = [w.HBox([text, *self._controls(kind, self.menu_buttons)]) for kind, text in self._menu_texts.items()]
+        self._pairs = {kind: w.HBox([field, self._new_button(kind)]) for kind, field in self.fields.items()}
+        columns = (self._menu_texts, self.fields, self.menu_buttons)
+        entries = [w.HBox([column[kind] for column in columns if kind in column]) for kind in CATALOGUE]
         self._menu = w.VBox(entries, layout=w.Layout(display="none")).add_class("workshop-menu")
         self._menu_toggle = w.Button(description=tr("All incidents") + " ▾").add_class("workshop-all")
         self._menu_toggle.on_click(lambda _: self._show_menu(self._menu.layout.display == "none"))
@@ -106,7 +108,8 @@ class PanelView:
             self._heading.value = markup("<b>{}</b>", tr("Incidents in this chapter")) if self.kinds else ""
             running = [button.key for button in state.buttons if button.runs]
             keys = list(dict.fromkeys([*self.kinds, *running]))
-            self.buttons = {key: self.buttons.get(key) or self._new_button(key) for key in keys}
+            known = self.buttons | {kind: pair.children[1] for kind, pair in self._pairs.items()}
+            self.buttons = {key: known.get(key) or self._new_button(key) for key in keys}
             for button in state.buttons:
                 for widget in self._widgets_of(button.key):
                     self._show_button(widget, button, busy=button.key in busy)
@@ -116,7 +119,7 @@ class PanelView:
                     field.disabled = button.runs
                     if button.strength is not None:
                         field.value = button.strength
-            self._row.children = tuple(widget for key in keys for widget in self._controls(key, self.buttons))
+            self._row.children = tuple(self._pairs.get(key, widget) for key, widget in self.buttons.items())
             _set_class(self._heal, "workshop-busy", "heal" in busy)
             self.show_message(message)
 
@@ -132,9 +135,6 @@ class PanelView:
         """
         for widget in [self._heal] if key == "heal" else self._widgets_of(key):
             widget.add_class("workshop-busy")
-
-    def _controls(self, key: str, buttons: dict[str, w.Button]) -> list[w.Widget]:
-        return [widgets[key] for widgets in (self.fields, buttons) if key in widgets]
 
     def _widgets_of(self, key: str) -> list[w.Button]:
         return [buttons[key] for buttons in (self.buttons, self.menu_buttons) if key in buttons]
@@ -164,7 +164,8 @@ class PanelView:
 
     def close(self) -> None:
         """Close all widgets. An open box with a closed child would keep a reloaded page from restoring any widget."""
-        _close_tree(self.widget)
+        for widget in (self.widget, *self._pairs.values()):
+            _close_tree(widget)
 
 
 def _new_field(strength: Strength) -> w.FloatText:

@@ -316,3 +316,14 @@ def test_chip_translates_patronis_state(engine: Engine, state: str) -> None:
     with speaking("fr"):
         panel = panel_state(replace(lab_state, cluster=replace(lab_state.cluster, members=members)))
     assert state not in chip(panel, "pg-2")
+
+
+def test_field_shows_the_strength_of_its_running_incident(engine: Engine, driver: ScriptedDriver) -> None:
+    view = PanelView(driver.topology, [], on_incident=print, on_heal=print)
+    field = view.fields["slow-disk"]
+    entry = engine.inject("slow-disk", strength={"fsync_ms": 250})
+    view.show(state_of(engine), "", busy=set())
+    assert (field.value, field.disabled) == (250, True)
+    engine.undo(entry.id)
+    view.show(state_of(engine), "", busy=set())
+    assert (field.value, field.disabled) == (250, False)
