@@ -23,7 +23,7 @@ import psycopg
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, seconds, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters.ch17_client_routing import haproxy
+from labhelpers.course.chapters.ch17_client_routing import HAPROXY, PGBOUNCER, haproxy
 from labhelpers.lab.lab import Lab
 from labhelpers.recording import experiment
 from labhelpers.recording.analysis.outage import find_fault
@@ -43,6 +43,17 @@ WRITES_TIMEOUT_SECONDS = 60.0
 HAPROXY_TIMEOUT_SECONDS = 30.0
 HANGS_SECONDS = 5.0
 """An idle connection counts as hanging if it gets no answer within this time."""
+_REPLACE_FILE = """set -e
+text=$(cat)
+debians=$(dpkg-query -W -f '${Conffiles}\\n' haproxy pgbouncer)
+if [ -s "$FILE" ] && [ "$(cat "$FILE")" != "$text" ] && [[ $debians != *"$FILE $(md5sum <"$FILE" | cut -c-32)"* ]]; then
+  copy=$FILE.$(date +%Y%m%d-%H%M%S)
+  cp -p --backup=numbered "$FILE" "$copy"
+  echo "$copy"
+fi
+printf '%s\\n' "$text" >"$FILE"
+"""
+"""Writes its input to ``$FILE``. If that was neither this text nor Debian's, it keeps a copy and prints its path."""
 
 type IdleState = Literal["writes", "error", "hangs"]
 _STATES: dict[IdleState, LazyText] = {
@@ -205,17 +216,24 @@ class RoutingExperiment:
 def set_up(lab: Lab) -> None:
     """Install HAProxy and PgBouncer on the backup server, and wait until HAProxy routes to the leader.
 
+    Their configuration is replaced by that of chapter 17. An edited file is first copied, and the copy's path printed.
+
     Raises:
         LabError: A command fails on the backup server, or HAProxy does not route to the leader in time.
     """
     node = lab.nodes[lab.topology.backup[0]]
     client = f"postgresql-client-{lab.topology.postgres_version}"
     node.run(f"apt-get install -y -qq haproxy pgbouncer {client}", login=True, timeout=300)
-    for name in ("haproxy.cfg", "pgbouncer.ini"):
-        text = (resources.files(__package__) / "proxies" / name).read_text(encoding="utf-8")
-        node.write(f"/etc/{name.partition('.')[0]}/{name}", text)
-    script = """printf '"app" "%s"\\n' "$PASSWORD" >/etc/pgbouncer/userlist.txt; systemctl restart haproxy pgbouncer"""
-    node.run(script, env={"PASSWORD": lab.secret("app")})
+    proxies = resources.files(__package__) / "proxies"
+    files = {
+        HAPROXY: (proxies / "haproxy.cfg").read_text(encoding="utf-8"),
+        PGBOUNCER: (proxies / "pgbouncer.ini").read_text(encoding="utf-8"),
+        "/etc/pgbouncer/userlist.txt": f'"app" "{lab.secret("app")}"',
+    }
+    for path, text in files.items():
+        if copy := node.run(_REPLACE_FILE, env={"FILE": path}, input=text).stdout.strip():
+            print(tr("{path} on {node} was edited; it is kept as {copy}.", path=path, node=node.name, copy=copy))
+    node.run("systemctl restart haproxy pgbouncer")
     _wait_for_haproxy(lab)
 
 
