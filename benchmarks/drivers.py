@@ -1,8 +1,9 @@
-"""How three drivers get through a change of leader: ``python -m benchmarks.drivers [--lab NAME] [--rounds N]``.
+"""How three drivers get through an outage: ``python -m benchmarks.drivers [--lab NAME] [--rounds N]``.
 
 The programs of ``notebooks/drivers`` run with and without their settings, directly and through HAProxy: all twelve in
-each recording. A round has a switchover, a power cut and a freeze. Prints the table of the runbook page ``drivers`` in
-both languages; exit status 1 if a result is unknown. It needs Node.js, and installs Java and its libraries with APT.
+each recording. A round has a switchover, a power cut, a frozen leader and a frozen synchronous standby. Prints the
+table of the runbook page ``drivers`` in both languages; exit status 1 if a result is unknown. It needs Node.js, and
+installs Java and its libraries with APT.
 """
 
 from __future__ import annotations
@@ -28,12 +29,12 @@ from tests.support import drivers
 from tests.support.drivers import Variant
 from tests.support.options import lab_to_break
 
-TIMEOUTS = {"switchover": 30.0, "primary-power-cut": 60.0, "primary-frozen": 60.0}
+TIMEOUTS = {"switchover": 30.0, "primary-power-cut": 60.0, "primary-frozen": 60.0, drivers.STANDBY_FROZEN: 60.0}
 """For each incident, the seconds after which a program counts as hung. The page quotes them."""
 VARIANTS = [Variant(*values) for values in itertools.product(drivers.COMMANDS, (False, True), (False, True))]
 HEADINGS = {
-    "en": ("driver", "route", "settings", "switchover", "power cut", "freeze"),
-    "fr": ("pilote", "route", "réglages", "switchover", "coupure de courant", "gel"),
+    "en": ("driver", "route", "settings", "switchover", "power cut", "frozen leader", "frozen standby"),
+    "fr": ("pilote", "route", "réglages", "switchover", "coupure de courant", "leader gelé", "secondaire gelé"),
 }
 WORDS = {
     "en": {},
@@ -70,7 +71,7 @@ def table(outcomes: Outcomes, language: str) -> str:
         cells = [cell(outcomes[variant, incident], language) for incident in TIMEOUTS]
         rows.append([*(WORDS[language].get(label, label) for label in labels), *cells])
     heading, *lines = (f"| {' | '.join(row)} |" for row in rows)
-    return "\n".join([heading, "|---|---|---|--:|--:|--:|", *lines])
+    return "\n".join([heading, "|---|---|---|" + "--:|" * len(TIMEOUTS), *lines])
 
 
 def versions(directory: Path) -> str:

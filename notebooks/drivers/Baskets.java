@@ -36,8 +36,8 @@ public class Baskets implements Runnable {
         config.setUsername(System.getenv("PGUSER"));
         config.setPassword(System.getenv("PGPASSWORD"));
         if (!List.of(args).contains("--defaults")) {
-            config.addDataSourceProperty("connectTimeout", "2");
-            config.addDataSourceProperty("socketTimeout", "3");
+            config.addDataSourceProperty("connectTimeout", "5");
+            config.addDataSourceProperty("tcpKeepAlive", "true");
         }
         var pool = new HikariDataSource(config);
         var threads = Executors.newScheduledThreadPool(3);

@@ -17,8 +17,9 @@ let pool;
 if (process.argv.includes("--defaults")) {
   pool = new Pool();
 } else {
-  pool = new Pool({ connectionTimeoutMillis: 2000, query_timeout: 3000 });
+  pool = new Pool({ connectionTimeoutMillis: 5000, keepAlive: true, keepAliveInitialDelayMillis: 4000 });
   pool.on("error", (error) => console.error(`idle connection lost: ${error.message}`));
+  pool.on("connect", (client) => client.on("error", () => {})); // its query fails instead
 }
 
 async function work(worker) {

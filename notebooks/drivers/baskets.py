@@ -26,7 +26,7 @@ log = logging.getLogger("baskets")
 if "--defaults" in sys.argv:
     engine = create_engine(URL)
 else:
-    timeouts = {"connect_timeout": 2, "tcp_user_timeout": 3000, "keepalives_idle": 2, "keepalives_interval": 1}
+    timeouts = {"connect_timeout": 5, "tcp_user_timeout": 10000, "keepalives_idle": 4, "keepalives_interval": 1}
     engine = create_engine(URL, connect_args=timeouts, pool_pre_ping=True)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import ast
+import re
 import shutil
 import subprocess
 import sys
@@ -31,6 +33,7 @@ JAVA_PACKAGES = ("default-jdk-headless", "libhikaricp-java", "libpostgresql-jdbc
 CLASSPATH = ":".join(f"/usr/share/java/{jar}.jar" for jar in ("HikariCP", "postgresql", "slf4j-api", "slf4j-simple"))
 CLOSING_PORT = 5001
 INSTALL_SECONDS = 600
+STANDBY_FROZEN = "synchronous-standby-frozen"
 
 
 class Variant(NamedTuple):
@@ -44,6 +47,20 @@ class Variant(NamedTuple):
     def name(self) -> str:
         route = "HAProxy" if self.is_proxied else "direct"
         return f"{self.driver} {route} {'settings' if self.has_settings else 'defaults'}"
+
+
+def page_lines(driver: str, language: str = "en") -> str:
+    """Return the lines that the runbook page tells the users of a driver to copy."""
+    page = (notebooks_directory() / language / "runbooks" / "drivers.md").read_text(encoding="utf-8")
+    [section] = [section for section in page.split("\n## ")[1:] if f"/drivers/{COMMANDS[driver][1]})" in section]
+    [lines] = re.findall(r"```\w+\n(.*?)```", section, re.S)
+    return str(lines)
+
+
+def libpq_options() -> dict[str, int]:
+    """Return the page's options for libpq."""
+    [options] = re.findall(r"{.*}", page_lines("SQLAlchemy"))
+    return dict(ast.literal_eval(options))
 
 
 def install(directory: Path) -> None:
@@ -64,19 +81,25 @@ def prepare(lab: Lab) -> None:
 def measure(
     lab: Lab, directory: Path, incident: str, variants: Collection[Variant], *, timeout: float, delay: float = 0.0
 ) -> dict[Variant, pd.Series]:
-    """Record all variants in one incident or ``switchover``, heal the lab, and return their rows of ``results``.
+    """Record all variants in one incident, heal the lab, and return their rows of ``results``.
 
     Args:
+        incident: An incident of the catalogue, ``switchover``, or ``STANDBY_FROZEN``, which runs in synchronous mode.
         timeout: Seconds after which a program without a commit counts as hung.
         delay: Seconds to wait before the incident, which move it in the HA loop cycle.
     """
-    leader = lab.patroni.wait_for_healthy(timeout=120).leader.node
+    lab.patroni.patch_config({"synchronous_mode": incident == STANDBY_FROZEN or None})
+    cluster = lab.patroni.wait_for_healthy(timeout=120)
+    leader = cluster.leader.node
     programs = [_program(lab, directory, variant, leader) for variant in variants]
     with experiment.start(lab, f"drivers-{incident}", others=programs) as run, ExitStack() as undo:
         time.sleep(delay)
         if incident == "switchover":
             run.mark("switchover")
             lab.patroni.switchover(lab.topology.replicas(leader)[0])
+        elif incident == STANDBY_FROZEN:
+            [standby] = [member.node for member in cluster.members if member.is_synchronous]
+            undo.enter_context(incidents.incident(lab, "replica-frozen", standby))
         else:
             undo.enter_context(incidents.incident(lab, incident))
         experiment.wait_for_writes(run, timeout, client=[program.name for program in programs])

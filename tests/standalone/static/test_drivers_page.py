@@ -20,12 +20,12 @@ def page(request: pytest.FixtureRequest) -> str:
     return (NOTEBOOKS / request.param / "runbooks" / "drivers.md").read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("file", [file for _, file in drivers.COMMANDS.values()])
-def test_lines_to_copy_are_all_the_settings_of_the_program(page: str, file: str) -> None:
-    program = (NOTEBOOKS / "drivers" / file).read_text(encoding="utf-8")
+@pytest.mark.parametrize("language", ["en", "fr"])
+@pytest.mark.parametrize("driver", drivers.COMMANDS)
+def test_lines_to_copy_are_all_the_settings_of_the_program(driver: str, language: str) -> None:
+    program = (NOTEBOOKS / "drivers" / drivers.COMMANDS[driver][1]).read_text(encoding="utf-8")
     settings = SETTINGS.search(program, program.rindex("\n", 0, program.index('"--defaults"')))
-    [section] = [section for section in page.split("\n## ")[1:] if f"/drivers/{file})" in section]
-    assert re.findall(r"```\w+\n(.*?)```", section, re.S) == [textwrap.dedent(settings["lines"])]
+    assert drivers.page_lines(driver, language) == textwrap.dedent(settings["lines"])
 
 
 def test_page_measures_as_the_lab_test_does(page: str) -> None:
@@ -33,5 +33,5 @@ def test_page_measures_as_the_lab_test_does(page: str) -> None:
         assert text in page
 
 
-def test_page_has_at_most_900_words(page: str) -> None:
-    assert sum(any(map(str.isalnum, word)) for word in page.split()) <= 900
+def test_page_has_at_most_1050_words(page: str) -> None:
+    assert sum(any(map(str.isalnum, word)) for word in page.split()) <= 1050

@@ -20,10 +20,11 @@ from labhelpers.course.chapters.ch17_client_routing.route_comparison import (
 )
 from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.recording.analysis.outage import measure_outage
-from labhelpers.recording.collectors.workload_launcher import TIME_LIMITS, Client
+from labhelpers.recording.collectors.workload_launcher import Client
 from labhelpers.recording.records import Attempt, ClientInfo, Mark, client_label
 from labhelpers.recording.storage import Recording
 from tests.support.course_files import read_course
+from tests.support.drivers import libpq_options
 from tests.support.scripted_lab import topology
 
 NAMES = {"libpq": "app-1", **{way.name: f"{way.client_name}-1" for way in ROUTES if way.port}}
@@ -97,12 +98,13 @@ def test_proxied_client_connects_only_to_the_proxy() -> None:
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_the_chapter_recommends_the_time_limits_of_the_courses_own_client(language: Language) -> None:
+def test_the_chapter_recommends_the_timeouts_of_the_drivers_page(language: Language) -> None:
     (chapter,) = (candidate for candidate in read_course() if candidate.number == "17")
     text = "\n".join(cell.text for cell in chapter.cells_in(language))
     (conninfo,) = re.findall(r"```\n\s*(host=pg-1[^`]*)```", text)
     expected_parameters = {"host": "pg-1,pg-2,pg-3", "target_session_attrs": "read-write"}
-    assert conninfo_to_dict(conninfo) == expected_parameters | {name: str(value) for name, value in TIME_LIMITS.items()}
+    timeouts = {name: str(value) for name, value in libpq_options().items()}
+    assert conninfo_to_dict(conninfo) == expected_parameters | timeouts
 
 
 @pytest.mark.parametrize("language", ["en", "fr"])
