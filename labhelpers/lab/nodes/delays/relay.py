@@ -9,6 +9,7 @@ See https://docs.kernel.org/networking/tuntap.html, and ``fwd`` in nft(8).
 from __future__ import annotations
 
 import fcntl
+import io
 import os
 import select
 import socket
@@ -50,16 +51,16 @@ def relay(table: str, tap: str, sites: Sites, delay_seconds: float) -> Iterator[
         end = time.monotonic() + POLL_SECONDS
         while (now := time.monotonic()) < end:
             while frames and frames[0][0] <= now:
-                os.write(device, frames.popleft()[1])
+                device.write(frames.popleft()[1])
             if select.select([device], [], [], (min(frames[0][0], end) if frames else end) - now)[0]:
-                frames.append((time.monotonic() + delay_seconds, os.read(device, LARGEST_FRAME_BYTES)))
+                frames.append((time.monotonic() + delay_seconds, device.read(LARGEST_FRAME_BYTES)))
     subprocess.run(["nft", _removal(table)], check=True)
     sys.exit("nft was killed")
 
 
-def _create_tap(name: str) -> int:
+def _create_tap(name: str) -> io.FileIO:
     """Create a tap device, which disappears with this process. Offloading lets 64 kB pass as one frame."""
-    device = os.open("/dev/net/tun", os.O_RDWR)
+    device = io.FileIO("/dev/net/tun", "r+")
     fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", name.encode(), IFF_TAP | IFF_NO_PI | IFF_VNET_HDR))
     fcntl.ioctl(device, TUNSETOFFLOAD, TUN_F_CSUM | TUN_F_TSO4)
     # A new address of this machine would abort Chromium's requests. This fails on a kernel without IPv6.
