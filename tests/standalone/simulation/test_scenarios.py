@@ -178,9 +178,9 @@ def test_failsafe_mode_survives_a_dcs_outage_of_any_length() -> None:
     assert limit and limit.is_lower_bound
 
 
-@pytest.mark.parametrize(("retry_timeout", "receives_error"), [(21, False), (22, True)])
+@pytest.mark.parametrize(("retry_timeout", "receives_error"), [(20, False), (21, True)])
 def test_long_retry_timeout_defeats_failsafe_mode_in_two_versions(retry_timeout: int, receives_error: bool) -> None:
-    """The limit and the versions are those of Patroni's own client against a real etcd."""
+    """The limit is the lab's, and the versions are those of Patroni's own client against a real etcd."""
     is_demoted = receives_error and __version__ in ("4.0.7", "4.1.0")
     cluster = configured(failsafe_mode=True, ttl=70, retry_timeout=retry_timeout)
     loss = result(cluster, "dcs-majority-lost")

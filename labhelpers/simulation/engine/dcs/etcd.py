@@ -28,8 +28,11 @@ ELECTION_SECONDS = (1.0, 2.2)
 etcd's election timeout is 1 s; a candidate waits up to twice as long
 (https://etcd.io/docs/v3.5/tuning/#time-parameters).
 """
-REQUEST_SECONDS = 7.0
-"""The time after which a node gives up a request: 5 s and two election timeouts (server/config/config.go)."""
+REQUEST_SECONDS = 6.85
+"""The time after which a node gives up a request: 5 s and two election timeouts (server/config/config.go).
+
+It is a little less than 7 s here, because a real client whose own timeout is 7 s sometimes receives the error too.
+"""
 LEASES_EVERY_SECONDS = 0.5
 """The interval at which etcd's leader looks for expired leases (server/lease/lessor.go)."""
 FIRST_TERM = 2
