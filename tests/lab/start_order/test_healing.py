@@ -183,7 +183,12 @@ def test_interrupted_healing_keeps_the_members_from_etcd_until_the_next(lab: Lab
         lab.containers.kill(node)
     lab.etcd.release_leader_key(lab.topology.etcd)
     interrupt(lab, ["heal"], lambda: lab.containers.state(replicas[0]) == "running", how)
-    wait_until(lambda: inside(lab, replicas[0], f"systemctl is-active {UNIT}").returncode == 0, goal="boot", timeout=60)
+
+    def runs_patroni() -> bool:
+        lab.containers.start(replicas[0])  # the signal may have ended its lxc-start too
+        return inside(lab, replicas[0], f"systemctl is-active {UNIT}").returncode == 0
+
+    wait_until(runs_patroni, goal="Patroni", timeout=60, every=0.5)
     assert not any(cluster_lab.reaches(lab, replicas[0], member, 2379) for member in lab.topology.etcd)
     heal(lab)
     assert (lab.patroni.leader(), stored(lab)) == (primary, [0, 1, 2])

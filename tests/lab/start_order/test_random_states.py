@@ -153,8 +153,10 @@ def test_new_leader_has_every_acknowledged_row_that_a_member_still_had(lab, numb
         trial.take_down(node, how)
         if node == primary:
             primary = None
-            if trial.up and (how in ("is stopped", "is rewound in part") or draw.random() < 0.3):
-                trial.etcdctl(f"del {KEYS}/leader")  # as after the ttl
+            is_released = how in ("is stopped", "is rewound in part")
+            if trial.up and (is_released or draw.random() < 0.3):
+                if not is_released:  # otherwise the key may be its successor's by now
+                    trial.etcdctl(f"del {KEYS}/leader")  # as after the ttl
                 print("failover to", primary := trial.await_primary())
         if primary:
             trial.settle(primary)
