@@ -95,6 +95,16 @@ groups:
           summary: "etcd at {{ $labels.instance }} does not answer, or has no leader."
           runbook_url: REPOSITORY_URL/notebooks/en/runbooks/replace-etcd-member.md
 
+      # Patroni writes so little that the 99th percentile is about the slowest fsync. "for" is below the range, so one
+      # stall fires this alert, as it can demote the leader. etcd counts an fsync only once it has ended.
+      - alert: EtcdSlowDisk
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd"}[5m])) > 0.5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "etcd at {{ $labels.instance }} has waited over half a second for its disk."
+          runbook_url: REPOSITORY_URL/notebooks/en/runbooks/alerts.md#etcdslowdisk
+
       # Patroni omits patroni_postgres_streaming while PostgreSQL is down.
       - alert: ReplicaNotStreaming
         expr: up{job="patroni"} == 1 unless on (job, instance) (patroni_primary == 1 or patroni_postgres_streaming == 1)

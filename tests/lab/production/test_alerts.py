@@ -139,6 +139,15 @@ def test_etcd_quota_alert_fires_until_the_documented_repair(lab: Lab) -> None:
     alerts.wait_until_quiet(lab)
 
 
+def test_slow_disk_fires_one_alert_for_its_etcd_member_while_the_probe_commits(lab: Lab) -> None:
+    enable_mode(lab, "sync")
+    follower = next(node for node in lab.topology.etcd if node != lab.etcd.leader())
+    with incidents.incident(lab, "slow-disk", follower, fsync_ms=600):
+        alerts.wait_for(lab, "EtcdSlowDisk")
+        assert alerts.values(lab, 'count(ALERTS{alertstate="firing", severity!="info"})') == [1]
+        assert alerts.values(lab, f'ALERTS{{alertname="EtcdSlowDisk", instance="{follower}:2379"}}') == [1]
+
+
 @pytest.mark.parametrize(("incident", "is_synchronous"), [("patroni-crash", False), ("patroni-frozen", True)])
 def test_split_brain_alert_fires_although_patroni_reports_one_primary(
     lab: Lab, incident: str, is_synchronous: bool
