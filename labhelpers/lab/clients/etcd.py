@@ -47,6 +47,10 @@ _STILL_FULL = LazyText(
 )
 
 
+class EtcdTimeoutError(EtcdUnreachableError):
+    """An etcd member accepts the connection, but does not answer in time."""
+
+
 @dataclass(frozen=True, slots=True)
 class EtcdMember:
     """A member as the etcd cluster lists it.
@@ -416,7 +420,8 @@ class Etcd:
             answer = etcd_service(self._topology, node).ask(method, path, json=body, timeout=timeout)
         except httpx2.TimeoutException as error:
             reason = tr("no answer within {timeout}", timeout=in_seconds(timeout))
-            raise EtcdUnreachableError(node, reason, lab) from error
+            is_connected = isinstance(error, httpx2.ReadTimeout)
+            raise (EtcdTimeoutError if is_connected else EtcdUnreachableError)(node, reason, lab) from error
         except httpx2.HTTPError as error:
             raise (EtcdRefusedError if is_of_tls(error) else EtcdUnreachableError)(node, str(error), lab) from error
         if answer.status_code != httpx2.codes.OK:

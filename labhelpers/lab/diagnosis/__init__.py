@@ -4,10 +4,10 @@ Start with ``health_problems``, which examines the whole cluster (``diagnose``) 
 ``assess`` completes its result for the user.
 
 **Invariant.** Nothing here changes the lab's data, and nothing is guessed: each ``Problem`` is proved by the member
-list, by a log line, or by WAL positions and timelines. ``diverged`` is never set because of a log line: only for a
-position that is not in the leader's history, or for different records at that position in the leader's WAL. Healing
-rebuilds a member for no other reason. Both are read from PostgreSQL and its files, never from a cache of Patroni: first
-the member's position, then the leader's, and last the leader key.
+list, by a log line, by a measurement, or by WAL positions and timelines. ``diverged`` is never set because of a log
+line: only for a position that is not in the leader's history, or for different records at that position in the leader's
+WAL. Healing rebuilds a member for no other reason. Both are read from PostgreSQL and its files, never from a cache of
+Patroni: first the member's position, then the leader's, and last the leader key.
 """
 
 from __future__ import annotations

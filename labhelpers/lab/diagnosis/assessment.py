@@ -17,15 +17,17 @@ from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.diagnosis.health import health_problems
 from labhelpers.lab.diagnosis.log_messages import patroni_stopped, why_it_fails, with_unreadable_logs
 from labhelpers.lab.diagnosis.node_reports import Runs, reports
+from labhelpers.lab.diagnosis.packet_loss import lossy_links, lost_pings
 from labhelpers.lab.diagnosis.problem import Problem, silent_node
 from labhelpers.lab.diagnosis.restore import RESTORE_IN_PROGRESS
+from labhelpers.lab.diagnosis.slow_disk import slow_etcd_disks, slow_postgres_disks
 from labhelpers.lab.diagnosis.start_advice import with_start_order
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 
 _NO_QUORUM = frozenset({"etcd-no-majority", "etcd-no-leader"})
 _NEED_NO_QUORUM = frozenset(
-    {"link-down", "link-detached", "frozen", "stopped", "absent", "disk-full", "postgres-hangs"}
+    {"link-down", "link-detached", "frozen", "stopped", "absent", "disk-full", "postgres-hangs", "packet-loss"}
 )
 """The problems of PostgreSQL nodes that can be repaired while etcd has no quorum."""
 _NO_DCS = frozenset({"etcd-unreached", "etcd-login"})
@@ -33,6 +35,12 @@ _NO_DCS = frozenset({"etcd-unreached", "etcd-login"})
 _NO_CONNECTION = frozenset({"cannot-connect", "copy-failed"})
 """The problems that every replica has if the leader is down."""
 _DOWN = frozenset({"leader-down", "link-down", "link-detached", "postgres-hangs", "disk-full"})
+_UNREACHED = frozenset({"node-silent", "link-down", "link-detached"})
+_LATE_COMMIT = frozenset({"commit-hangs", "commits-wait", "replay-behind"})
+"""The problems that a slow disk under PostgreSQL causes."""
+_SLOW = frozenset({"etcd-slow-disk", "packet-loss"})
+_TIMED_OUT = frozenset({"etcd-no-leader", "etcd-unreached"})
+"""The problems that either of these causes on other nodes too."""
 
 
 def assess(lab: Lab, cluster: Cluster | None, nodes: Nodes) -> list[Problem]:
@@ -57,10 +65,28 @@ def assess(lab: Lab, cluster: Cluster | None, nodes: Nodes) -> list[Problem]:
     if cluster:
         problems += _scheduled_operations(cluster)
     leader = cluster.leader.node if cluster and cluster.leader else None
+    problems = _with_slow_causes(problems, lab, leader, nodes, states)
     problems = without_remedies_for_consequences(problems, leader, lab.topology.postgres)
     if not problems or any(problem.kind == RESTORE_IN_PROGRESS for problem in problems):
         return problems
     return with_start_order(problems, lab, nodes)
+
+
+def _with_slow_causes(
+    problems: Sequence[Problem], lab: Lab, leader: str | None, nodes: Nodes, states: Mapping[str, str]
+) -> list[Problem]:
+    """Add the slow disks and the lossy links. A slow disk replaces the other guesses at why its node's WAL is late."""
+    topology, unreached = lab.topology, {problem.node for problem in problems if problem.kind in _UNREACHED}
+    etcd, postgres = (
+        [node for node in group if states[node] == "running" and node not in unreached]
+        for group in (topology.etcd, topology.postgres)
+    )
+    causes = slow_etcd_disks(nodes, etcd)
+    if leader in postgres and any(problem.kind in _LATE_COMMIT for problem in problems):
+        causes += slow_postgres_disks(lab, leader, nodes, postgres)
+    slow = {cause.node for cause in causes}
+    others = [problem for problem in problems if not (problem.kind in _LATE_COMMIT and problem.node in slow)]
+    return [*causes, *lossy_links(lost_pings(nodes, [*etcd, *postgres], topology)), *others]
 
 
 def _explained(problems: Sequence[Problem]) -> set[str | None]:
@@ -156,8 +182,12 @@ def without_remedies_for_consequences(
     lacks_quorum = any(problem.kind in _NO_QUORUM for problem in problems)
     is_recovering = any(problem.kind == RESTORE_IN_PROGRESS for problem in problems)
     of_leader = {problem.kind for problem in problems if leader and problem.node == leader}
+    is_slow = any(problem.kind in _SLOW for problem in problems)
+    slow_etcd = {problem.node for problem in problems if problem.kind == "etcd-slow-disk"}
 
     def is_consequence(problem: Problem) -> bool:
+        if (is_slow and problem.kind in _TIMED_OUT) or (problem.kind == "etcd-down" and problem.node in slow_etcd):
+            return True
         if is_recovering and (problem.node in members or problem.prevents_leader or problem.kind == "paused"):
             return problem.kind != RESTORE_IN_PROGRESS
         if lacks_quorum and (problem.node in members or problem.prevents_leader):

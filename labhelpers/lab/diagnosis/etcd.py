@@ -21,6 +21,7 @@ from labhelpers.common.tls_errors import tls_remedy
 from labhelpers.lab.clients.etcd import Etcd, EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis.etcd_membership import Membership, member_of, read_membership
 from labhelpers.lab.diagnosis.node_reports import Runs
+from labhelpers.lab.diagnosis.packet_loss import PACKETS, lost_pings
 from labhelpers.lab.diagnosis.problem import Problem, joined, silent_node
 from labhelpers.lab.nodes.topology import Topology
 
@@ -110,7 +111,7 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
         return problems + [_separate_cluster_problem(node, topology) for node in apart]
     if len(membership.answering) < membership.majority:
         return [_no_majority(membership), *problems]
-    return problems if refusals else [*problems, _no_leader(list(statuses), topology)]
+    return problems if refusals else [*problems, _no_leader(list(statuses), nodes, topology)]
 
 
 def _unreachable_problems(
@@ -119,7 +120,7 @@ def _unreachable_problems(
     """Return a problem for each node whose etcd does not answer, although it is meant to run."""
     members = tuple(membership.members.values()) if has_leader else ()
     return [
-        _unreachable_problem(node, report, members, topology)
+        _unreachable_problem(node, report, members, topology, is_late=node in membership.late)
         for node, report in reports.items()
         if report.enabled or node in membership.members or (report.installed and not members)
     ]
@@ -136,18 +137,14 @@ def _no_majority(membership: Membership) -> Problem:
     return Problem("etcd-no-majority", None, text, endangers_failover=True)
 
 
-def _no_leader(answering: Sequence[str], topology: Topology) -> Problem:
-    node_list, doctor = joined(answering), command_hint("doctor", topology.lab)
-    return Problem(
-        "etcd-no-leader",
-        None,
-        tr(
-            "etcd answers on {who} but has no leader: an election is going on, or they do not reach each other",
-            who=node_list,
-        ),
-        remedy=tr("if this lasts, see whether this machine's firewall separates them: {doctor}", doctor=doctor),
-        endangers_failover=True,
-    )
+def _no_leader(answering: Sequence[str], nodes: Runs, topology: Topology) -> Problem:
+    text = tr("etcd answers on {who} but has no leader", who=joined(answering))
+    remedy = tr("if this lasts, read its log: journalctl -u {unit} -n 20", unit="etcd")
+    if cut := [link for link, lost in lost_pings(nodes, answering, topology).items() if lost == PACKETS]:
+        text += tr(", and {node} gets no answer to ping from {peer}", node=cut[0][0], peer=cut[0][1])
+        doctor = command_hint("doctor", topology.lab)
+        remedy = tr("if this lasts, see whether this machine's firewall separates them: {doctor}", doctor=doctor)
+    return Problem("etcd-no-leader", None, text, remedy=remedy, endangers_failover=True)
 
 
 def _absent_members(membership: Membership, topology: Topology) -> Iterator[Problem]:
@@ -271,7 +268,7 @@ def _requires_password(etcd: Etcd, node: str) -> bool:
 
 
 def _unreachable_problem(
-    node: str, report: ServiceReport, members: Sequence[EtcdMember], topology: Topology
+    node: str, report: ServiceReport, members: Sequence[EtcdMember], topology: Topology, *, is_late: bool
 ) -> Problem:
     log = "journalctl -u etcd" if report.line else ""
     outside = tr("etcd does not belong to the others' cluster, and no restart changes that")
@@ -299,6 +296,8 @@ def _unreachable_problem(
     if report.is_outside:  # healing joins a member only to a cluster that has a leader
         text = outside
         remedy = command_hint("check 03 --hint", topology.lab)
+    elif report.active == "active" and is_late:  # it listens, and no firewall is in the way
+        remedy = tr("read its log (journalctl -u etcd -n 20). If that shows no cause: {then}", then=remedy)
     elif report.active == "active":
         remedy = tr("check ETCD_LISTEN_CLIENT_URLS in {file} and the firewall, then: {then}", file=FILE, then=remedy)
     elif needs_correction:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.lab.clients.etcd import Etcd, EtcdMember, EtcdStatus
+from labhelpers.lab.clients.etcd import Etcd, EtcdMember, EtcdStatus, EtcdTimeoutError
 from labhelpers.lab.nodes.topology import Topology
 
 
@@ -26,6 +26,7 @@ class Membership:
         voters: The keys of the members that count towards a majority.
         statuses: The status of each node whose etcd answers.
         refusals: The reason of each node whose etcd refuses the request.
+        late: The nodes whose etcd accepts the connection, but does not answer in time.
     """
 
     cluster_id: str
@@ -33,6 +34,7 @@ class Membership:
     voters: tuple[str, ...]
     statuses: Mapping[str, EtcdStatus]
     refusals: Mapping[str, str]
+    late: frozenset[str]
 
     @property
     def answering(self) -> list[str]:
@@ -68,6 +70,7 @@ def read_membership(etcd: Etcd, states: Mapping[str, str], topology: Topology) -
         voters=tuple(sorted(key for key, member in members.items() if not member.is_learner)) or topology.etcd,
         statuses=statuses,
         refusals={node: error.reason for node, error in errors.items() if isinstance(error, EtcdRefusedError)},
+        late=frozenset(node for node, error in errors.items() if isinstance(error, EtcdTimeoutError)),
     )
 
 

@@ -11,7 +11,7 @@ import pytest
 from labhelpers.common.errors import EtcdUnreachableError, LabError
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
-from labhelpers.lab.clients.etcd import Etcd, encode
+from labhelpers.lab.clients.etcd import Etcd, EtcdTimeoutError, encode
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd import read
 from labhelpers.lab.nodes.topology import load_topology
@@ -90,6 +90,24 @@ def why(etcd: Etcd, states: Mapping[str, str] | None = None, **printed: str) -> 
 
 def test_healthy_etcd_cluster_has_no_problem() -> None:
     assert why(RecordedEtcd()) == {}
+
+
+@pytest.mark.parametrize(("received", "blames_firewall"), [(100, False), (0, True)])
+def test_firewall_is_blamed_for_a_missing_leader_only_if_ping_fails(received: int, blames_firewall: bool) -> None:
+    problem = why(RecordedEtcd(leader=None), e1=f"e2 100 packets transmitted, {received} received")["etcd-no-leader"]
+    assert ("firewall" in problem.remedy) is blames_firewall
+
+
+def test_listen_address_is_blamed_only_if_the_connection_fails() -> None:
+    class LateEtcd(RecordedEtcd):
+        def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = 0) -> dict[str, Any]:
+            if node == "e3":
+                raise EtcdTimeoutError(node, "no answer within 1.5 s")
+            return super()._ask(node, call, body)
+
+    running = "enabled enabled\nactive active\n"
+    assert "LISTEN" in why(RecordedEtcd(silent=("e3",)), e3=running)["etcd-down"].remedy
+    assert "LISTEN" not in why(LateEtcd(), e3=running)["etcd-down"].remedy
 
 
 def test_removed_member_is_reported_with_etcds_log_line() -> None:
