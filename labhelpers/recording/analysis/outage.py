@@ -251,6 +251,8 @@ def _first_effect(window: _Window, leadership: _Leadership, last_commit: Attempt
 
 
 def _new_timeline(first_commit: Attempt | None, promotion: NodeEvent | None) -> int | None:
+    if promotion and first_commit and first_commit.node not in (None, promotion.node):  # after a further failover
+        return promotion.timeline
     return (first_commit.timeline if first_commit else None) or (promotion.timeline if promotion else None)
 
 
@@ -370,7 +372,7 @@ def _writes_and_recovery(recording: Recording, client: ClientInfo, window: _Wind
     during = Period(recording, client.client, window.fault_at, end)
     return replace(
         writes,
-        slowdown=measure_slowdown(recording, client, baseline, during, writes.gap),
+        slowdown=measure_slowdown(recording, client, baseline, during, writes.pauses or ()),
         least_gap_seconds=least_gap_seconds(client.rate, client.usual_pause),
         recovery=replace(recovery, is_complete=False) if has_crashed else recovery,
     )

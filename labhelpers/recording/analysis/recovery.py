@@ -7,7 +7,7 @@ the rate: in the first, late workers reconnect and the others catch up.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from labhelpers.recording.analysis.pauses import (
     MIN_MISSED_COMMITS,
@@ -55,9 +55,9 @@ def measure_recovery(recording: Recording, client: ClientInfo, baseline: Period,
 
 
 def measure_slowdown(
-    recording: Recording, client: ClientInfo, baseline: Period, during: Period, longest: Pause | None
+    recording: Recording, client: ClientInfo, baseline: Period, during: Period, pauses: Sequence[Pause]
 ) -> Slowdown:
-    """Compare a client's commits under an incident with its baseline, given its longest pause."""
+    """Compare a client's commits under an incident with its baseline, given its pauses."""
     if recording.is_damaged(during.begin, during.end):
         return Slowdown()
     before, rate = _rate(recording, client, baseline), _rate(recording, client, during)
@@ -69,10 +69,15 @@ def measure_slowdown(
             and not recording.is_damaged(baseline.begin, baseline.end)
         ):
             before = (len(baseline.times) - 1) / baseline.seconds
-    seconds = during.seconds
-    if longest is not None and longest.seconds >= BRIEF_SECONDS:
-        until = min(longest.after.finished, during.end) if longest.after else during.end
-        seconds -= max(running_seconds(during.stalls, max(longest.before.finished, during.begin), until), 0.0)
+    outages = (
+        (pause.before.finished, pause.after.finished if pause.after else during.end)
+        for pause in pauses
+        if pause.seconds >= BRIEF_SECONDS
+    )
+    overlaps = (
+        running_seconds(during.stalls, max(begin, during.begin), min(end, during.end)) for begin, end in outages
+    )
+    seconds = during.seconds - max([0.0, *overlaps])
     has_collapsed = (
         seconds >= seconds_for_rate(client) and len(during.times) < COLLAPSED_SHARE * (before or 0) * seconds
     )

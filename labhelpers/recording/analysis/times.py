@@ -231,6 +231,12 @@ class OutageTimes:
         return self.is_over and last is not None and last.after is None and last.seconds >= BRIEF_SECONDS
 
     @property
+    def _follows_outage(self) -> bool:
+        """True if the longest pause is not the first outage, so that its time since the fault says nothing."""
+        earlier = (pause for pause in self.pauses or () if pause.before.finished < (self.last_commit_at or 0.0))
+        return any(pause.seconds >= BRIEF_SECONDS for pause in earlier)
+
+    @property
     def outages(self) -> int | None:
         """The number of the client's pauses; None if it is unknown."""
         return len(self.pauses) if self.pauses is not None and (self.pauses or self.is_measured) else None
@@ -381,7 +387,7 @@ class OutageTimes:
             or (self.is_hiccup and measure == "last commit")
         ):
             return None
-        if not self.is_measured and measure != "promotion":
+        if (not self.is_measured and measure != "promotion") or (self._follows_outage and measure.endswith("commit")):
             return None
         leads_at = self.promoted_at or self.key_taken_at
         return {
@@ -396,12 +402,12 @@ class OutageTimes:
         """The time for which the client still committed after the fault; None if it stopped at once, or never."""
         if self.last_commit_at is None or self.is_hiccup or self.last_commit_at - self.fault_at <= LEAST_GAP_SECONDS:
             return None
-        return self.last_commit_at - self.fault_at
+        return None if self._follows_outage else self.last_commit_at - self.fault_at
 
     @property
     def phases(self) -> tuple[Phase, ...]:
-        """The consecutive phases of the outage; empty if the client had at most a hiccup, or was not measured."""
-        if self.last_commit_at is None or self.is_hiccup or not self.is_measured:
+        """The consecutive phases of the outage; empty for a hiccup, after an earlier outage, or if not measured."""
+        if self.last_commit_at is None or self.is_hiccup or self._follows_outage or not self.is_measured:
             return ()
         stamps: list[tuple[PhaseName, float | None, str]] = [
             ("detect", self.key_gone_at, "etcd watch"),

@@ -177,6 +177,18 @@ def test_client_that_waits_again_at_the_end_has_not_recovered() -> None:
     assert all("was waiting again at the end" in text for text in (seen.summary, seen.headline))
 
 
+def test_longer_pause_after_the_undo_does_not_make_an_outage_a_collapsed_rate() -> None:
+    session = Scene().write(FAULT).mark(until=Z + FAULT + 20).pause(20).write(0.3).pause(40).session()
+    assert "rate fell" not in views(session).summary
+
+
+def test_longest_pause_does_not_get_the_phases_of_an_earlier_failover() -> None:
+    scene = Scene().write(FAULT).mark().pause(6)
+    scene.add(KeyEvent(scene.now - 2, "absent"), KeyEvent(scene.now - 1, "held", "pg-2")).write(20, node="pg-2")
+    outage = scene.pause(7).write(5, node="pg-2").session().outage()
+    assert (outage.outages, outage.phases, outage.writing_seconds, outage.measured_seconds) == (2, (), None, None)
+
+
 def test_hiccup_long_after_the_fault_is_not_when_writes_stopped() -> None:
     seen = views(Scene().write(FAULT).mark().write(49).pause(0.8).write(10).session())
     assert "49" not in seen.comparison and all("paused briefly" in text for text in (seen.summary, seen.headline))
