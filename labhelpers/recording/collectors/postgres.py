@@ -55,7 +55,7 @@ class PostgresProbe:
             if not query.done():
                 self.close()
                 query.cancel()
-                await asyncio.gather(query, return_exceptions=True)
+            await asyncio.gather(query, return_exceptions=True)  # it may have failed just as the time ran out
         if row is None:
             return None
         in_recovery, location, replayed, paused, timeline = row
