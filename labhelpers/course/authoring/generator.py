@@ -197,10 +197,13 @@ def _next_links(chapter: Chapter, language: Language, course: Sequence[Chapter])
     on_a_path = {number for numbers in PATHS.values() for number in numbers}
     is_before_optional = chapter.number in on_a_path and later_chapters[0].number not in on_a_path
     for name, numbers in PATHS.items():
-        follows_path = chapter.number in numbers or is_before_optional
-        candidates = [entry for entry in later_chapters if follows_path and entry.number in numbers]
-        paths_by_next.setdefault((candidates or later_chapters)[0].number, []).append(name)
-    for following in later_chapters:
+        if chapter.number in numbers:  # a path need not be in the order of the numbers
+            remaining = list(numbers[numbers.index(chapter.number) + 1 :])
+        else:
+            remaining = [number for number in numbers if is_before_optional and number > chapter.number]
+        candidates = [number for number in remaining if any(entry.number == number for entry in course)]
+        paths_by_next.setdefault(candidates[0] if candidates else later_chapters[0].number, []).append(name)
+    for following in course:
         if (paths := paths_by_next.get(following.number)) is not None:
             label = NEXT.translate(language)
             if following is not later_chapters[0]:

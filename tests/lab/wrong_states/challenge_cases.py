@@ -164,6 +164,11 @@ CASES = {
          _says("leader", "patronictl switchover --candidate $node --force", "*'no good candidates'*")),
         _restart("node"),
     ),
+    "slow-lane": ChallengeCase(
+        (_sql("node", "select status from pg_stat_wal_receiver", "streaming"),
+         _says("leader", "ping -q -c 100 -i 0.01 $node", "*' '[5-9][0-9]' received'*", "root")),
+        _restart("node"),
+    ),
     "off-the-list": ChallengeCase(
         (_sql("node", "select 1", "1"), _says("node", f"systemctl is-active {UNIT}", "active"),
          _says("leader", "patronictl list -f json | jq \"any(.[]; .Member == \\\"$node\\\")\"", "false")),

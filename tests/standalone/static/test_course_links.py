@@ -94,7 +94,7 @@ def test_report_of_a_few_chapters_links_back_and_to_those_that_it_has(tmp_path: 
     report_of(sorted(notebooks_directory().glob("en/9*.ipynb")), tmp_path, [1, 2])
     assert broken(tmp_path) == []
     links = {link["href"] for link in parsed(tmp_path / "report-90_going_further.html").select("a")}
-    assert {"report.html", "report-99_glossary.html"} <= links
+    assert {"report.html", "report-91_slow_faults.html"} <= links
 
 
 @pytest.mark.slow
