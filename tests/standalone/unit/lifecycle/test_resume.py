@@ -15,6 +15,7 @@ from labhelpers.common.errors import UsageError
 from labhelpers.lifecycle.snapshots import operations, steps
 from labhelpers.lifecycle.snapshots.records import (
     NOTHING_EXPECTED,
+    Expected,
     Position,
     read_position,
     read_snapshots,
@@ -65,17 +66,18 @@ def test_a_snapshot_after_which_the_lab_did_not_come_up_is_not_reported_as_finis
 
 
 def test_changes_after_an_interrupted_snapshot_count_as_unsaved(lab: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Otherwise the next goto would not keep it."""
-    write_position(lab.paths, Position(SNAPSHOT.id, SNAPSHOT.name, None, False, None, NOTHING_EXPECTED))
+    """Otherwise the next goto would not keep it. Nor does its leader count any more."""
+    write_position(lab.paths, Position(SNAPSHOT.id, SNAPSHOT.name, None, False, None, Expected(True, 2, "pg-2")))
     for name in ("ensure_network", "call"):
         monkeypatch.setattr(steps, name, lambda *_: None)
     monkeypatch.setattr(steps, "fingerprint", lambda lab: "with what was done")
-    monkeypatch.setattr(Transition, "_start", lambda self: None)
+    former_leaders = []
+    monkeypatch.setattr(Transition, "_start", lambda self, former_leader: former_leaders.append(former_leader))
     lab.nodes = SimpleNamespace(close=lambda: None)
     assert Transition(lab).resume() is not None
     position = read_position(lab.paths)
     assert position is not None
-    assert (position.settled, position.fingerprint) == (True, None)
+    assert (position.settled, position.fingerprint, former_leaders) == (True, None, [None])
 
 
 def test_the_newest_snapshot_of_a_name_is_found(lab: Any) -> None:
