@@ -13,9 +13,11 @@ _LOCATIONS = {
     "PLAYBOOK": "labhelpers.lab.nodes.topology:PLAYBOOK",
     "alerts": "labhelpers.course.chapters.ch23_monitoring.prometheus_alerts:",
     "client_routing": "labhelpers.course.chapters.ch17_client_routing.route_comparison:",
+    "commit_times": "labhelpers.course.chapters.ch91_slow_faults.commit_times:",
     "consumer": "labhelpers.course.chapters.ch24_logical_slot_failover.consumer_audit:",
     "designs": "labhelpers.course.chapters.ch27_cluster_design.simulated_designs:",
     "scratch_lab": "labhelpers.lab.lab:scratch_lab",
+    "slow_faults": "labhelpers.course.chapters.ch91_slow_faults.trials:",
     "virtual_ip": "labhelpers.course.chapters.ch25_virtual_ip.address_experiment:",
     "watchdog": "labhelpers.incidents.watchdog_process:",
 }

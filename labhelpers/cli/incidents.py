@@ -33,7 +33,7 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
         "break": tr("list them"),
         "break primary-frozen": "",
         "break primary-frozen --minutes 1": "",
-        "break replica-frozen sync-standby": tr("the synchronous standby"),
+        "break replica-frozen sync-standby": "",
         "break partition pg-1,e1 pg-2,pg-3,e2,e3": tr("pg-1 in the minority"),
         "break slow-disk e1 e2 --fsync-ms 15000": "",
     },
