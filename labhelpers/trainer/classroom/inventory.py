@@ -153,7 +153,8 @@ def _check_text(file: Path) -> None:
         raise _inventory_error(file, tr("it is larger than {size}", size=bytes_text(LARGEST_BYTES)))
     try:
         text = file.read_text(encoding="utf-8")
-        if file.suffix in YAML_SUFFIXES and not re.search("!(vault|unsafe)", text):  # only Ansible knows these tags
+        # Only Ansible knows these tags, and it reads INI under any name.
+        if file.suffix in YAML_SUFFIXES and not re.search(r"(?m)!(vault|unsafe)|^\[[\w:-]+\]", text):
             load_documents(text)
         else:
             require_within_limits(text)

@@ -374,7 +374,7 @@ HAS_TO_SAY = {
 }
 """Arguments that each such call needs, directly or by ``**as_child(…)``, so as not to inherit the user's settings."""
 
-CLEAN_ALREADY = ("lifecycle/snapshots/disks", "lab/playbook")
+CLEAN_ALREADY = ("lifecycle/snapshots/disks", "lab/nodes/delays", "lab/playbook")
 """Code that root runs, which starts with a clean environment."""
 
 

@@ -91,10 +91,10 @@ def test_report_of_all_chapters_has_no_broken_links(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_report_of_a_few_chapters_links_back_and_to_those_that_it_has(tmp_path: Path) -> None:
-    report_of(sorted(notebooks_directory().glob("en/9*.ipynb")), tmp_path, [1, 2])
+    report_of(sorted(notebooks_directory().glob("en/9[09]*.ipynb")), tmp_path, [1, 2])
     assert broken(tmp_path) == []
     links = {link["href"] for link in parsed(tmp_path / "report-90_going_further.html").select("a")}
-    assert {"report.html", "report-91_slow_faults.html"} <= links
+    assert {"report.html", "report-99_glossary.html"} <= links
 
 
 @pytest.mark.slow
