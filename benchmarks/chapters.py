@@ -15,13 +15,13 @@ import sys
 from collections.abc import Iterator
 
 from labhelpers import experiment, open_lab
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.recording.analysis.audit import lost_commits
 from labhelpers.recording.analysis.invariants import dual_acknowledgement
 from labhelpers.recording.analysis.writable import RECENT_COMMIT_SECONDS
 from labhelpers.recording.archive import PastSession
 from labhelpers.recording.records import ORDINARY_CLIENT
 from labhelpers.recording.storage import Recording
-from labhelpers.simulation.settings import Settings
 
 _TRAPPED = "--site a=pg-1,pg-2 --site b=pg-3,e1,e2,e3"
 SCENARIOS = {

@@ -30,6 +30,7 @@ from labhelpers.common.errors import BusyError, LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import holder_of, is_locked, take
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.patroni.settings import dynamic_configuration
 from labhelpers.common.processes import Owner
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents import background_process
@@ -41,7 +42,6 @@ from labhelpers.incidents.journal import DISTANCE, Incident, Journal
 from labhelpers.lab.clients.transport import ANYBODY
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
-from labhelpers.simulation.settings import dynamic_configuration
 
 POLL_SECONDS = 1.0
 RETRY_SECONDS = 5.0

@@ -14,6 +14,7 @@ from typing import Any
 from labhelpers.common.errors import CommandFailedError, EtcdUnreachableError, LabError, PatroniRefusedError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.incidents.prediction.inputs import read_member_details
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.incidents.reinit import steps
@@ -25,7 +26,6 @@ from labhelpers.lab.diagnosis.start_order import needs_start_order, read_sync_me
 from labhelpers.lab.diagnosis.wal_ends import WalEnds, read_wal_ends
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
-from labhelpers.simulation.settings import Settings
 
 SETTINGS_EVERY_SECONDS = 2.0
 """The time for which settings are cached: a panel asks every second, and a member applies changes once per cycle."""

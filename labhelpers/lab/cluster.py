@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.settings import may_be_synchronous, may_lead, streams
+from labhelpers.common.patroni.settings import may_be_synchronous, may_lead, streams
 
 WRITABLE_ROLES = ("leader", "primary")
 """The roles with which different versions of Patroni name the writable member, in the DCS and on the node."""

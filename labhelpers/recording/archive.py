@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common import state_files
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.recording import tables
 from labhelpers.recording.analysis.audit import Account, lost_commits
 from labhelpers.recording.analysis.outage import measure_outage
@@ -19,7 +20,6 @@ from labhelpers.recording.analysis.results import credible
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import ClientEnd, Mark
 from labhelpers.recording.storage import Damage, Recording, report_damage
-from labhelpers.simulation.settings import Settings
 
 if TYPE_CHECKING:
     import pandas as pd

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 
 from labhelpers.common.i18n import seconds, tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.incidents.catalogue import STRENGTHS
 from labhelpers.recording.analysis.results import IncidentResult, results_of, stages_of, total_lost
 from labhelpers.recording.analysis.summary import nodes_words, title_of_fault
@@ -21,7 +22,6 @@ from labhelpers.recording.records import PROGRAM, SWITCHOVER, Mark, client_label
 from labhelpers.recording.storage import Recording
 from labhelpers.recording.tables import Recorded, check_sessions, timing_of
 from labhelpers.recording.text_table import AND, NOTHING, UNKNOWN, TextTable
-from labhelpers.simulation.settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.recording.session import Session

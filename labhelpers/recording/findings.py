@@ -21,8 +21,8 @@ from labhelpers.recording.records import PROGRAM, client_label
 from labhelpers.recording.tables import FIGURES, figures_of
 
 if TYPE_CHECKING:
+    from labhelpers.common.patroni.settings import Timing
     from labhelpers.recording.analysis.audit import Account
-    from labhelpers.simulation.settings import Timing
 
 
 def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[str, Any] | None:

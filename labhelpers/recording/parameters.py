@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import TIMES, Settings, Timing
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.collectors.workload_launcher import RATE, ClientSpec
-from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.settings import TIMES, Settings, Timing
 
 if TYPE_CHECKING:
     from labhelpers.lab.clients.patroni import Patroni

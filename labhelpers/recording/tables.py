@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.incidents.catalogue import STRENGTHS
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.episodes import zero_of
 from labhelpers.recording.analysis.results import ClientResult, IncidentResult, results_of
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.storage import Recording
-from labhelpers.simulation.settings import Settings
 
 if TYPE_CHECKING:
     import pandas as pd

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.simulation.allowlist import section
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.simulation.model import Fault, ImpossibleStateError, InitialState, SimulatedCluster
 from labhelpers.simulation.trace import Trace
 

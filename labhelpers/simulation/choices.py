@@ -10,10 +10,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import combinations
 
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import Settings, may_be_synchronous, may_lead
 from labhelpers.simulation.aliases import Setup
-from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.model import STANDBY, Fault, InitialState, SimulatedCluster
-from labhelpers.simulation.settings import Settings, may_be_synchronous, may_lead
 
 
 def setups_for(cluster: SimulatedCluster, leader: str, variants: Iterable[Sequence[Fault]]) -> list[Setup]:

@@ -17,7 +17,7 @@ from typing import Any, Literal, get_args
 
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.settings import Timing, sender_timeout_seconds
+from labhelpers.common.patroni.settings import Timing, sender_timeout_seconds
 
 RUNS = 16
 """The default number of runs for one prediction."""
@@ -36,9 +36,6 @@ SLOW_BYTES_PER_SECOND = 32_000
 """256 kbit/s, as on the lab's slow link."""
 SLOW_REPLAY_BYTES_PER_SECOND = 1_000_000
 """The rate at which a replica replays WAL during the fault ``slow-replay``."""
-SIMULATED_PARAMETERS = ("synchronous_commit", "synchronous_standby_names", "wal_sender_timeout", "wal_receiver_timeout")
-"""The PostgreSQL parameters that the simulation reads from ``postgresql.parameters``. A member's own value overrides
-the dynamic configuration's, as in Patroni. Values are written as in ``postgresql.conf``, such as ``5s``."""
 
 type Span = tuple[float, float]
 """The lower and the upper bound of a time, in seconds."""
@@ -161,7 +158,9 @@ class SimulatedCluster:
     A name that is both a member's and an etcd node's denotes one machine.
 
     Attributes:
-        members: Each member's local configuration, by member name. See also ``SIMULATED_PARAMETERS``.
+        members: Each member's local configuration, by member name. Of PostgreSQL's parameters, the simulation
+            reads ``synchronous_commit``, ``synchronous_standby_names``, ``wal_sender_timeout`` and
+            ``wal_receiver_timeout``.
         etcd: The names of the DCS's servers: etcd members, Consul servers or Kubernetes control plane nodes.
         settings: The dynamic configuration as stored in the DCS. Patroni casts and corrects it itself.
         watchdogs: The members whose machine has a watchdog device.

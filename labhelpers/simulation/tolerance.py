@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from labhelpers.common.patroni.settings import Timing
 from labhelpers.simulation.aliases import Setup
 from labhelpers.simulation.choices import spread
-from labhelpers.simulation.settings import Timing
 from labhelpers.simulation.trace import Trace
 
 if TYPE_CHECKING:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import random
 from dataclasses import dataclass
 
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.recording.analysis.audit import account_for
 from labhelpers.recording.archive import PastSession
 from labhelpers.recording.records import Attempt, ClientEnd, ClientInfo, KeyEvent, Mark, Record
 from labhelpers.recording.storage import Recording
-from labhelpers.simulation.settings import Settings
 from tests.support import scenes
 
 CLIENTS = {"multi-host": "app-000000", "reports": "reports-000000", "shop": "program:shop"}

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.recording.archive import PastSession
 from labhelpers.recording.records import Attempt, ClientEnd, ClientInfo, KeyEvent, Mark, MemberSample, Record
 from labhelpers.recording.storage import Recording
-from labhelpers.simulation.settings import Settings
 from tests.support import scenes
 
 SHOP = "program:shop"

@@ -7,9 +7,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from labhelpers.common.i18n import plural, tr
-from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.model import SIMULATED_PARAMETERS
-from labhelpers.simulation.settings import TIMES, is_on
+from labhelpers.common.patroni.allowlist import SIMULATED_PARAMETERS, section
+from labhelpers.common.patroni.settings import TIMES, is_on
 from labhelpers.simulation.sources.keys import API_PASSWORDS, matches
 from labhelpers.simulation.sources.risks import unknown_risk
 from labhelpers.simulation.spec.assumptions import parameters_of

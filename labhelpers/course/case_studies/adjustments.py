@@ -7,8 +7,8 @@ from typing import Any
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.settings import TIMES, Settings, dynamic_configuration, unreadable_times
 from labhelpers.course.toolkit.misplaced import misplacement
-from labhelpers.simulation.settings import TIMES, Settings, dynamic_configuration, unreadable_times
 
 MODES = ("synchronous_mode", "synchronous_mode_strict", "failsafe_mode")
 NODE_COUNT = "synchronous_node_count"

@@ -9,11 +9,11 @@ from dataclasses import replace
 from labhelpers import incidents
 from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.case_studies.verdict import Verdict
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.storage import Recording
-from labhelpers.simulation.settings import Settings
 
 
 def explain(verdict: Verdict, outage: Outage | None, settings: Settings) -> str:

@@ -14,6 +14,7 @@ from labhelpers.common import state_files
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.case_studies import explanation
@@ -31,7 +32,6 @@ from labhelpers.recording.collectors.workload_launcher import Client
 from labhelpers.recording.impact import await_commit, pauses_of
 from labhelpers.recording.records import Attempt
 from labhelpers.recording.session import Session
-from labhelpers.simulation.settings import Settings
 
 Say = Callable[[str], None]
 ShowPage = Callable[[Path], None]

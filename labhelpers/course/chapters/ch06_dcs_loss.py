@@ -8,6 +8,7 @@ from datetime import datetime
 from labhelpers.common.errors import EtcdUnreachableError, failure_reason
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.output_buffer import CommandResult
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, FROZEN_ETCD_MEMBER
@@ -20,7 +21,6 @@ from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_membership import statuses_of
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.settings import Settings
 
 
 @check("06.etcd", title=LazyText("The three etcd members run and agree"))

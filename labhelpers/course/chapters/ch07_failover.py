@@ -6,6 +6,8 @@ It checks that pg-1 is the leader, pg_rewind is usable, and all nodes have the s
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings, divergence_remedy
@@ -38,8 +40,6 @@ from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import END, NotDoneError, problem_of, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.settings import Settings
 
 HOME = "pg-1"
 UNDEFINED_TABLE = "42P01"

@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import TIMES, dynamic_configuration
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml, unparsable
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
@@ -20,8 +22,6 @@ from labhelpers.course.toolkit.probes import failing_nodes, file_text, script_ou
 from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.settings import TIMES, dynamic_configuration
 
 PARAMETER = "max_connections"
 TARGET_VALUE = 123

@@ -13,6 +13,7 @@ from typing import Any
 
 from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.settings import is_on
 from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, PAUSED
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
@@ -34,7 +35,6 @@ from labhelpers.course.toolkit.tasks import END, NotDoneError, problem_of, task
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.settings import is_on
 
 CONFIG = "/etc/pgbackrest.conf"
 READ_FIRST = "/etc/pgbackrest/pgbackrest.conf"

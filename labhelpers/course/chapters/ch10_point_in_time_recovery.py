@@ -10,6 +10,7 @@ from typing import Any
 
 from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import flattened
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml, unparsable
 from labhelpers.course.chapters.ch09_backups import TAKE_BACKUP, expect_valid_call, read_stanza, stores_archiving
@@ -23,7 +24,6 @@ from labhelpers.course.toolkit.tasks import END, NotDoneError, problem_of, task
 from labhelpers.lab.clients.pgbackrest import STANZA
 from labhelpers.lab.diagnosis.node_reports import log_path
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import flattened
 
 CUSTOMERS = 1000
 TARGETS = ("recovery_target", *(f"recovery_target_{kind}" for kind in ("time", "xid", "lsn", "name")))

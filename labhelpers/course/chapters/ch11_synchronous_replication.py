@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import flattened
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
@@ -14,8 +16,6 @@ from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_ce
 from labhelpers.course.toolkit.probes import failing_nodes
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import flattened
-from labhelpers.simulation.settings import Settings
 
 
 @check("11.settings", title=LazyText("Replication is as it was before"))

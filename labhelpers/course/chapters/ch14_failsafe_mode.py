@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
@@ -14,7 +15,6 @@ from labhelpers.course.toolkit.challenge import Challenge, Guidance, RepairableF
 from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
 from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.settings import Settings
 
 
 @check("14.writer", title=LazyText("One PostgreSQL node accepts writes, and it is the leader"))

@@ -7,6 +7,7 @@ asynchronous again.
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
@@ -25,7 +26,6 @@ from labhelpers.course.toolkit.probes import rest_api, script_output
 from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.settings import Settings
 
 _AWAITED_STANDBYS = """\
 select current_setting('synchronous_standby_names') where current_setting('synchronous_standby_names') <> ''

@@ -6,6 +6,8 @@ At its end a node accepts writes, every replication slot on the leader is active
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.chapters import ch14_failsafe_mode
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
@@ -23,8 +25,6 @@ from labhelpers.course.toolkit.probes import script_outputs
 from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import NotDoneError, problem_of, task
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.settings import Settings
 
 KEEP = "max_slot_wal_keep_size"
 _LAG = "maximum_lag_on_failover"

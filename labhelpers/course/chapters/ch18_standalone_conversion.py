@@ -7,6 +7,8 @@ import shlex
 from collections.abc import Mapping
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import is_on
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
@@ -19,8 +21,6 @@ from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import END, NotDoneError, task
 from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.settings import is_on
 
 SHOP = "$version-shop"
 

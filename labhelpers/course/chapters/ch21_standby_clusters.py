@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import flattened, section
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.shared_faults import UNREAD_SLOT, UNREAD_SLOT_GUIDANCE
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
@@ -19,7 +20,6 @@ from labhelpers.course.toolkit.misplaced import misplacement
 from labhelpers.course.toolkit.probes import failing_nodes, file_text, rest_api, script_output, script_outputs
 from labhelpers.course.toolkit.tasks import END, NotDoneError, problem_of, task
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import flattened, section
 
 
 @check("21.writes", title=LazyText("The cluster is not a standby cluster"))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch03_etcd import RESTARTS
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
@@ -19,7 +20,6 @@ from labhelpers.course.toolkit.probes import failing_nodes, file_text, not_resta
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.diagnosis.divergence import leader_history
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
 
 
 @check("22.members", title=LazyText("etcd has no member besides the three etcd nodes"))

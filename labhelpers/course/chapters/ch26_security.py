@@ -7,6 +7,7 @@ import shlex
 
 from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.chapters.shared_faults import DATA, PATRONI, UNIT
@@ -26,7 +27,6 @@ from labhelpers.course.toolkit.probes import (
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.clients.transport import patroni_service
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
 
 _TEMPORARY_DIRECTORY = re.compile(r"/tmp/|/dev/shm/")
 _DRAFT = "/etc/patroni/patroni.yml"

@@ -6,6 +6,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import may_lead
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import on_cell
@@ -13,8 +15,6 @@ from labhelpers.course.toolkit.misplaced import misplacement
 from labhelpers.course.toolkit.probes import script_output
 from labhelpers.course.toolkit.tasks import NotDoneError, problem_of, task
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.settings import may_lead
 
 
 def _expect_excluded(lab: Lab, takes_part: Callable[[Mapping[str, Any]], bool], no_tag: LazyText) -> None:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.toolkit.conditions import expect_frozen, expect_leader, expect_members
 from labhelpers.course.toolkit.probes import failing_nodes, rest_api, script_output
 from labhelpers.course.toolkit.questions import LookupTask, members_with, question
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.settings import Settings
 
 _PROMOTED = "promoted self to leader"
 _TIME_OF_DAY = re.compile(r"\d\d:\d\d:\d\d")

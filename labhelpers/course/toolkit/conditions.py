@@ -6,11 +6,11 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.course.toolkit.check_helpers import leader_or_first
 from labhelpers.course.toolkit.probes import rest_api
 from labhelpers.course.toolkit.tasks import NotDoneError
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
 
 
 def expect_frozen(lab: Lab, nodes: str) -> None:

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping
 
 from labhelpers.common.errors import quoted
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
 
 
 def misplacement(document: object, *paths: str, besides: str = "") -> str:

@@ -21,6 +21,7 @@ from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.output_buffer import CommandResult
+from labhelpers.common.patroni.settings import may_lead
 from labhelpers.common.state_files import write_text
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
@@ -28,7 +29,6 @@ from labhelpers.incidents.engine import Engine
 from labhelpers.lab.diagnosis.problem import joined
 from labhelpers.lab.diagnosis.start_plan import Race, StartFacts, StartPlan, plan_start
 from labhelpers.lab.diagnosis.wal_ends import WalEnd
-from labhelpers.simulation.settings import may_lead
 
 STOP_SECONDS = 60.0
 """The time limit for stopping a Patroni, which first tries to reach etcd."""

@@ -10,11 +10,11 @@ make a query for a fault, and pass the query to ``predict``.
 
 from __future__ import annotations
 
+from labhelpers.common.patroni.settings import Settings, Timing
 from labhelpers.incidents.prediction.predictor import cached_prediction, predict
 from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.incidents.prediction.query_builder import PredictionInput, healthy
 from labhelpers.simulation.prediction import Prediction
-from labhelpers.simulation.settings import Settings, Timing
 from labhelpers.simulation.trace import Mechanism
 
 __all__ = [

@@ -11,13 +11,19 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from labhelpers import simulation
+from labhelpers.common.patroni.allowlist import (
+    OF_POSTGRESQL,
+    SIMULATED_PARAMETERS,
+    chosen,
+    own_settings_of,
+    section,
+    settings_of,
+)
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.incidents.prediction.unmodelled import MemberDetails, Unmodelled, find_unmodelled
 from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.simulation import CLIENT, Fault
-from labhelpers.simulation.allowlist import OF_POSTGRESQL, chosen, own_settings_of, section, settings_of
-from labhelpers.simulation.model import SIMULATED_PARAMETERS
-from labhelpers.simulation.settings import Settings
 
 LONG_AGO_SECONDS = 120.0
 """An older fault has had all its effects."""

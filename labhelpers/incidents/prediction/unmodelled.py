@@ -12,10 +12,10 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from labhelpers.common.i18n import LazyText
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.lab.cluster import Cluster
-from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.prediction import Prediction
-from labhelpers.simulation.settings import Settings
 
 type Stage = Literal["promotion", "shutdown", "role change", "outage", "always"]
 """When something matters: when its node is promoted, is stopped as the leader, or either; in any outage; or always."""

@@ -15,6 +15,7 @@ from markupsafe import Markup
 
 from labhelpers.common.batch import in_batch
 from labhelpers.common.i18n import in_seconds, tr
+from labhelpers.common.patroni.settings import TIMES, Timing
 from labhelpers.jupyter.widgets.display import NotebookCanvas, draw_widget, markup
 from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.charts.embedding import show_frozen
@@ -26,7 +27,6 @@ from labhelpers.recording.simulated import recording_of, simulated_figure
 from labhelpers.simulation import Fault, InitialState, SimulatedCluster, simulate
 from labhelpers.simulation.model import STANDBY
 from labhelpers.simulation.report.scenarios import Scenario, scenario_named
-from labhelpers.simulation.settings import TIMES, Timing
 from labhelpers.simulation.spec.cluster import ClusterSpec
 from labhelpers.simulation.trace import WATCHDOG_RESET
 

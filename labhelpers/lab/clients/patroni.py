@@ -15,13 +15,13 @@ import httpx2
 
 from labhelpers.common.errors import LabError, PatroniRefusedError, PatroniUnreachableError
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients import patroni_responses as responses
 from labhelpers.lab.clients.transport import Service, is_of_tls, patroni_service
 from labhelpers.lab.cluster import LEADER_ROLES, Cluster, Health, Member, health
 from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
-from labhelpers.simulation.settings import Settings
 
 TIMEOUT = 2.0
 """Seconds for one answer: Patroni reads the DCS and its own database first."""

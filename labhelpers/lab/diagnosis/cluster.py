@@ -12,6 +12,7 @@ from typing import Any
 from labhelpers.common.errors import LabError, rest_api_access_hint
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
@@ -32,7 +33,6 @@ from labhelpers.lab.diagnosis.node_reports import NodeReport, Runs, reports
 from labhelpers.lab.diagnosis.problem import Problem, silent_node
 from labhelpers.lab.diagnosis.unresponsive_postgres import without_answer
 from labhelpers.lab.nodes.topology import Topology
-from labhelpers.simulation.settings import Settings
 
 
 def diagnose(

@@ -8,13 +8,13 @@ from dataclasses import dataclass, replace
 import msgspec
 
 from labhelpers.common.i18n import LazyText, in_seconds, tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.clients.commit_probe import APPLICATION_NAME
 from labhelpers.lab.clients.postgres import CLIENT_DATABASE, CLIENT_ROLE
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.nodes.ssh import Node
 from labhelpers.lab.nodes.topology import Topology
-from labhelpers.simulation.settings import Settings
 
 _NO_SLOT = "too many|connection slots"
 _REFUSALS = {

@@ -13,12 +13,12 @@ from typing import Any
 
 from labhelpers.common.errors import LabError, quoted
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import TIMES, unreadable_times
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.diagnosis.node_reports import SECONDS, Runs
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.nodes.topology import Topology
-from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.settings import TIMES, unreadable_times
 
 KIND = "config-refused"
 REJECTION = "Exception when setting dynamic_configuration"

@@ -13,6 +13,7 @@ from typing import Any
 
 from labhelpers.common.errors import PatroniUnreachableError, failure_reason, quoted
 from labhelpers.common.i18n import bytes_text, tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.clients.patroni import TIMEOUT
 from labhelpers.lab.cluster import Address, Cluster, Member
@@ -21,7 +22,6 @@ from labhelpers.lab.diagnosis.node_reports import SECONDS, UNIT_LISTENS, Runs, r
 from labhelpers.lab.diagnosis.problem import Problem, joined
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import Topology
-from labhelpers.simulation.settings import Settings
 
 _NOT_CONNECTED = re.compile(r"^(\S+) (?:7|28)$", re.MULTILINE)
 """A node with curl's exit status for a refusal or a timeout. An API with TLS rejects plain HTTP with another one."""

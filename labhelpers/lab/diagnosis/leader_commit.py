@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.clients.commit_probe import commit_as_client, commit_as_superuser
 from labhelpers.lab.clients.postgres import answer_within
@@ -22,7 +23,6 @@ from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.diagnosis.unresponsive_postgres import connection_error
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Node
-from labhelpers.simulation.settings import Settings
 
 if TYPE_CHECKING:
     import psycopg

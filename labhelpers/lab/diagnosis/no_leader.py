@@ -9,6 +9,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from labhelpers.common.i18n import bytes_text, tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.lab.diagnosis.members import NOT_UP, failed_start_line
@@ -16,7 +17,6 @@ from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, joined
 from labhelpers.lab.diagnosis.start_order import sync_members
 from labhelpers.lab.nodes.topology import Topology
-from labhelpers.simulation.settings import Settings
 
 _TOO_FAR_BEHIND = re.compile("My wal position exceeds maximum replication lag")
 _OLD_TIMELINE = re.compile(r"My timeline \d+ is behind last known cluster timeline|Can not figure out my timeline")

@@ -7,7 +7,7 @@ Start with ``spec.cluster``, which reads the configuration. The steps are::
         for result in simulator.results(spec, scenarios_for(spec)):
             print(result.scenario.name, result.effects[0].kind, result.effects[0].writers)
 
-**Invariant.** Only the settings that ``labhelpers.simulation.allowlist`` names are taken from a user's
+**Invariant.** Only the settings that ``labhelpers.common.patroni.allowlist`` names are taken from a user's
 configuration, with the names of its keys and hosts: no password or command can reach the screen, a file or
 a simulation.
 """

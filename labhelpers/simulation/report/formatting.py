@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.allowlist import flattened
+from labhelpers.common.patroni.allowlist import flattened
 from labhelpers.simulation.model import Span
 from labhelpers.simulation.outcomes import OutcomeSummary
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labhelpers.simulation.allowlist import section
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import is_on, may_be_synchronous, may_lead, streams, watchdog_mode
 from labhelpers.simulation.model import SimulatedCluster
-from labhelpers.simulation.settings import is_on, may_be_synchronous, may_lead, streams, watchdog_mode
 
 
 def obstacles(cluster: SimulatedCluster, synchronous: bool) -> Iterator[str]:

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Self
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.settings import Timing
 from labhelpers.simulation.aliases import Setup
 from labhelpers.simulation.choices import spread
 from labhelpers.simulation.report.fork_server import start_fork_server
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
-from labhelpers.simulation.settings import Timing
 from labhelpers.simulation.spec.cluster import ClusterSpec
 from labhelpers.simulation.tolerance import survival_limit
 

@@ -10,12 +10,12 @@ from fnmatch import fnmatchcase
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.settings import Timing
 from labhelpers.simulation import Fault
 from labhelpers.simulation.aliases import Setup
 from labhelpers.simulation.choices import setups_for
 from labhelpers.simulation.incidents import NAMED_INCIDENTS, TargetKind
 from labhelpers.simulation.model import STANDBY
-from labhelpers.simulation.settings import Timing
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
 SECONDS_BETWEEN = 10.0

@@ -3,6 +3,6 @@
 Start with ``loader``, which recognises each source and combines them into one ``Deployment``.
 
 **Invariants.** Sources are untrusted, and never changed. Every key gets a ``KeyReport``. A ``Deployment`` holds
-names of members and hosts, and the values that ``labhelpers.simulation.allowlist`` allows, but no other value:
+names of members and hosts, and the values that ``labhelpers.common.patroni.allowlist`` allows, but no other value:
 no password, command or path can reach the screen, a file or a simulation.
 """

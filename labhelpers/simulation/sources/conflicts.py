@@ -7,8 +7,8 @@ from itertools import combinations, product
 from typing import Any
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.settings import is_usable_address
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import is_usable_address
 from labhelpers.simulation.sources.deployment import Caveat, ConfiguredDcs, ConfiguredMember, parse_endpoint
 
 _Config = Mapping[Any, Any]

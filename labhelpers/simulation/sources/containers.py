@@ -9,8 +9,8 @@ import re
 from contextlib import suppress
 
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.common.suggested_commands import program
-from labhelpers.simulation.allowlist import section
 from labhelpers.simulation.sources.documents import UnusableSourceError, parse_yaml
 
 # Spilo unsets PATRONI_*, and runit restarts Patroni: github.com/zalando/spilo, postgres-appliance/runit/patroni/run

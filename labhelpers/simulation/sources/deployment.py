@@ -10,9 +10,9 @@ from urllib.parse import urlsplit
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.allowlist import SHARED_PARAMETERS, chosen, own_settings_of, section, settings_of
+from labhelpers.common.patroni.allowlist import SHARED_PARAMETERS, chosen, own_settings_of, section, settings_of
+from labhelpers.common.patroni.settings import dcs_sections, is_usable_address, local_configuration
 from labhelpers.simulation.model import DcsSettings
-from labhelpers.simulation.settings import dcs_sections, is_usable_address, local_configuration
 from labhelpers.simulation.sources.documents import UnusableSourceError, refuse_placeholders
 from labhelpers.simulation.sources.hba import login_settings
 from labhelpers.simulation.sources.keys import KeyReport

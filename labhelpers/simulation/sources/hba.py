@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from labhelpers.simulation.allowlist import section
+from labhelpers.common.patroni.allowlist import section
 
 _LOOPBACK = ("127.0.0.1", "::1")
 _LOCAL_ADDRESSES = {"*": _LOOPBACK, "localhost": _LOOPBACK, "0.0.0.0": _LOOPBACK[:1], "127.0.0.1": _LOOPBACK[:1]}

@@ -18,8 +18,8 @@ from itertools import takewhile
 from typing import Any, Literal
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation import allowlist, settings
-from labhelpers.simulation.model import SIMULATED_PARAMETERS
+from labhelpers.common.patroni import allowlist, settings
+from labhelpers.common.patroni.allowlist import SIMULATED_PARAMETERS
 from labhelpers.simulation.patroni_versions import patroni_version
 from labhelpers.simulation.sources.documents import UnusableSourceError
 from labhelpers.simulation.sources.hba import admits_replicas

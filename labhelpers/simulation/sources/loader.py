@@ -11,8 +11,8 @@ from typing import Literal
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.simulation import settings
-from labhelpers.simulation.allowlist import section
+from labhelpers.common.patroni import settings
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.simulation.sources import keys, member_files
 from labhelpers.simulation.sources.conflicts import api_passwords_agree, conflicts
 from labhelpers.simulation.sources.containers import refuse_container_file

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any, Literal
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation import settings
-from labhelpers.simulation.allowlist import section
+from labhelpers.common.patroni import settings
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.simulation.sources.documents import UnusableSourceError, parse_yaml, refuse_placeholders, repeated_keys
 from labhelpers.simulation.sources.keys import (
     DYNAMIC,

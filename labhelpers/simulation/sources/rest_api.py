@@ -16,8 +16,8 @@ import certifi
 
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.allowlist import section
-from labhelpers.simulation.settings import Settings, streams
+from labhelpers.common.patroni.allowlist import section
+from labhelpers.common.patroni.settings import Settings, streams
 from labhelpers.simulation.sources import keys
 from labhelpers.simulation.sources.deployment import (
     Caveat,

@@ -6,7 +6,7 @@ from contextlib import suppress
 from fnmatch import fnmatchcase
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.simulation.settings import is_on
+from labhelpers.common.patroni.settings import is_on
 
 _RISKS = {
     "restapi.verify_client ctl.certfile": LazyText(

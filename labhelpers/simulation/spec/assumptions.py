@@ -12,10 +12,8 @@ from typing import Any
 
 from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.common.i18n import decimal, tr
-from labhelpers.simulation.allowlist import flattened, section
-from labhelpers.simulation.model import DcsSettings, Durations, HealthCheck, RestartPolicy, SimulatedCluster, Span
-from labhelpers.simulation.patroni_versions import install_command, patroni_version, supported_versions
-from labhelpers.simulation.settings import (
+from labhelpers.common.patroni.allowlist import flattened, section
+from labhelpers.common.patroni.settings import (
     LOCAL_COMMIT_LEVELS,
     TIMES,
     Settings,
@@ -24,6 +22,8 @@ from labhelpers.simulation.settings import (
     may_lead,
     watchdog_mode,
 )
+from labhelpers.simulation.model import DcsSettings, Durations, HealthCheck, RestartPolicy, SimulatedCluster, Span
+from labhelpers.simulation.patroni_versions import install_command, patroni_version, supported_versions
 from labhelpers.simulation.sources.deployment import Caveat, Deployment
 from labhelpers.simulation.sources.hba import missing_login_rule
 from labhelpers.simulation.spec.options import Assumption, ClusterOptions, Topic, origin_of

@@ -8,7 +8,7 @@ from typing import Any
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.settings import TIMES, dynamic_configuration, unreadable_times
+from labhelpers.common.patroni.settings import TIMES, dynamic_configuration, unreadable_times
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
 _MODES = ("synchronous_mode", "synchronous_mode_strict", "failsafe_mode", "pause", "check_timeline")

@@ -15,7 +15,7 @@ from typing import Any
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import plural, tr
-from labhelpers.simulation.allowlist import section
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.simulation.model import MOST_NODES, DcsSettings
 from labhelpers.simulation.sources.deployment import NAME, Caveat, ConfiguredMember, Deployment, natural_order
 from labhelpers.simulation.spec.options import Assumption, ClusterOptions, origin_of

@@ -11,6 +11,7 @@ from playwright.sync_api import Browser, expect
 
 from labhelpers.common.i18n import Language, speaking
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.case_studies import explanation
 from labhelpers.course.case_studies.verdict import Verdict
 from labhelpers.course.oncall import report
@@ -20,7 +21,6 @@ from labhelpers.course.oncall.state import Call, Harm, ShellCommand, ShiftState
 from labhelpers.course.toolkit.case_study import AcceptanceTest
 from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.storage import Recording
-from labhelpers.simulation.settings import Settings
 from tests.support import scenes
 from tests.support.instance import TOPOLOGY
 from tests.support.jupyterlab import page_of

@@ -17,6 +17,7 @@ import pytest
 
 from labhelpers import incidents, recording
 from labhelpers.common.errors import BusyError, LabError, UnknownNodeError, WaitTimeoutError
+from labhelpers.common.patroni.settings import PROMOTION_SECONDS
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.lab.lab import Lab
@@ -27,7 +28,6 @@ from labhelpers.recording.charts.incident import incident_figure
 from labhelpers.recording.collectors.postgres import PostgresProbe
 from labhelpers.recording.lock import end_recording
 from labhelpers.recording.records import TABLE, Attempt
-from labhelpers.simulation.settings import PROMOTION_SECONDS
 from tests.support.cluster_lab import cluster_lab, command, ensure_app, replica_of, sql
 from tests.support.recount import lost_and_acknowledged
 from tests.support.this_machine import workshop

@@ -7,6 +7,7 @@ of the running cluster in ``cluster_checks``.
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import APP_RULE, client, cluster_findings, profile
 from labhelpers.course.chapters.ch04_patroni.replication import PASSWORDS_IN_USE, replication_role
 from labhelpers.course.chapters.ch04_patroni.service import FIRST_PATRONI, config, dcs, enabled
@@ -20,7 +21,6 @@ from labhelpers.course.toolkit.probes import failing_nodes, rest_api
 from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import END, NotDoneError, task
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
 
 
 @check("04.packages", title=LazyText("PostgreSQL, Patroni and pgBackRest are installed"))

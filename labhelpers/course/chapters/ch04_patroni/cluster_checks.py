@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from labhelpers.common.errors import PatroniUnreachableError, PostgresUnreachableError, quoted
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml, unparsable
 from labhelpers.course.toolkit import Finding, Findings, check, check_helpers
@@ -17,7 +18,6 @@ from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.lab.diagnosis import Problem, health_problems
 from labhelpers.lab.diagnosis.node_reports import IS_NOT_CLONING, log_path
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
 
 
 @check("04.cluster", title=LazyText("A leader and two streaming replicas"))

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.common.yaml_text import YamlMistakeError, load_documents
 from labhelpers.course.toolkit import Finding
 from labhelpers.course.toolkit.check_helpers import on_cell
-from labhelpers.simulation.allowlist import section
 
 CLIENT_PORT = "2379"
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.course.chapters.ch04_patroni.config import read_yaml
 from labhelpers.course.toolkit.check_helpers import Facts
 from labhelpers.lab.nodes.topology import Topology
-from labhelpers.simulation.allowlist import section
 
 ENVIRONMENT_FILE = "/etc/patroni/env.conf"
 PASSWORD_FILE = "/var/lib/postgresql/.pgpass"

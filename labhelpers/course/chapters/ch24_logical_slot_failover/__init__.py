@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.shared_tasks import explain_slot
@@ -17,7 +18,6 @@ from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.repair_tests import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.tasks import NotDoneError, problem_of, task
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.allowlist import section
 
 _ENABLE_FAILOVER = "psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT {slot} (failover)'"
 _LOGICAL = "select slot_name from pg_replication_slots where slot_type = 'logical' and not temporary"

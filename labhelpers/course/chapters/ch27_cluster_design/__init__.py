@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 import yaml
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.settings import TIMES, Timing
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.questions import LookupTask, QuestionCheck, question
-from labhelpers.simulation.settings import TIMES, Timing
 
 if TYPE_CHECKING:
     from labhelpers.course.chapters.ch27_cluster_design.simulated_designs import Design

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.settings import Timing
 from labhelpers.simulation.choices import spread
 from labhelpers.simulation.engine.world_cache import WorldCache
 from labhelpers.simulation.model import DcsKind, DcsSettings, SimulatedCluster
@@ -14,7 +15,6 @@ from labhelpers.simulation.outcomes import OutcomeSummary
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.report.scenarios import scenario_named
-from labhelpers.simulation.settings import Timing
 from labhelpers.simulation.spec.cluster import ClusterSpec
 from labhelpers.simulation.tolerance import survival_limit
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.chapters import ch11_synchronous_replication, ch14_failsafe_mode
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
@@ -14,7 +15,6 @@ from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.diagnosis.packet_loss import lossy_links, lost_pings
 from labhelpers.lab.lab import Lab
-from labhelpers.simulation.settings import Settings
 
 
 @check("91.links", title=LazyText("No packets are lost between the nodes"))

@@ -11,6 +11,7 @@ import pytest
 from labhelpers.common import state_files
 from labhelpers.common.errors import LabError
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.case_studies.adjustments import describe_adjustments
 from labhelpers.course.case_studies.explanation import explain
 from labhelpers.course.case_studies.reset import Baseline, config_changes, read_baseline
@@ -19,7 +20,6 @@ from labhelpers.course.toolkit.case_study import AcceptanceTest
 from labhelpers.lab import progress
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import Attempt
-from labhelpers.simulation.settings import Settings
 
 pytestmark = pytest.mark.usefixtures("english")
 

@@ -909,7 +909,7 @@ def test_warning_does_not_make_a_healed_cluster_unhealthy(engine: Engine, driver
 HEALING_IMPORTS = """
 import sys
 from labhelpers.incidents import auto_undo
-from labhelpers.simulation.settings import Settings, may_lead
+from labhelpers.common.patroni.settings import Settings, may_lead
 
 auto_undo._import_all()
 loaded = set(sys.modules)

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.lab.clients.commit_probe import next_xid_without_test_commits, note_test_commit
 from labhelpers.lab.clients.patroni_responses import read_cluster
 from labhelpers.lab.diagnosis import commit_failures
 from labhelpers.lab.diagnosis.commit_failures import ServerState
 from labhelpers.lab.diagnosis.replay import CATCH_UP_SECONDS, await_replay, why_replay_is_behind
 from labhelpers.lab.nodes.topology import load_topology
-from labhelpers.simulation.settings import Settings
 from tests.support.clock import Clock
 
 TOPOLOGY = load_topology("test-x")

@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.lab.diagnosis import NodeReport, Problem, listed, why_nobody_leads, why_not_following
 from labhelpers.lab.diagnosis.members import why_not_listed
 from labhelpers.lab.diagnosis.node_reports import read
 from labhelpers.lab.nodes.topology import load_topology
-from labhelpers.simulation.settings import Settings
 
 TOPOLOGY = load_topology("test-unit")
 LEADER = Member("pg-2", "leader", "running", 3)

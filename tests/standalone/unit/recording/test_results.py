@@ -16,6 +16,7 @@ import pytest
 
 from labhelpers import charts, experiment
 from labhelpers.common.errors import UsageError
+from labhelpers.common.patroni.settings import Settings, Timing
 from labhelpers.recording.analysis.lanes import Stretches
 from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.analysis.results import results_of
@@ -27,7 +28,6 @@ from labhelpers.recording.charts.svg import picture
 from labhelpers.recording.findings import outage_finding
 from labhelpers.recording.records import Attempt, KeyEvent, Mark, ProgramEnd, Record, to_json
 from labhelpers.recording.storage import Recording
-from labhelpers.simulation.settings import Settings, Timing
 from tests.support import scenes
 from tests.support.dice import dice
 from tests.support.incident_series import CLIENTS, Series

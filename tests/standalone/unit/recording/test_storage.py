@@ -11,12 +11,12 @@ import pandas
 import pytest
 
 from labhelpers.common.errors import LabError
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.recording import experiment
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.archive import save_audit
 from labhelpers.recording.records import Mark, NodeChange, to_json
 from labhelpers.recording.storage import Follower, Recording, RecordingWriter, latest_file
-from labhelpers.simulation.settings import Settings
 from tests.support import scenes
 
 

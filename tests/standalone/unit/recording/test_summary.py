@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.patroni.settings import Timing
 from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab import progress
 from labhelpers.recording.analysis.audit import Account
@@ -19,7 +20,6 @@ from labhelpers.recording.analysis.summary import title_of_fault
 from labhelpers.recording.findings import note_outage, outage_finding
 from labhelpers.recording.records import ClientInfo, Mark, Record
 from labhelpers.recording.storage import Recording
-from labhelpers.simulation.settings import Timing
 from tests.support import scenes
 from tests.support.scenes import predict
 

@@ -14,6 +14,7 @@ import pandas as pd
 import pytest
 
 from labhelpers import charts, experiment
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.execution.results import RunRecord
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.invariants import report
@@ -26,7 +27,6 @@ from labhelpers.recording.collectors.output import Output
 from labhelpers.recording.findings import outage_finding
 from labhelpers.recording.records import Attempt, ClientEnd, ClientInfo, KeyEvent, Mark, MemberSample, NodeEvent
 from labhelpers.recording.storage import Damage, Recording
-from labhelpers.simulation.settings import Settings
 from labhelpers.trainer.batch.measurements import measurements_of, to_csv
 from labhelpers.trainer.batch.report import report_html
 from tests.support import scenes, services, sweeps

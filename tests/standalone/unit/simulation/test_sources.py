@@ -14,9 +14,9 @@ import pytest
 from labhelpers.cli.simulate import description
 from labhelpers.cli.simulate.command import simulate
 from labhelpers.common.errors import UsageError
+from labhelpers.common.patroni.settings import schema_paths
 from labhelpers.simulation.model import Durations, HealthCheck
 from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for, select_scenarios
-from labhelpers.simulation.settings import schema_paths
 from labhelpers.simulation.sources.keys import KeyReport, account_local
 from labhelpers.simulation.spec.clamping import effective_settings
 from labhelpers.simulation.spec.cluster import ClusterSpec, describe

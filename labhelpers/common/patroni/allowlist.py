@@ -1,15 +1,13 @@
-"""Selects the settings that a simulation may take from a user's configuration.
+"""Selects the settings that a simulation or a recording may take from a user's configuration.
 
-Everything else is dropped, so it is never printed, stored or sent. ``sources.keys`` tells the user what was
-dropped.
+Everything else is dropped, so it is never printed, stored or sent. ``simulation.sources.keys`` tells the user what
+was dropped.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Any
-
-from labhelpers.simulation.model import SIMULATED_PARAMETERS
 
 SETTINGS = (
     "ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "maximum_lag_on_syncnode", "synchronous_mode",
@@ -28,6 +26,9 @@ SHARED_PARAMETERS = (
     "max_replication_slots", "max_worker_processes", "wal_log_hints",
 )  # fmt: skip
 """PostgreSQL's parameters that Patroni takes from the dynamic configuration only."""
+SIMULATED_PARAMETERS = ("synchronous_commit", "synchronous_standby_names", "wal_sender_timeout", "wal_receiver_timeout")
+"""The PostgreSQL parameters that the simulation reads from ``postgresql.parameters``. A member's own value overrides
+the dynamic configuration's, as in Patroni. Values are written as in ``postgresql.conf``, such as ``5s``."""
 PARAMETERS = (*SIMULATED_PARAMETERS, *SHARED_PARAMETERS)
 TAGS = (
     "nofailover", "failover_priority", "nosync", "sync_priority", "clonefrom", "noloadbalance", "nostream",

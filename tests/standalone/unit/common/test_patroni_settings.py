@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
+from labhelpers.common.patroni.settings import Settings, Timing, dynamic_configuration, is_on, unreadable_times
 from labhelpers.lab.cluster import Member
-from labhelpers.simulation.settings import Settings, Timing, dynamic_configuration, is_on, unreadable_times
 
 HOSTILE: tuple[object, ...] = (
     None,
@@ -136,7 +136,7 @@ def test_parsing_settings_changes_no_environment_variable_and_logs_nothing(
 def test_importing_patroni_does_not_change_the_umask() -> None:
     """Importing Patroni makes all files that the process creates later unreadable for other users."""
     code = (
-        "import os, sys; from labhelpers.simulation.settings import Timing; os.umask(0o022)\n"
+        "import os, sys; from labhelpers.common.patroni.settings import Timing; os.umask(0o022)\n"
         "Timing.from_config({'ttl': 5}); sys.exit(os.umask(0) != 0o022)"
     )
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
@@ -144,7 +144,7 @@ def test_importing_patroni_does_not_change_the_umask() -> None:
 
 def test_patronis_code_is_imported_only_where_it_is_needed() -> None:
     code = (
-        "import sys; from labhelpers.simulation.settings import Timing; "
+        "import sys; from labhelpers.common.patroni.settings import Timing; "
         "from labhelpers.lab.cluster import Member\n"
         "Timing.from_config({'ttl': 30, 'loop_wait': 10}); Member('pg-1', 'replica', 'streaming').may_lead\n"
         "sys.exit('patroni' in sys.modules)"
