@@ -17,7 +17,9 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
-from typing import NotRequired, TypedDict
+from typing import Literal, NotRequired, TypedDict
+
+SecondsOrUnknown = float | Literal["unknown"]
 
 
 def print_document(document: Mapping[str, object]) -> None:
@@ -328,7 +330,8 @@ class SimulatedResultsJson(TypedDict):
 class SimulateJson(SimulatedResultsJson):
     """``simulate``: the simulated cluster and its results.
 
-    No time is None: one that has no bound, or is not known, is 1e9 seconds.
+    No time is None: one that lasts until an operator intervenes is 1e9 seconds, and one that is not known is the text
+    ``unknown``.
 
     Attributes:
         schema_version: The version of this schema, which changes when a field changes its meaning.
@@ -393,19 +396,19 @@ class ScenarioJson(TypedDict):
         title: The scenario's translated title.
         failure: The error message if the simulation itself failed, otherwise empty.
         worst_outage_seconds: The longest outage of any run.
-        worst_lost_seconds: The highest ``lost_seconds`` of its effects.
+        worst_lost_seconds: The highest ``lost_seconds`` of its effects; unknown if one is, unless another is 1e9.
         worst_two_writers_seconds: The longest split brain.
         effects: One summary for each kind of outcome, the worst first. Empty if the simulation itself failed, or if
-            the outcome depends on a Pod's probe and Service.
+            the outcome depends on a Pod's probe and Service; the three times are then unknown.
     """
 
     name: str
     aliases: list[str]
     title: str
     failure: str
-    worst_outage_seconds: float
-    worst_lost_seconds: float
-    worst_two_writers_seconds: float
+    worst_outage_seconds: SecondsOrUnknown
+    worst_lost_seconds: SecondsOrUnknown
+    worst_two_writers_seconds: SecondsOrUnknown
     effects: list[OutcomeSummaryJson]
 
 
@@ -420,7 +423,7 @@ class OutcomeSummaryJson(TypedDict):
             frequent first.
         outage_seconds: The shortest and the longest outage; 1e9 if it lasts until an operator intervenes.
         lost_seconds: The longest period whose acknowledged commits were lost. It is 1e9 in a split brain that does
-            not end, and also if nobody writes and the loss is unknown, because it depends on a manual promotion.
+            not end, and unknown if nobody writes and the loss depends on a manual promotion.
         two_writers_seconds: The longest period in which two members accepted writes at once.
     """
 
@@ -428,7 +431,7 @@ class OutcomeSummaryJson(TypedDict):
     share: float
     writers: list[str]
     outage_seconds: list[float]
-    lost_seconds: float
+    lost_seconds: SecondsOrUnknown
     two_writers_seconds: float
 
 

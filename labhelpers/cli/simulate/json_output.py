@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from importlib.metadata import version
+from typing import Final
 
 from labhelpers.common import schemas
 from labhelpers.simulation.outcomes import OutcomeSummary
@@ -11,9 +12,11 @@ from labhelpers.simulation.report.results import ScenarioResult, Surprise
 from labhelpers.simulation.spec.clamping import EffectiveSettings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
-SCHEMA_VERSION = 4
+SCHEMA_VERSION = 5
 UNBOUNDED_SECONDS = 1e9
-"""Stands for an endless or unknown time. JSON has no infinity, and ``null <= 30`` is true in JavaScript."""
+"""Stands for a time that lasts until an operator intervenes. JSON has no infinity."""
+UNKNOWN: Final = "unknown"
+"""Not null, which would pass for a short time: ``null <= 30`` is true in jq and in JavaScript."""
 
 
 def document(
@@ -54,31 +57,40 @@ def results_document(results: Sequence[ScenarioResult]) -> schemas.SimulatedResu
 
 
 def _scenario_document(result: ScenarioResult) -> schemas.ScenarioJson:
+    effects = [_outcome_document(effect) for effect in result.effects]
     return {
         "name": result.scenario.name,
         "aliases": list(result.scenario.aliases),
         "title": result.scenario.title,
         "failure": result.failure,
-        "worst_outage_seconds": _seconds(result.worst_outage_seconds),
-        "worst_lost_seconds": _seconds(result.worst_lost_seconds),
-        "worst_two_writers_seconds": _seconds(result.worst_two_writers_seconds),
-        "effects": [_outcome_document(effect) for effect in result.effects],
+        "worst_outage_seconds": _worst([effect["outage_seconds"][1] for effect in effects]),
+        "worst_lost_seconds": _worst([effect["lost_seconds"] for effect in effects]),
+        "worst_two_writers_seconds": _worst([effect["two_writers_seconds"] for effect in effects]),
+        "effects": effects,
     }
 
 
 def _outcome_document(effect: OutcomeSummary) -> schemas.OutcomeSummaryJson:
+    lost: schemas.SecondsOrUnknown = UNKNOWN if effect.lost_seconds is None else _rounded(effect.lost_seconds)
     return {
         "kind": effect.kind,
         "share": effect.share,
         "writers": list(effect.writers),
-        "outage_seconds": [_seconds(seconds) for seconds in effect.outage or [UNBOUNDED_SECONDS] * 2],
-        "lost_seconds": UNBOUNDED_SECONDS if effect.is_open_ended else _seconds(effect.lost_seconds),
-        "two_writers_seconds": UNBOUNDED_SECONDS if effect.is_open_ended else _seconds(effect.two_writers_seconds),
+        "outage_seconds": [_rounded(seconds) for seconds in effect.outage or [UNBOUNDED_SECONDS] * 2],
+        "lost_seconds": UNBOUNDED_SECONDS if effect.is_open_ended else lost,
+        "two_writers_seconds": UNBOUNDED_SECONDS if effect.is_open_ended else _rounded(effect.two_writers_seconds),
     }
 
 
-def _seconds(seconds: float | None) -> float:
-    return UNBOUNDED_SECONDS if seconds is None else round(float(min(seconds, UNBOUNDED_SECONDS)), 2)
+def _rounded(seconds: float) -> float:
+    return round(float(seconds), 2)
+
+
+def _worst(times: Sequence[schemas.SecondsOrUnknown]) -> schemas.SecondsOrUnknown:
+    """Return the longest time. An unknown one may exceed any other, except one that has no bound."""
+    if not times or (UNKNOWN in times and UNBOUNDED_SECONDS not in times):
+        return UNKNOWN
+    return max(seconds for seconds in times if seconds != UNKNOWN)
 
 
 def finding_document(finding: Surprise) -> schemas.SurpriseJson:

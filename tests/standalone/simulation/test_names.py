@@ -21,7 +21,7 @@ from hypothesis import strategies as st
 
 from labhelpers.simulation import DcsSettings, Fault, InitialState, SimulatedCluster, simulate
 
-UNBOUNDED_SECONDS = 1e9
+UNBOUNDED_OR_UNKNOWN = (1e9, "unknown")
 SCENARIOS = (
     "site-*", "replica-*", "etcd-*", "*-majority-lost", "primary-power-cut", "primary-isolated", "switchover",
 )  # fmt: skip
@@ -107,10 +107,10 @@ def rows(design: Design, names: tuple[str, ...] = NAMES, is_reversed: bool = Fal
 
     return {
         numbered(name): Row(
-            stops_writes=row["worst_outage_seconds"] == UNBOUNDED_SECONDS,
-            loses_commits=any(0 < effect["lost_seconds"] < UNBOUNDED_SECONDS for effect in row["effects"]),
-            has_unbounded_loss=row["worst_lost_seconds"] == UNBOUNDED_SECONDS,
-            has_split_brain=row["worst_two_writers_seconds"] > 0,
+            stops_writes=row["worst_outage_seconds"] in UNBOUNDED_OR_UNKNOWN,
+            loses_commits=any(effect["lost_seconds"] not in (0, *UNBOUNDED_OR_UNKNOWN) for effect in row["effects"]),
+            has_unbounded_loss=row["worst_lost_seconds"] in UNBOUNDED_OR_UNKNOWN,
+            has_split_brain=row["worst_two_writers_seconds"] != 0,
         )
         for row in document["scenarios"]
         for name in (row["name"], *row["aliases"])

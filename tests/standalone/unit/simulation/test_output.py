@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from labhelpers.cli.main import main
+from labhelpers.cli.simulate.json_output import results_document
 from labhelpers.cli.simulate.text_output import Sheet
 from labhelpers.common import schemas
 from labhelpers.simulation import Outcome
@@ -45,6 +46,29 @@ def test_failed_simulation_has_no_bound_on_its_outage() -> None:
     assert result.worst_outage_seconds == math.inf
 
 
+FAILOVER = Outcome("another", ("db2",), 25, 25, 0, 0)
+NO_LEADER = Outcome("nobody", (), 0, None, None, 0)
+SPLIT_BRAIN = Outcome("both", ("db1", "db2"), 20, 0.25, 9, 30)
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "outage", "lost", "two_writers"),
+    [
+        ((), "unknown", "unknown", "unknown"),
+        ((FAILOVER,), 26, 0, 0),
+        ((FAILOVER, NO_LEADER), 1e9, "unknown", 0),
+        ((NO_LEADER, SPLIT_BRAIN), 1e9, 1e9, 1e9),
+    ],
+)
+def test_json_tells_an_unknown_time_from_an_unbounded_one(
+    outcomes: tuple[Outcome, ...], outage: float | str, lost: float | str, two_writers: float | str
+) -> None:
+    result = ScenarioResult(Scenario("other", "", ()), outcomes, effects(outcomes), None)
+    document: Any = read_document(json.dumps(results_document([result])), schemas.SimulatedResultsJson)
+    [row] = document["scenarios"]
+    assert [row[f"worst_{name}_seconds"] for name in ("outage", "lost", "two_writers")] == [outage, lost, two_writers]
+
+
 @pytest.mark.parametrize("language", ["en", "fr"])
 @pytest.mark.parametrize("prefix", ["", "+ "])
 def test_the_table_fits_into_80_columns(
@@ -74,7 +98,7 @@ def test_permanent_outage_is_a_number_in_json_and_no_error(simulate: Simulate) -
     status, output = simulate("ttl: 30", "--scenario dcs-lost --runs 2 --seed 5 --json")
     document: Any = read_document(output, schemas.SimulateJson)
     assert (status, document["seed"], document["settings"]["ttl"]) == (0, 5, 30) and "null" not in output
-    assert document["scenarios"][0]["worst_outage_seconds"] == 1e9
+    assert (document["schema_version"], document["scenarios"][0]["worst_outage_seconds"]) == (5, 1e9)
     assert "failsafe_mode" in document["surprises"][0]["settings"]
 
 
@@ -88,7 +112,7 @@ def test_loss_of_the_main_site_is_unknown_in_the_table_the_json_and_the_page(
     assert [(row.split()[1], row.endswith("unknown")) for row in rows] == [("dcs-lost", False), ("site-a-lost", True)]
     document = json.loads(simulate("ttl: 30", f"{options} --json --html {page}")[1])
     losses = [(row["worst_lost_seconds"], row["effects"][0]["lost_seconds"]) for row in document["scenarios"]]
-    assert losses == [(0, 0), (1e9, 1e9)]
+    assert losses == [(0, 0), ("unknown", "unknown")]
     assert page.read_text(encoding="utf-8").count("<td>unknown</td>") == 1
 
 
