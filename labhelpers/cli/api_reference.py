@@ -77,7 +77,8 @@ INTRODUCTIONS = {
 These functions draw recordings with Plotly. In a notebook, `experiment.start` shows the live chart by itself.""",
     "experiment": """\
 `experiment.start` starts a recording: it samples the cluster while clients write to it. The tutorial
-[Write your own experiment](../experiment.md) shows the whole sequence.""",
+[Write your own experiment](../experiment.md) shows the whole sequence, and
+[Programs as clients](../programs.md) describes how your own program is run and judged.""",
     "incidents": """\
 Each incident is written to a journal before it is injected. A background process undoes it when its time has expired,
 or when the process that injected it has exited.""",

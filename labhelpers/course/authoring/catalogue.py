@@ -81,7 +81,6 @@ LINKED_FOLDERS = (MONITORING, PRODUCTION, DRIVERS)
 """The notebooks link to the files in these folders, so they are copied wherever the notebooks go."""
 TUTORIAL = notebooks_directory() / "tutorial"
 """The generated copy of the documentation's tutorial. It is delivered like those, but the book makes pages of it."""
-TUTORIAL_PAGE = "experiment.md"
 
 
 def linked_files() -> dict[str, Path]:

@@ -1,6 +1,6 @@
-"""Generates ``notebooks/tutorial`` from ``docs/experiment.md``, so that users without a clone can read it too.
+"""Generates ``notebooks/tutorial`` from the ``GUIDES`` in ``docs``, so that users without a clone can read them too.
 
-The folder also gets the pages of the reference that the tutorial links to. Every link must open where the notebooks are
+The folder also gets the pages of the reference that the guides link to. Every link must open where the notebooks are
 delivered, so one to any other document becomes text.
 """
 
@@ -10,24 +10,23 @@ import posixpath
 import re
 from collections.abc import Mapping
 
-from labhelpers.course.authoring.catalogue import TUTORIAL_PAGE
-
+GUIDES = ("experiment.md", "programs.md")
 LINK = re.compile(r"\[(?P<text>[^]]+)\]\((?!\w+:)(?P<path>[^)#\s]+)(?P<fragment>#[^)]*|)\)")
 COMMENT = re.compile(r"^<!--.*-->\n+", re.M)
 HEADING = re.compile(r"^##+ (?P<text>.+)", re.M)
 NOTEBOOKS = "../notebooks/"
 
 
-def tutorial_pages(tutorial: str, reference: Mapping[str, str]) -> dict[str, str]:
+def tutorial_pages(guides: Mapping[str, str], reference: Mapping[str, str]) -> dict[str, str]:
     """Return the folder's pages by file name.
 
     Args:
-        tutorial: The Markdown of the tutorial.
+        guides: The Markdown of each guide, by its file name.
         reference: The Markdown of each page in ``docs/reference``, by its stem.
     """
-    linked_paths = {link["path"] for link in LINK.finditer(tutorial)}
+    linked_paths = {link["path"] for text in guides.values() for link in LINK.finditer(text)}
     documents = {f"reference/{stem}.md": text for stem, text in reference.items()}
-    documents = {TUTORIAL_PAGE: tutorial} | {path: text for path, text in documents.items() if path in linked_paths}
+    documents = dict(guides) | {path: text for path, text in documents.items() if path in linked_paths}
     fragments = set(re.findall(r"\]\([^)#]*#([^)]+)\)", "".join(documents.values())))
 
     def with_anchor(heading: re.Match[str]) -> str:

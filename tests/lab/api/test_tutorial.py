@@ -1,4 +1,4 @@
-"""The code of the tutorial "Write your own experiment" runs on a real cluster."""
+"""The code of the tutorial "Write your own experiment", and of its page on programs, runs on a real cluster."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ import pytest
 
 from labhelpers import Lab, experiment, incidents
 from labhelpers.common.waiting import wait_until
+from labhelpers.course.authoring.tutorial import GUIDES
 from labhelpers.incidents import auto_undo
 from tests.support.cluster_lab import trial_lab
 
-TUTORIAL = Path(__file__).parents[3] / "docs" / "experiment.md"
+DOCS = Path(__file__).parents[3] / "docs"
 PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 FILE_NAME = re.compile(r"# (\w+\.py)\n")
 
@@ -54,11 +55,12 @@ def test_tutorial_gives_the_results_it_describes(lab: Lab, tmp_path: Path, monke
     monkeypatch.setenv("WORKSHOP_LAB", lab.name)
     monkeypatch.chdir(tmp_path)
     namespace: dict[str, Any] = {}
-    for number, code in enumerate(PYTHON_BLOCK.findall(TUTORIAL.read_text(encoding="utf-8")), start=1):
-        if file_name := FILE_NAME.match(code):
-            (tmp_path / file_name[1]).write_text(code, encoding="utf-8")
-        else:
-            exec(compile(code, f"{TUTORIAL.name}, block {number}", "exec"), namespace)
+    for guide in GUIDES:
+        for number, code in enumerate(PYTHON_BLOCK.findall((DOCS / guide).read_text(encoding="utf-8")), start=1):
+            if file_name := FILE_NAME.match(code):
+                (tmp_path / file_name[1]).write_text(code, encoding="utf-8")
+            else:
+                exec(compile(code, f"{guide}, block {number}", "exec"), namespace)
 
     frozen, shutdown = namespace["frozen"].outage(), namespace["shutdown"].outage()
     assert frozen.failed_over and shutdown.failed_over
