@@ -27,3 +27,9 @@ def test_every_path_and_module_named_in_the_documentation_exists(document: str) 
     missing = [name for name, path in paths if not path.exists() and not any(part in name for part in MADE_BY_READER)]
     assert missing == []
     assert [module for module in sorted(set(MODULE.findall(text))) if find_spec(module) is None] == []
+
+
+def test_index_lists_every_page() -> None:
+    docs = ROOT / "docs"
+    pages = {str(path.relative_to(docs)) for path in docs.rglob("*.md")} - {"index.md"}
+    assert pages - set(LINK.findall((docs / "index.md").read_text(encoding="utf-8"))) == set()
