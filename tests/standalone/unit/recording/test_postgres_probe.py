@@ -1,12 +1,15 @@
-"""The direct probe of a PostgreSQL that logs in and then stays silent."""
+"""The direct probe of a PostgreSQL that stays silent, or fails late."""
 
 from __future__ import annotations
 
 import asyncio
+import gc
 import struct
 
+import psycopg
 import pytest
 
+from labhelpers.recording.collectors import postgres
 from labhelpers.recording.collectors.postgres import PostgresProbe
 
 LOGIN = b"R" + struct.pack("!II", 8, 0) + b"K" + struct.pack("!III", 12, 1, 1) + b"Z" + struct.pack("!I", 5) + b"I"
@@ -34,3 +37,19 @@ def test_probe_gives_up_without_asking_the_silent_server_to_cancel(caplog: pytes
 
     assert asyncio.run(sample()) is None
     assert len(connections) == 1 and not caplog.records
+
+
+@pytest.mark.parametrize("iterations", range(6))
+def test_query_that_fails_as_its_time_runs_out_prints_no_traceback(
+    iterations: int, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    class LateProbe(PostgresProbe):
+        async def _query(self) -> None:
+            for _ in range(iterations):  # of the event loop, which takes several to handle a timeout
+                await asyncio.sleep(0)
+            raise psycopg.OperationalError("the connection is lost")
+
+    monkeypatch.setattr(postgres, "TIMEOUT_SECONDS", 1e-9)
+    assert asyncio.run(LateProbe("pg-1", "").sample(None)) is None
+    gc.collect(1)  # asyncio reports the error when its task is destroyed
+    assert not caplog.records
