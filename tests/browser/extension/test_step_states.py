@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from playwright.sync_api import Browser, expect
+from playwright.sync_api import Browser, Locator, expect
 
+from labhelpers.incidents import CATALOGUE
 from tests.support.jupyterlab import JupyterLab, open_notebook, page_of
 from tests.support.small_chapter import NAME, SETUP, code, install_chapter, task
 from tests.support.trainee import Trainee
@@ -68,6 +69,41 @@ def test_step_offers_to_undo_an_incident_only_while_it_lasts(trainee: Trainee, j
         expect(step.locator(".workshop-primary")).to_have_text(label)
         expect(step.get_by_text("The incident has already been undone")).to_have_count(0 if has_incident else 1)
     trainee.finish(step)
+
+
+def test_incident_is_not_called_undone_after_a_crash_or_during_its_undo(
+    trainee: Trainee, jupyterlab: JupyterLab
+) -> None:
+    kinds = [kind for kind, spec in CATALOGUE.items() if spec.is_left_to_patroni]
+    folder = install_chapter(
+        jupyterlab,
+        code(f"{SETUP}\nfrom unittest.mock import Mock; panel = Mock()"),
+        code("".join(f'panel.inject("{kind}");' for kind in kinds), "hide-input", "Crash"),
+        code("panel.heal();", "hide-input", "End"),
+        code("panel.inject('x');", "hide-input", "Freeze"),
+        code("panel.undo('x'); wait_for('thawed')", "hide-input", "Thaw"),
+    ).parent
+    state: dict[str, object] = {"id": None, "has_incident": False}
+    trainee.page.route("**/workshop/lab-state?*", lambda route: route.fulfill(json=state))
+    trainee.page.clock.install()
+    open_notebook(trainee.page, jupyterlab, PATH)
+
+    def assert_no_note(step: Locator, label: str) -> None:
+        for _ in range(3):  # the page polls every two seconds; its answer comes before that of a later request
+            trainee.page.clock.run_for(2000)
+            trainee.page.evaluate("fetch('/workshop/lab-state?chapter=90').then(response => response.json())")
+        assert label in (text := step.inner_text()) and "undone" not in text
+
+    trainee.press("Crash")
+    assert_no_note(trainee.stop("due"), "End")
+    trainee.press("End")
+    state["has_incident"] = True
+    trainee.press("Freeze")
+    trainee.stop("due").get_by_role("button", name="Thaw").click()
+    expect(step := trainee.cells("running")).to_contain_text("Thaw")
+    state["has_incident"] = False
+    assert_no_note(step, "Thaw")
+    (folder / "thawed").touch()
 
 
 def test_first_page_does_not_call_a_chapter_with_a_skipped_task_done(trainee: Trainee, jupyterlab: JupyterLab) -> None:

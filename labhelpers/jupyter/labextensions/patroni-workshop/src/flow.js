@@ -251,6 +251,7 @@ export class Flow extends EventTarget {
     const undo = this.steps.pendingUndo;
     const needlessUndo = undo && !(await this.#readLabState()).has_incident ? undo : null;
     if (needlessUndo === this.needlessUndo || this.#panel.isDisposed) return;
+    if (needlessUndo && (undo === this.running?.cell || undo !== this.steps.pendingUndo)) return; // it was that step
     this.needlessUndo = needlessUndo;
     this.dispatchEvent(new Event("changed"));
   }

@@ -32,11 +32,13 @@ export const needsTrainee = cell => !runsByItself(cell) || isQuestion(cell);
 /** @param {Cell} cell */
 export const isStep = cell =>
   originalOf(cell)?.cell_type === "code" && !hasTag(cell, "exercise") && !hasTag(cell, "solution");
+/** A crash of PostgreSQL does not count: Patroni repairs it, so no step has to undo it. */
+const INCIDENT_CALL = /(?<=\b(?:panel|incidents)\.)(?:inject(?![^)]*postgres-crash)|undo|heal)(?=\()/g;
 /**
  * Return what a step does to incidents, in order: "inject", "undo" or "heal".
  * @param {Cell} cell
  */
-const incidentCalls = cell => originalOf(cell).source.match(/(?<=\b(?:panel|incidents)\.)(?:inject|undo|heal)(?=\()/g);
+const incidentCalls = cell => originalOf(cell).source.match(INCIDENT_CALL);
 
 /**
  * Return the well-formed endings in a notebook's metadata, which may be anything.
