@@ -43,9 +43,14 @@ def menu_entry_html(button: IncidentButton) -> Markup:
 
 
 def message_html(message: str) -> Markup:
-    """Wrap the lines of a message, so that screen readers announce it and a keyboard can scroll it."""
-    focus, lines = Markup(' tabindex="0"' if message else ""), Markup("<br>").join(message.splitlines())
-    return markup('<div class="workshop-message" role="status"{}><div>{}</div></div>', focus, lines)
+    """Wrap a message, so that screen readers announce it and a keyboard can scroll it.
+
+    It takes its room from the chart, so the lines after the first can be folded.
+    """
+    first, *others = message.splitlines() or [""]
+    template = "<details open><summary>{}</summary>{}</details>" if others else "<div>{}</div>"
+    focus, lines = Markup(' tabindex="0"' if message else ""), markup(template, first, Markup("<br>").join(others))
+    return markup('<div class="workshop-message" role="status"{}>{}</div>', focus, lines)
 
 
 def stale_html(notebook: str, scope: str, requests: int, *, is_open: bool) -> Markup:
