@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import pairwise, product
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import in_seconds, plural, tr
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
 
 PROMOTION_SECONDS = 60.0
 """A member that becomes the primary this soon after it took the leader key was promoted because of that."""
+FOLLOWING_SECONDS = 15.0
+"""A healthy replica is on the new timeline this soon after a promotion, and has a lag again."""
 TOGETHER_SECONDS = 1.0
 """Freezes, thaws or repairs within this time count as simultaneous, as after one command."""
 
@@ -97,7 +100,7 @@ def markers_of(chart_data: ChartData, zero: float | None = None) -> list[Marker]
         if zero is not None and (cause := _cause(marks, marker.at)) and not chart_data.seen_late(marker.at):
             marker = _with_time(marker, cause, zero)
         markers.append(marker)
-    markers += [*_duplicates(chart_data), *_stalls(chart_data)]
+    markers += [*_unknown_lags(chart_data), *_duplicates(chart_data), *_stalls(chart_data)]
     return sorted(set(markers))
 
 
@@ -185,6 +188,22 @@ def _leader_changes(chart_data: ChartData) -> Iterator[Marker]:
             yield Marker(at, tr("{holder} took the leader key", holder=holder))
         else:
             yield Marker(promoted_at, tr("{holder} promoted", holder=holder))
+
+
+def _unknown_lags(chart_data: ChartData) -> Iterator[Marker]:
+    """Say why a replica's line of lag ends at a promotion: positions on two timelines are not comparable."""
+    lanes = chart_data.lanes.values()
+    promotions = {
+        (stretch.begin, stretch.timeline)
+        for lane in lanes
+        for before, stretch in pairwise(lane.stretches)
+        if stretch.what == "leader" and stretch.timeline != before.timeline
+    }
+    for (at, timeline), lane in product(promotions, lanes):
+        for stretch in lane.stretches:
+            has_stayed = stretch.what == "replica" and stretch.begin <= at < stretch.end - FOLLOWING_SECONDS
+            if has_stayed and stretch.timeline and timeline and stretch.timeline < timeline:
+                yield Marker(at, tr("{member}: lag unknown on the old timeline", member=lane.member))
 
 
 def _duplicates(chart_data: ChartData) -> Iterator[Marker]:

@@ -141,3 +141,15 @@ def test_lag_is_drawn_behind_a_frozen_leader_but_not_behind_an_unreachable_one()
 
     assert lags(NodeChange(Z + 2, "pg-1", "frozen")) == [13_000_000]
     assert lags() == []
+
+
+@pytest.mark.parametrize(("follows_at", "is_noted"), [(60, False), (110, True)])
+def test_lag_line_that_ends_at_a_promotion_has_a_marker(follows_at: float, is_noted: bool) -> None:
+    records = [
+        replace(record, timeline=3, lag_bytes=None)
+        if isinstance(record, MemberSample) and record.member == "pg-3" and 51 < record.at - Z < follows_at
+        else record
+        for record in scenes.frozen_primary()
+    ]
+    expected = [(52.0, "pg-3: lag unknown on the old timeline")] if is_noted else []
+    assert [marker for marker in markers(records) if "lag" in marker[1]] == expected
