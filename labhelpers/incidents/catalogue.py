@@ -300,14 +300,14 @@ _KINDS = (
     IncidentSpec(
         "partition",
         LazyText("Network partition"),
-        LazyText("{nodes}: the two sides can no longer reach each other."),
+        LazyText("{nodes}: the sides can no longer reach each other."),
         LazyText("Partition the network"), LazyText("Restore the network"),
         ("leader-key", "leader", "etcd", "members", "client"),
     ),
     IncidentSpec(
         "one-way-partition",
         LazyText("One-way partition"),
-        LazyText("{nodes}: what the first side sends no longer arrives on the second."),
+        LazyText("{nodes}: what a side sends no longer arrives on the sides after it."),
         LazyText("Block one direction"), LazyText("Restore the network"),
         ("leader-key", "leader", "etcd", "members", "client"),
     ),

@@ -6,7 +6,7 @@ Typical use in a notebook:
     explorer.run("leader", "etcd")          # partition, wait for the effect, heal, compare
     explorer.run("leader,replica", "rest")  # every node is on a side
     explorer.show()                         # a map that does the same: each click puts a node on the next side
-    explorer.table()                        # all partitions of this notebook, predicted and measured
+    explorer.table()                        # this explorer's partitions, predicted and measured
 
 A side is written as for ``workshop break partition``: nodes and groups with commas between them. A node on no side
 reaches all others.
@@ -17,6 +17,7 @@ from __future__ import annotations
 import contextvars
 import threading
 from collections.abc import Callable, Sequence
+from itertools import combinations
 from typing import TYPE_CHECKING
 
 from markupsafe import Markup
@@ -77,7 +78,7 @@ class Explorer:
 
         Args:
             *sides: The sides, as for ``run``.
-            one_way: Block only the packets from the first side to the second.
+            one_way: Block only the packets from each side to the sides after it.
 
         Returns:
             The simulator's prediction.
@@ -97,7 +98,7 @@ class Explorer:
         Args:
             *sides: For each side, nodes, groups and roles (``leader``, ``replica``, ``replicas``, ``rest``) with commas
                 between them. ``run("leader", "clients")`` separates the clients from the leader.
-            one_way: Block only the packets from the first side to the second.
+            one_way: Block only the packets from each side to the sides after it.
 
         Returns:
             The partition, with its predicted and its measured outcome.
@@ -141,7 +142,7 @@ class Explorer:
             UsageError: There has been no partition yet.
         """
         if not self.runs:
-            raise UsageError(tr("There has been no network partition yet: run one first."))
+            raise UsageError(tr("No network partition has been run since the kernel started: run one first."))
         return TextTable([run.row() for run in self.runs])
 
     def show(self) -> None:
@@ -208,7 +209,7 @@ class _Map:
         # A click has a context of its own, whose output JupyterLab drops.
         self._cell_context = contextvars.copy_context()
         self._buttons = {node: w.Button(layout=w.Layout(width="6.5em")) for node in self._side}
-        self._one_way = w.Checkbox(description=tr("only from A to B"), indent=False, layout=w.Layout(width="auto"))
+        self._one_way = w.Checkbox(indent=False, layout=w.Layout(width="auto"))
         self._run_button = w.Button(
             description=tr("Partition and compare"),
             button_style="primary",
@@ -247,6 +248,9 @@ class _Map:
             button.description = f"{node} · {SIDES[side - 1]}" if side else node
             button.style.button_color = SIDE_COLOURS[side - 1] if side else None
             button.style.text_color = "white" if side else None
+        letters = [SIDES[side - 1] for side in sorted(set(self._side.values())) if side]
+        directions = ", ".join(map(" → ".join, combinations(letters, 2))) or "A → B"
+        self._one_way.description = tr("block only {directions}", directions=directions)
 
     def _show_leader(self) -> None:
         leader = self._explorer.leader or tr("nobody")
@@ -270,13 +274,18 @@ class _Map:
             message = f"{tr('predicted')}{tr(':')} {self._explorer.predict(*sides, one_way=one_way).sentence()}"
         except LabError as error:
             message = str(error)
-        if (sides, one_way) == (self.sides, self._one_way.value):
+        if (sides, one_way) == (self.sides, self._one_way.value) and not self._run_button.disabled:
             self._show_message(message)
 
     def _start(self) -> None:
         """Run the partition in a thread, so that the kernel stays free; its output appears below the map."""
-        self._run_button.disabled = True
+        self._disable(True)
+        self._show_message(tr("The experiment is running. The links are restored once the effect is clear."))
         self._in_thread(self._run)
+
+    def _disable(self, is_disabled: bool) -> None:
+        for control in (*self._buttons.values(), self._one_way, self._run_button):
+            control.disabled = is_disabled
 
     def _run(self, sides: Sequence[str], one_way: bool) -> None:
         try:
@@ -287,7 +296,7 @@ class _Map:
             self._show_message(f"{tr('measured')}{tr(':')} {run.measured}")
         finally:
             self._show_leader()
-            self._run_button.disabled = False
+            self._disable(False)
 
     def _show_message(self, sentence: str) -> None:
         self._message.value = markup('<div style="max-width:60em;line-height:1.4">{}</div>', sentence)

@@ -7,7 +7,7 @@ from playwright.sync_api import Page, expect
 from labhelpers import incidents
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.lab import Lab
-from tests.support.jupyterlab import JupyterLab, open_notebook, run_cell, settled, sideways
+from tests.support.jupyterlab import SCREENSHOTS, JupyterLab, open_notebook, run_cell, settled, sideways
 
 MAP = """\
 from labhelpers.lab.lab import open_lab
@@ -33,6 +33,8 @@ def test_drawn_partition_is_predicted_injected_and_compared(lab: Lab, page: Page
     expect(output).to_contain_text("Writes go on.", timeout=PARTITION_MILLISECONDS)
 
     partition_button.click()
+    expect(output).to_contain_text("The experiment is running")
+    page.screenshot(path=SCREENSHOTS / "partition-running.png")
     expect(output).to_contain_text("✓ as predicted", timeout=PARTITION_MILLISECONDS)
     expect(partition_button).to_be_enabled()
     assert not incidents.active(lab)

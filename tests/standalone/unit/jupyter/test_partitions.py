@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import cast
@@ -10,6 +11,7 @@ import pytest
 
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.waiting import wait_until
+from labhelpers.incidents import CATALOGUE
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing
 from labhelpers.jupyter.widgets.partition_runs import (
@@ -175,6 +177,11 @@ class ScriptedExplorer:
 
     def __init__(self) -> None:
         self.asked: list[object] = []
+        self.may_end = threading.Event()
+
+    def run(self, *sides: str, one_way: bool) -> SimpleNamespace:
+        assert self.may_end.wait(10)
+        return SimpleNamespace(measured="same leader")
 
     def predict(self, *sides: str, one_way: bool) -> Prediction:
         self.asked.append((sides, one_way))
@@ -191,6 +198,41 @@ def test_a_click_moves_a_node_to_the_next_side() -> None:
     assert map_widget.sides == ["pg-1", "e1,e2"] and (("pg-1", "e1,e2"), False) in explorer.asked
     assert map_widget._buttons["e1"].description == "e1 · B" and not map_widget._run_button.disabled
     assert "Writes go on." in map_widget._message.value and "Leader: pg-2" in map_widget._leader.value
+
+
+def map_with(explorer: ScriptedExplorer, sides: str) -> _Map:
+    """A map on which the first etcd members are on the sides with these letters."""
+    map_widget = _Map(cast(Explorer, explorer), TOPOLOGY)
+    for node, letter in zip(TOPOLOGY.etcd, sides, strict=False):
+        while not map_widget._buttons[node].description.endswith(letter):
+            map_widget._buttons[node].click()
+    return map_widget
+
+
+@pytest.mark.parametrize("sides", ["AB", "BC", "CAB"])
+def test_one_way_checkbox_names_every_blocked_direction(sides: str) -> None:
+    map_widget, letter = map_with(ScriptedExplorer(), sides), dict(zip(TOPOLOGY.etcd, sides, strict=False))
+    kind, groups = incident_for(LAB_STATE, map_widget.sides, one_way=True)
+    fault = CATALOGUE[kind].action(TOPOLOGY, *groups).fault
+    assert fault is not None
+    blocked = sorted(f"{letter[source]} → {letter[destination]}" for source, destination in fault.blocked_pairs)
+    assert map_widget._one_way.description == f"block only {', '.join(blocked)}"
+
+
+def test_map_says_that_its_experiment_runs_and_cannot_be_changed_meanwhile() -> None:
+    map_widget = map_with(explorer := ScriptedExplorer(), "AB")
+    controls = [*map_widget._buttons.values(), map_widget._one_way, map_widget._run_button]
+    map_widget._run_button.click()
+    map_widget._predict(map_widget.sides, False)  # a prediction that comes late
+    assert "The experiment is running" in map_widget._message.value and all(each.disabled for each in controls)
+    explorer.may_end.set()
+    wait_until(lambda: not any(each.disabled for each in controls), goal="the end", timeout=10)
+    assert "measured: same leader" in map_widget._message.value
+
+
+def test_empty_table_does_not_deny_the_partitions_of_an_earlier_kernel() -> None:
+    with pytest.raises(UsageError, match="since the kernel started"):
+        Explorer.table(cast(Explorer, SimpleNamespace(runs=[])))
 
 
 def test_uncounted_commits_are_not_reported_as_kept() -> None:
