@@ -42,12 +42,12 @@ class _Axis:
 
 
 class _Picture:
-    def __init__(self, figure: Mapping[str, Any], identity: str) -> None:
+    def __init__(self, figure: Mapping[str, Any], identity: str, width: float) -> None:
         self.data: Sequence[Mapping[str, Any]] = figure["data"]
         self.layout: Mapping[str, Any] = figure["layout"]
-        self.height = float(self.layout.get("height") or 400)
+        self.width, self.height = width, float(self.layout.get("height") or 400)
         margin = self.layout["margin"]
-        self.left, self.right = float(margin["l"]), WIDTH - float(margin["r"])
+        self.left, self.right = float(margin["l"]), width - float(margin["r"])
         self.top, self.bottom = float(margin["t"]), self.height - float(margin["b"])
         self.identity = identity
         self.patterns: dict[tuple[str, str], str] = {}
@@ -83,7 +83,7 @@ class _Picture:
                 is_complete = False
         if not is_complete:
             notice = tr("This picture lacks the traces that were added. JupyterLab shows them.")
-            yield self._text(WIDTH - 4, self.height - 4, notice, "currentColor", "end")
+            yield self._text(self.width - 4, self.height - 4, notice, "currentColor", "end")
         yield from self._shapes("above")
         yield from self._annotations()
 
@@ -95,7 +95,7 @@ class _Picture:
             for (shape, colour), identity in self.patterns.items()
         )
         return (
-            f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH:g} {self.height:g}" width="100%" '
+            f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {self.width:g} {self.height:g}" width="100%" '
             f'role="img" font-family="sans-serif" font-size="12"><defs>{definitions}</defs>{body}</svg>'
         )
 
@@ -206,14 +206,15 @@ class _Picture:
         return f'<path d="M{x0:g},{y0:g}L{x1:g},{y1:g}" stroke="{colour}" stroke-width="{width}"{dashed}/>'
 
 
-def picture(figure: Mapping[str, Any], identity: str) -> str:
+def picture(figure: Mapping[str, Any], identity: str, width: float = WIDTH) -> str:
     """Render a figure as SVG.
 
     Args:
         figure: A Plotly figure as a dictionary with ``data`` and ``layout``.
         identity: A prefix for the SVG's ids, unique on the page.
+        width: The width of the drawing, in pixels. The page scales it as a whole.
 
     Returns:
         The ``<svg>`` element.
     """
-    return _Picture(figure, identity).svg()
+    return _Picture(figure, identity, width).svg()

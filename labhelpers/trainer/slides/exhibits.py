@@ -19,13 +19,16 @@ from labhelpers.trainer.book.cells import is_status
 from labhelpers.trainer.book.chapter import make_inert
 from labhelpers.trainer.book.code_listing import Listing, listings
 from labhelpers.trainer.book.outputs import PICTURES
+from labhelpers.trainer.book.tables import split_columns
 from labhelpers.trainer.policy import without_navigation
 
 PAGE_WIDTH = 1160
 """Pixels between the margins of a slide that shows an output, as in ``deck.css``."""
 CHART_SCALE = PAGE_WIDTH / WIDTH
 """It makes a chart's labels of 12 pixels half as large as the slide's text."""
-LEAST_PLOT_PIXELS = 215
+LEAST_PLOT_SHARE = 0.62
+"""At this share of a plot's usual height, the bands' headings just fit between them."""
+TABLE_FONT_PIXELS = 19
 CAPTION_LINE_PIXELS, CAPTION_CHARACTERS, ENTRY_GAP_CHARACTERS = 27, 105, 3
 TERMINAL_FONT_PIXELS = range(26, 16, -1)
 WRAPPED_COMMAND_PIXELS = 22
@@ -49,7 +52,7 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     outputs = [output for output in reversed(cell["outputs"]) if not is_status(output)]
     forms = [output.get("data") or {"text/plain": output.get("text", "")} for output in outputs]
     charts = (_chart(form[PLOTLY_MIME], form.get("text/plain", ""), height) for form in forms if has_picture(form))
-    tables = (BeautifulSoup(form.get("text/html", ""), "html.parser").select_one("table") for form in forms)
+    tables = (_table(form.get("text/html", "")) for form in forms)
     pictures = (
         Markup('<p class="workshop-figure"><img alt="" src="data:{};base64,{}"></p>').format(mime, form[mime])
         for form in forms
@@ -61,7 +64,7 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     texts = [form.get("text/plain", "") for form in reversed(forms)] or [""]
     html = (
         next(charts, None)
-        or next((f'<div class="table">{table}</div>' for table in tables if table and not commands), None)
+        or next((table for table in tables if table and not commands), None)
         or next(pictures, None)
         or _terminal(commands, texts, height, options)
     )
@@ -73,8 +76,23 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     return re.sub(r"(?i)<(?=aside)|(?<=data)-", lambda match: f"&#{ord(match[0])};", without_navigation(str(soup)))
 
 
+def _table(html: str) -> str | None:
+    """Return an output's table in parts of the slide's width. ``deck.js`` continues them on further slides."""
+    from bs4 import BeautifulSoup
+
+    soup = BeautifulSoup(html, "html.parser")
+    if soup.table is None:
+        return None
+    highlights = soup.select("style:has(+ table[id^='T_'])")  # of pandas' ``style``
+    parts = split_columns(soup.table, PAGE_WIDTH / TABLE_FONT_PIXELS)
+    return f'<div class="table">{"".join(map(str, [*highlights, *parts]))}</div>'
+
+
 def _chart(figure: Mapping[str, Any], summary: str, height: int) -> str:
-    """Draw a chart at the slide's width. Its headline and legend become text, and its plot takes the height left."""
+    """Draw a chart at the slide's width. Its headline and legend become text, and its plot takes the height left.
+
+    A plot that needs more height is drawn at a smaller scale.
+    """
     layout = figure["layout"]
     blocks = [note for note in layout.get("annotations", ()) if note["xref"] == note["yref"] == "paper"]
     labels = [note for note in layout.get("annotations", ()) if note not in blocks]
@@ -83,11 +101,16 @@ def _chart(figure: Mapping[str, Any], summary: str, height: int) -> str:
     legend = " ".join(f'<span class="entry">{entry}</span>' for entry in entries)
     lines = _line_count(headline.split(), 1) + _line_count(entries, ENTRY_GAP_CHARACTERS)
     margin = {**layout["margin"], "t": 2 * MARKERS_PIXELS - 3 if labels else PADDING, "b": TIME_AXIS_PIXELS - 4}
-    room = (height - lines * CAPTION_LINE_PIXELS) / CHART_SCALE - margin["t"] - margin["b"]
+    room, margins = max(height - lines * CAPTION_LINE_PIXELS, height / 3, 1), margin["t"] + margin["b"]
     usual = layout["height"] - layout["margin"]["t"] - layout["margin"]["b"]
-    plot = min(2 * usual, max(room, LEAST_PLOT_PIXELS))
-    fitted = {**layout, "margin": margin, "annotations": labels, "height": round(margin["t"] + plot + margin["b"])}
-    svg = picture({**figure, "layout": fitted}, f"chart-{crc32(summary.encode())}")
+    scale = min(CHART_SCALE, room / (LEAST_PLOT_SHARE * usual + margins))
+    fitted = {
+        **layout,
+        "margin": margin,
+        "annotations": labels,
+        "height": round(min(2 * usual + margins, room / scale)),
+    }
+    svg = picture({**figure, "layout": fitted}, f"chart-{crc32(summary.encode())}", round(PAGE_WIDTH / scale))
     svg = svg.replace("<svg", f'<svg aria-label="{escape(summary)}"', 1)
     return f'<div class="chart"><p class="headline">{headline}</p>{svg}<p>{legend}</p></div>'
 
@@ -127,7 +150,7 @@ def _terminal(commands: Sequence[Listing], texts: Sequence[str], height: int, op
         shown.append("…")
     typed = [line for listing in commands for line in ("…", *listing.body.splitlines())]  # a caption takes one row
     parts = [Markup("<small>{0.caption}</small>\n<b>{0.body}</b>").format(listing) for listing in commands]
-    text = Markup("\n").join([*parts, *shown])
+    text = Markup().join(Markup("<span>{}\n</span>").format(row) for row in (*parts, *shown))  # for deck.js
     return Markup('<pre class="terminal" style="font-size:{}px">{}</pre>').format(
         _font_size(typed, shown, height), text
     )
