@@ -17,6 +17,7 @@ SERVERS = ("openssh-server", "gpg", "gpg-agent")
 PACKAGES = {
     "tests/standalone/static": ("shellcheck",),
     "tests/browser": BROWSER,
+    "tests/browser/pages": ("poppler-utils",),
     "tests/lab": BROWSER,
     "tests/lab/lifecycle": SERVERS,
     "tests/machine": (*BROWSER, *SERVERS, "podman", "crun", "slirp4netns", "zstd", "curl"),
@@ -45,5 +46,9 @@ def _is_installed(package: str) -> bool:
         return subprocess.run(["/usr/bin/python3", "-c", "import seccomp"], capture_output=True).returncode == 0
     if package == "libatomic1":
         return find_library("atomic") is not None
-    commands = {"chromium-headless-shell": os.environ.get("WORKSHOP_CHROMIUM"), "openssh-server": "sshd"}
+    commands = {
+        "chromium-headless-shell": os.environ.get("WORKSHOP_CHROMIUM"),
+        "openssh-server": "sshd",
+        "poppler-utils": "pdftotext",
+    }
     return shutil.which(commands.get(package) or package) is not None

@@ -11,6 +11,7 @@ from pathlib import Path
 from labhelpers.recording.charts.embedding import CONFIG, PLOTLY_MIME, has_picture, script_json
 from labhelpers.recording.charts.svg import picture
 from labhelpers.recording.charts.text_layout import with_joined_units
+from labhelpers.trainer.own_figures import split_title
 
 HEADING = re.compile(r"^```.*?^```|^##+ ([^\n]+)", re.M | re.S)
 """A heading below the chapter's. The first alternative skips the comments in a block of commands."""
@@ -24,12 +25,14 @@ class Chart:
         data: Plotly's JSON, escaped for a script element.
         still: The same figure as SVG, for printing and for browsers that run no script; empty for a user's own figure.
         caption: The figure's plain-text form.
-        title: The heading of its section; empty if there is none.
+        heading: The heading of its section; empty if there is none.
+        title: The title that a user gave it; empty if there is none.
     """
 
     data: str
     still: str
     caption: str
+    heading: str
     title: str
 
 
@@ -49,15 +52,16 @@ def charts_of(notebook: Path) -> tuple[Chart, ...]:
 def _read(notebook: Path, changed_ns: int, size: int) -> tuple[Chart, ...]:
     cells = json.loads(notebook.read_text(encoding="utf-8"))["cells"]
     charts: list[Chart] = []
-    title = ""
+    heading = ""
     for cell in cells:
         if cell["cell_type"] == "markdown":
-            title = [title, *filter(None, HEADING.findall("".join(cell["source"])))][-1].replace("`", "")
+            heading = [heading, *filter(None, HEADING.findall("".join(cell["source"])))][-1].replace("`", "")
         for forms in (output.get("data", {}) for output in cell.get("outputs", [])):
             if figure := forms.get(PLOTLY_MIME):
                 still = picture(figure, f"{notebook.stem}-{len(charts) + 1}") if has_picture(forms) else ""
                 caption = with_joined_units("".join(forms.get("text/plain", "")))
-                charts.append(Chart(script_json(figure | {"config": CONFIG}), still, caption, title))
+                title, figure = split_title(figure)
+                charts.append(Chart(script_json({**figure, "config": CONFIG}), still, caption, heading, title))
     return tuple(charts)
 
 

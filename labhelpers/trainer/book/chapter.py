@@ -19,6 +19,7 @@ from labhelpers.course.authoring.terminal import IN_THE_CELL
 from labhelpers.trainer.book.cells import is_own, select_cells
 from labhelpers.trainer.book.code_listing import listings
 from labhelpers.trainer.book.outputs import best_form, error_text
+from labhelpers.trainer.book.tables import split_columns
 from labhelpers.trainer.predictions import Predictions
 
 if TYPE_CHECKING:
@@ -31,6 +32,10 @@ LOCAL_LINK = re.compile(r"(?![\w+.-]+:|//)[^#]+")
 TEXT_COLOUR = re.compile(r"(?<![\w-])color:\s*(#[0-9a-fA-F]{6})\b")
 TERMINAL_CAPTION = re.compile(r"(On|Sur) [^.]*:")
 """The paragraph above a terminal block (``labhelpers.course.authoring.terminal``)."""
+SEARCHED = ":scope > .listing > *, legend, .chart > .title, figcaption, .outputs :is(caption, th, td)"
+"""The parts of a code cell that the search finds. ``search.js`` marks a hit in the same parts."""
+PAPER_EMS = 62
+"""The width of a task's box on A4, in the font size of a printed table."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -216,7 +221,7 @@ def _sections(soup: BeautifulSoup) -> Iterator[Section]:
             title = heading.get_text()
             level = int(heading.name[1])
             texts = []
-        for part in [cell] if "prose" in cell["class"] else cell.select(":scope > .listing > *, legend"):
+        for part in [cell] if "prose" in cell["class"] else cell.select(SEARCHED):
             texts.append(_flat(part.get_text()).removeprefix(_flat(title)).strip())
     if anchor:
         yield Section(anchor, title, level, " ".join(texts))
@@ -224,7 +229,7 @@ def _sections(soup: BeautifulSoup) -> Iterator[Section]:
 
 def _flat(text: str) -> str:
     """Return the text on one line, with ordinary spaces."""
-    return " ".join(text.split())
+    return " ".join(text.replace("\u200b", "").split())
 
 
 def _heading(cell: Tag) -> Tag | None:
@@ -328,10 +333,14 @@ def _add_heading_links(soup: BeautifulSoup, language: Language, page: str) -> No
 
 
 def _make_scrollable(soup: BeautifulSoup, language: Language) -> None:
-    """Make wide contents scrollable on their own, also by keyboard."""
+    """Make wide contents scrollable on their own, also by keyboard. Paper gets a wide table in parts."""
     name = LazyText("Table").translate(language)
     for table in soup.select("table"):
         label = {"class": "scroll", "tabindex": "0", "role": "region", "aria-label": name}
-        table.wrap(soup.new_tag("div", attrs=label))
+        box = table.wrap(soup.new_tag("div", attrs=label))
+        if table.find_parent(class_="outputs") and len(parts := split_columns(table, PAPER_EMS)) > 1:
+            on_paper = soup.new_tag("div", attrs={"class": "parts"})
+            on_paper.extend(parts)
+            box.insert_after(on_paper)
     for block in soup.select("pre"):
         block["tabindex"] = "0"

@@ -13,6 +13,7 @@ from markupsafe import Markup
 from labhelpers.common.i18n import tr
 from labhelpers.recording.charts.embedding import CONFIG, PLOTLY_MIME, script_json, with_inline_picture
 from labhelpers.recording.charts.text_layout import with_joined_units
+from labhelpers.trainer.own_figures import split_title
 
 PICTURES = ("image/png", "image/jpeg", "image/gif")
 PLAIN_FIGURE = '<figure class="chart plain">'
@@ -75,6 +76,7 @@ def _chart(figure: Mapping[str, Any], html: str, summary: str) -> str:
     """Render a figure for charts.js. Ours comes with a picture; a ``plain`` one has a notice until it is drawn."""
     from bs4 import BeautifulSoup
 
+    title, figure = split_title(figure)
     if still := BeautifulSoup(with_inline_picture(html), "html.parser").select_one(".still"):
         still["aria-hidden"] = "true"  # the caption has the same text
         classes, picture = "chart", Markup(still)
@@ -86,9 +88,9 @@ def _chart(figure: Mapping[str, Any], html: str, summary: str) -> str:
         figure = {**figure, "data": traces, "config": CONFIG}  # Plotly's own toolbar offers to upload the data
         classes, picture = "chart plain", Markup('<div class="still">{}</div>').format(_notice())
     return Markup(
-        '<figure class="{}"><div class="canvas"><div class="drawn"></div>{}</div>'
+        '<figure class="{}"><p class="title">{}</p><div class="canvas"><div class="drawn"></div>{}</div>'
         '<figcaption>{}</figcaption><script type="application/json">{}</script></figure>'
-    ).format(classes, picture, with_joined_units(summary), script_json(figure))
+    ).format(classes, title, picture, with_joined_units(summary), script_json(figure))
 
 
 def _joined(value: Any) -> str:

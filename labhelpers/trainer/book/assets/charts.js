@@ -32,7 +32,11 @@
     if (matchMedia("(any-pointer: coarse)").matches) {
       layout.dragmode = false; // a swipe scrolls the page
     }
-    await library.react(chart.querySelector(".drawn"), data, layout, { ...config, responsive: true });
+    const place = chart.querySelector(".drawn");
+    if (layout.width > place.clientWidth) {
+      delete layout.width;
+    }
+    await library.react(place, data, layout, { ...config, responsive: true });
     if (chart.matches(".plain:not(.live)")) {
       const picture = new Image();
       picture.alt = "";

@@ -140,7 +140,7 @@
     const nodes = [];
     for (walker.currentNode = section; walker.nextNode(); ) {
       const parent = walker.currentNode.parentElement;
-      if (parent.closest(".prose, .listing, legend") && !parent.closest("button, .place, .folded")) {
+      if (parent.closest(".prose, .listing, legend, .outputs table, .chart > .title, figcaption") && !parent.closest("button, .place, .folded")) {
         nodes.push(walker.currentNode);
       }
     }
@@ -161,6 +161,7 @@
     for (let closed; (closed = mark.closest("details:not([open])")); ) {
       closed.open = true;
     }
+    mark.closest(".tall")?.nextElementSibling.click();
     mark.scrollIntoView({ block: "center", behavior: "instant" });
   }
 
