@@ -29,7 +29,7 @@ class NamedIncident:
         scenario_title: Its title in the report of ``workshop simulate``, or None if the report leaves it out.
             Its field ``dcs`` is the name of the DCS.
         other_side: For a partition of the target alone, the other side.
-        one_way: Whether a partition drops only what the first side sends.
+        one_way: Whether a partition drops only what a side sends to the sides after it.
     """
 
     target: TargetKind
