@@ -8,7 +8,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch11_synchronous_replication import settings
-from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS
+from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, dropped_packets
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
@@ -58,24 +58,7 @@ done"""),
 )  # fmt: skip
 """A replica reaches only one etcd member."""
 
-CLOSED_API = RepairableFault(
-    causes=("network",),
-    draws={"node": A_REPLICA, "table": ("hardening", "baseline", "audit")},
-    # The lab's own requests come from the gateway's address, and must still pass.
-    injection=(
-        Script("node", """\
-gateway=$(ip route show default | cut -d ' ' -f 3)
-nft -f - <<END
-table inet $table {
-  chain input {
-    type filter hook input priority 0;
-    iifname != "lo" ip saddr != $gateway tcp dport 8008 drop
-  }
-}
-END"""),
-    ),
-    repair=(Script("node", "nft flush ruleset"),),
-)  # fmt: skip
+CLOSED_API = dropped_packets("tcp dport 8008", tables=("hardening", "baseline", "audit"))
 """The other members cannot query a replica's REST API for its lag, so they reject it as a candidate."""
 
 

@@ -50,6 +50,32 @@ def change_etcd_file(script: str) -> tuple[Script, Script]:
     return change_file("node", ETCD, script), Script("node", "systemctl restart etcd")
 
 
+def dropped_packets(match: str, tables: tuple[str, ...]) -> RepairableFault:
+    """Build the fault of a replica whose firewall drops packets from the other nodes.
+
+    Args:
+        match: The nftables expression that selects the packets.
+        tables: The names from which that of the rule's ``table`` is drawn.
+    """
+    # The lab's own requests come from the gateway's address, and must still pass.
+    script = f"""\
+gateway=$(ip route show default | cut -d ' ' -f 3)
+nft -f - <<END
+table inet $table {{
+  chain input {{
+    type filter hook input priority 0;
+    iifname != "lo" ip saddr != $gateway {match} drop
+  }}
+}}
+END"""
+    return RepairableFault(
+        causes=("network",),
+        draws={"node": A_REPLICA, "table": tables},
+        injection=(Script("node", script),),
+        repair=(Script("node", "nft flush ruleset"),),
+    )
+
+
 def login_name(purpose: str) -> str:
     """Return shell text that expands to a user name in Patroni's file: that for ``replication`` or ``rewind``."""
     lookup = f"['postgresql']['authentication']['{purpose}']['username']"

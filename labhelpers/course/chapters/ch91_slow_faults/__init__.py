@@ -7,8 +7,9 @@ from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.chapters import ch11_synchronous_replication, ch14_failsafe_mode
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
+from labhelpers.course.chapters.shared_faults import dropped_packets
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, Guidance, RepairableFault, Script
+from labhelpers.course.toolkit.challenge import Challenge, Guidance
 from labhelpers.course.toolkit.check_helpers import all_running, on_cell
 from labhelpers.course.toolkit.probes import rest_api
 from labhelpers.course.toolkit.questions import LookupTask, question
@@ -72,24 +73,7 @@ def _explain_wait_event(lab: Lab, answer: str) -> str | None:
     return None
 
 
-LOSSY_LINK = RepairableFault(
-    causes=("network",),
-    draws={"node": A_REPLICA, "table": ("shaping", "qos", "trial")},
-    # The lab's own requests come from the gateway's address, and must still pass.
-    injection=(
-        Script("node", """\
-gateway=$(ip route show default | cut -d ' ' -f 3)
-nft -f - <<END
-table inet $table {
-  chain input {
-    type filter hook input priority 0;
-    iifname != "lo" ip saddr != $gateway numgen random mod 100 < 20 drop
-  }
-}
-END"""),
-    ),
-    repair=(Script("node", "nft flush ruleset"),),
-)  # fmt: skip
+LOSSY_LINK = dropped_packets("numgen random mod 100 < 20", tables=("shaping", "qos", "trial"))
 """A replica loses a fifth of the packets from the other nodes."""
 
 CHAPTER = ChapterSpec(
