@@ -30,15 +30,16 @@ def watch(session: Session, seconds: float, *, until_demotion: bool = False) -> 
 
 
 def finish(lab: Lab, session: Session) -> None:
-    """Stop a recording once its client commits again, and heal the lab.
+    """Heal the lab once the client commits again, and then stop the recording.
 
     Raises:
         WaitTimeoutError: The client does not commit, or the cluster does not become healthy.
     """
+    # If the old leader restarted after the recording, the panel would replace the recording's chart with a live one.
     with session:
         await_commit(session)
-    incidents.heal(lab)
-    lab.patroni.wait_for_healthy(timeout=REJOIN_SECONDS)
+        incidents.heal(lab)
+        lab.patroni.wait_for_healthy(timeout=REJOIN_SECONDS)
 
 
 def return_home(lab: Lab) -> None:
