@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.common.patroni.settings import Settings
+from labhelpers.common.patroni.settings import DEFAULT_TIMING, Settings
 from labhelpers.course.chapters import ch11_synchronous_replication, ch14_failsafe_mode
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
@@ -45,6 +45,8 @@ def survives_slow_etcd(lab: Lab) -> None:
     settings = Settings.from_config(lab.patroni.config())
     if settings.paused:
         raise NotDoneError(tr("the cluster is paused, so Patroni would not react to a failure"))
+    if settings.timing.ttl_seconds > DEFAULT_TIMING.ttl_seconds:  # the chapter's shorter lease may have been skipped
+        raise NotDoneError(tr("the longer ttl would delay every failover"))
     if not settings.failsafe:
         raise NotDoneError(tr("the leader would still demote itself once its requests to etcd have timed out"))
     for node in lab.topology.postgres:

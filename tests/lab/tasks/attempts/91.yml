@@ -18,6 +18,14 @@ task.survives-slow-etcd:
     undo: |
       %%on pg-1 --user postgres
       patronictl edit-config --force -p failsafe_mode=null
+  - name: a longer lease
+    do: |
+      %%on pg-1 --user postgres
+      patronictl edit-config --force -s ttl=70 -s retry_timeout=30
+    shows: would delay every failover
+    undo: |
+      %%on pg-1 --user postgres
+      patronictl edit-config --force -s ttl=20 -s retry_timeout=6
   - name: a pause
     do: |
       %%on pg-1 --user postgres
