@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import statistics
 import time
 from collections.abc import Mapping
 
@@ -24,7 +23,10 @@ _COMMIT = "select pg_current_xact_id(), pg_logical_emit_message(true, 'workshop'
 """With a transaction id and some WAL, it waits like any write, and it needs no table."""
 
 type CommitTimes = Mapping[int, float]
-"""The median time of a commit by the round trip between the sites, both in milliseconds."""
+"""The shortest time of a commit by the round trip between the sites, both in milliseconds.
+
+On a busy machine, a median measures the wait for a processor instead.
+"""
 
 
 def measure(lab: Lab, *, synchronous: bool) -> CommitTimes:
@@ -49,7 +51,7 @@ def measure(lab: Lab, *, synchronous: bool) -> CommitTimes:
         times = {}
         for round_trip_ms in ROUND_TRIPS_MS:
             with incidents.incident(lab, "distance", round_trip_ms=round_trip_ms):
-                times[round_trip_ms] = statistics.median(commit_ms() for _ in range(COMMITS))
+                times[round_trip_ms] = min(commit_ms() for _ in range(COMMITS))
     return times
 
 
@@ -65,7 +67,7 @@ def show(asynchronous: CommitTimes, synchronous: CommitTimes) -> None:
     ]
     end = 1.04 * max(commit_ms for _, _, commit_ms, _ in bars)
     ticks = {float(at): str(at) for at in range(0, int(end) + 1, 10 * (1 + int(end) // 60))}
-    title = tr("The median time of a commit, by the round trip between the sites")
+    title = tr("The fastest of {commits} commits, by the round trip between the sites", commits=COMMITS)
     frame = Frame.wrapped(Headline((title,), ()), [], NARROWEST_PIXELS)
     layout = frame.layout(round(max(map(text_width, rows))) + 2 * PADDING, PADDING, ROW_PIXELS * len(rows), []) | {
         "template": "none",
