@@ -13,9 +13,10 @@ TOP_MARGIN = 40
 
 def split_title(figure: Mapping[str, Any]) -> tuple[str, Mapping[str, Any]]:
     """Return a figure's title as plain text, and the figure without it. A page wraps a text, which Plotly cuts off."""
-    match figure:
-        case {"layout": {"title": {"text": str(text), **title}, **layout}}:
-            subtitle = title.get("subtitle", {}).get("text", "")
-            words = Markup(f"{text} {subtitle}".replace("<br", " <br")).striptags()
-            return words, {**figure, "layout": layout | {"margin": {"t": TOP_MARGIN, **layout.get("margin", {})}}}
-    return "", figure
+    layout = dict(figure.get("layout", {}))
+    title = layout.pop("title", None)
+    if not isinstance(title, dict) or not title.get("text"):
+        return "", figure
+    text = f"{title['text']} {title.get('subtitle', {}).get('text', '')}"
+    layout["margin"] = {"t": TOP_MARGIN, **layout.get("margin", {})}
+    return Markup(text.replace("<br", " <br")).striptags(), {**figure, "layout": layout}

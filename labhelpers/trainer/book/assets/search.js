@@ -140,7 +140,8 @@
     const nodes = [];
     for (walker.currentNode = section; walker.nextNode(); ) {
       const parent = walker.currentNode.parentElement;
-      if (parent.closest(".prose, .listing, legend, .outputs table, .chart > .title, figcaption") && !parent.closest("button, .place, .folded")) {
+      const isSearched = parent.closest(".prose, .listing, legend, .outputs table, .chart > .title, figcaption");
+      if (isSearched && !parent.closest("button, .place, .folded")) {
         nodes.push(walker.currentNode);
       }
     }

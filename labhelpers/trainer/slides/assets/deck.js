@@ -1,6 +1,6 @@
 /* global Reveal, RevealNotes */
 // A table or a command's output that is too long continues on copies of its slide. Only a browser knows its fonts.
-const rowsOf = slide => [...slide.querySelectorAll(".table > table > tbody > tr, .table > table > tr, .terminal > span")];
+const rowsOf = slide => [...slide.querySelectorAll(".table > table > tbody > tr, .terminal > span")];
 
 function removeRows(rows) {
   for (const row of rows) {
@@ -33,7 +33,8 @@ function paginate(slide) {
 
 for (const slide of document.querySelectorAll(".slides > section:has(> .page > :is(.table, .terminal))")) {
   const slides = paginate(slide);
-  if (slides.length > 1) slides.forEach((part, index) => part.querySelector("footer")?.append(` (${index + 1}/${slides.length})`));
+  if (slides.length === 1) continue;
+  slides.forEach((part, index) => part.querySelector("footer")?.append(` (${index + 1}/${slides.length})`));
 }
 Reveal.initialize({
   width: 1280, height: 720, margin: 0, center: false, hash: true, transition: "none", plugins: [RevealNotes],
