@@ -82,6 +82,14 @@ printf "# For the lab only: initdb does not wait for the disk.\ninitdb_options =
   >"$root/etc/postgresql-common/createcluster.d/workshop.conf"
 # After pg_ctl has waited for the server, pg_ctlcluster probes it four times, each after half a second.
 sed -i 's/undef, undef, undef, 0\.5/undef, undef, undef, 0.1/' "$root/usr/bin/pg_ctlcluster"
+# Each process of Patroni and patronictl parses 2,000 lines on PostgreSQL's parameters, a third of its start. libyaml does
+# that ten times faster. Other files keep the usual parser, whose errors the course explains.
+cat >>"$root/usr/lib/python3/dist-packages/yaml/__init__.py" <<'PYTHON'
+
+def safe_load(stream):
+    return load(stream, CSafeLoader if "/available_parameters/" in str(getattr(stream, "name", "")) else SafeLoader)
+PYTHON
+chroot "$root" python3 -m compileall -q /usr/lib/python3/dist-packages/yaml
 
 # A node does not know its user's language. The host's terminal has a similar function (jupyter/settings.py).
 cat >>"$root/root/.bashrc" <<'SCRIPT'
