@@ -14,6 +14,7 @@ from typing import TypeVar
 
 from labhelpers.common.errors import UsageError, WaitTimeoutError
 from labhelpers.common.i18n import tr
+from labhelpers.common.stalls import Deadline, stall_factor
 
 T = TypeVar("T")
 
@@ -39,11 +40,15 @@ def timeout_factor() -> float:
     """Return the factor by which the timeouts of waits for a state are multiplied on a slow machine.
 
     Returns:
-        The value of ``WORKSHOP_SLOWNESS``, else 1.
+        The value of ``WORKSHOP_SLOWNESS``, else 1; more while a slow lab is being prepared (``stalls``).
 
     Raises:
         UsageError: ``WORKSHOP_SLOWNESS`` is not a positive number.
     """
+    return _slowness() * stall_factor()
+
+
+def _slowness() -> float:
     setting = os.environ.get("WORKSHOP_SLOWNESS") or "1"
     with suppress(ValueError):
         factor = float(setting)
@@ -65,7 +70,7 @@ def wait_until(
     Args:
         condition: The function to poll. Its exceptions propagate.
         goal: The awaited condition as a noun phrase, for the error message.
-        timeout: Seconds to wait, which are multiplied by ``timeout_factor``.
+        timeout: Seconds to wait, which are multiplied by ``WORKSHOP_SLOWNESS``. See also ``stalls``.
         every: Seconds to sleep between two calls.
         last_state: Returns a description of the state, for the error message.
 
@@ -76,12 +81,12 @@ def wait_until(
         WaitTimeoutError: The condition is still false after the timeout.
         UsageError: The timeout is not finite, or ``WORKSHOP_SLOWNESS`` is invalid.
     """
-    scaled_timeout = bounded(timeout) * timeout_factor()
-    deadline = time.monotonic() + scaled_timeout
+    scaled_timeout = bounded(timeout) * _slowness()
+    deadline = Deadline(scaled_timeout)
     while True:
         if value := condition():
             return value
-        remaining = deadline - time.monotonic()
+        remaining = deadline.remaining()
         if remaining <= 0:
             raise WaitTimeoutError(goal, scaled_timeout, last_state() if last_state else None)
-        time.sleep(min(every, remaining))
+        time.sleep(min(every * stall_factor(), remaining))  # polling takes from a slow lab what it lacks

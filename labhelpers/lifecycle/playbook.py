@@ -22,6 +22,7 @@ from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.output_buffer import OutputStream
 from labhelpers.common.paths import BUNDLED_STATE, STATE
+from labhelpers.common.stalls import stall_factor
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.lab.nodes.containers import Containers
@@ -123,7 +124,7 @@ def ssh_answers(address: str) -> bool:
         True if an SSH banner arrives in time.
     """
     try:
-        with socket.create_connection((address, 22), timeout=SSH_BANNER_SECONDS) as connection:
+        with socket.create_connection((address, 22), timeout=SSH_BANNER_SECONDS * stall_factor()) as connection:
             return connection.recv(4) == b"SSH-"
     except OSError:
         return False

@@ -30,6 +30,8 @@ CODE_CELL = re.compile(
     r"^(?P<fence>`{3,})\{code-cell\}[^\n]*\n(?P<options>(?::[^\n]*\n)*)(?P<code>.*?)^(?P=fence)[ \t]*$", re.M | re.S
 )
 BUILDS = re.compile(r"^:tags:.*\bbuilds\b", re.M)
+EARLY = re.compile(r"^:tags:.*\bearly\b", re.M)
+INSTALLATION = re.compile(r"^%%on (?P<nodes>(?:\w[\w-]* )+).*\n(?P<command>apt-get install .*)\Z", re.M)
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,11 +42,13 @@ class ChapterCode:
         file: The chapter's source file.
         builds_on: The numbers of the chapters that it builds on, or None for the previous chapter.
         builds: The code of the cells tagged ``builds``; empty if later chapters need nothing from this one.
+        early: Those of them that are tagged ``early``: an ``INSTALLATION`` that needs no earlier cell.
     """
 
     file: ChapterFile
     builds_on: tuple[str, ...] | None
     builds: tuple[str, ...]
+    early: tuple[str, ...] = ()
 
     @property
     def number(self) -> str:
@@ -80,8 +84,9 @@ def _read(file: ChapterFile, edition: Edition, text: str) -> ChapterCode:
     builds_on = read_header(file.source).builds_on
     if BUILDS.search(text):  # few chapters have such cells
         text = render(file.source, text, edition).text
-    cells = CODE_CELL.finditer(text)
-    return ChapterCode(file, builds_on, tuple(cell["code"].strip() for cell in cells if BUILDS.search(cell["options"])))
+    cells = [(cell["options"], cell["code"].strip()) for cell in CODE_CELL.finditer(text)]
+    builds, early = (tuple(code for options, code in cells if tag.search(options)) for tag in (BUILDS, EARLY))
+    return ChapterCode(file, builds_on, builds, early)
 
 
 def required_chapters(number: str, course: Sequence[ChapterCode]) -> tuple[ChapterCode, ...]:

@@ -20,6 +20,7 @@ from click import unstyle
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, tr
+from labhelpers.common.stalls import at_most
 from labhelpers.course.execution.kernels import batch_kernel_manager, environment
 from labhelpers.course.execution.results import CellRecord, ChapterRecord, Outcome
 
@@ -72,7 +73,7 @@ def execute_notebook(
     started_at = datetime.datetime.now().astimezone().isoformat(timespec="seconds")
     start_time = time.monotonic()
     failure: BaseException | None = None
-    progress = _Progress(source, on_cell)
+    progress = _Progress(source, on_cell, has_parameters=bool(parameters))
     output.parent.mkdir(parents=True, exist_ok=True)
     try:
         with _environment_of(lab, language):
@@ -106,11 +107,12 @@ def execute_notebook(
 class _Progress:
     """Counts and reports the code cells as they start."""
 
-    def __init__(self, source: Path, on_cell: Callable[[CellStarted], None]) -> None:
+    def __init__(self, source: Path, on_cell: Callable[[CellStarted], None], *, has_parameters: bool) -> None:
         import nbformat
 
         notebook = nbformat.read(source, as_version=4)
         self.total = sum(cell.cell_type == "code" and bool(cell.source.strip()) for cell in notebook.cells)
+        self.total += has_parameters  # papermill adds a cell with their values
         self.started_count = 0
         self.is_executing = False
         self._on_cell = on_cell
@@ -119,7 +121,7 @@ class _Progress:
         """Report that a cell has started; this is nbclient's ``on_cell_execute`` hook."""
         self.started_count += 1
         self.is_executing = True
-        self._on_cell(CellStarted(self.started_count, max(self.total, self.started_count), first_line(cell.source)))
+        self._on_cell(CellStarted(self.started_count, self.total, first_line(cell.source)))
 
     def cell_has_ended(self, **_: Any) -> None:
         """Note that a cell has finished; this is nbclient's ``on_cell_executed`` hook."""
@@ -142,7 +144,7 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
                 progress_bar=False,
                 cwd=cwd,
                 start_timeout=KERNEL_START_TIMEOUT_SECONDS,
-                execution_timeout=CELL_TIMEOUT_SECONDS,
+                execution_timeout=int(at_most(CELL_TIMEOUT_SECONDS)),
                 iopub_timeout=OUTPUT_TIMEOUT_SECONDS,
                 store_widget_state=False,
                 kernel_manager_class=batch_kernel_manager(lambda: progress.is_executing),

@@ -1,7 +1,7 @@
 """Restores the lab to a snapshot or to the state that a chapter starts from, building that state if necessary.
 
 A start state is a snapshot too. It is made once, by executing the cells that the earlier chapters tag with ``builds``
-(see ``labhelpers.course.authoring.build_cells``).
+(see ``builder``).
 
 A state is identified by these cells and by the nodes' image: if either changes, it is built again. ``workshop run``
 keeps the states that it passes through (``remember``), so that a later ``goto`` finds them.
@@ -15,9 +15,9 @@ from contextlib import suppress
 from dataclasses import replace
 
 from labhelpers.common.batch import in_batch
-from labhelpers.common.errors import LabError, PatroniUnreachableError, UsageError, did_you_mean
+from labhelpers.common.errors import LabError, UsageError, did_you_mean
 from labhelpers.common.i18n import language, tr
-from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.stalls import allow_for_stalls
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring import build_cells
 from labhelpers.course.authoring.build_cells import (
@@ -29,9 +29,11 @@ from labhelpers.course.authoring.build_cells import (
 from labhelpers.course.authoring.catalogue import chapter_files, chapter_names, chapter_numbers, choose
 from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.authoring.source import read_chapter
+from labhelpers.course.execution.builder import build, passes_now
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
+from labhelpers.lab.nodes.cgroups import pressure_cgroup
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.changes import expectations, fingerprint, is_unchanged
@@ -243,18 +245,41 @@ def goto_start(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progre
     length, nearest = next(
         (length, snapshot) for length in range(len(chain), -1, -1) if (snapshot := find_state(lab, chain[:length]))
     )
-    missing_chapters = chain[length:]
-    if not missing_chapters:
+    if length == len(chain):
         return Transition(lab, progress).goto(nearest, keep=keep)
     refuse_in_exam(lab.paths)
-    notify(not_there_yet(chapter_code.number, [entry.number for entry in missing_chapters]))
+    stages = _stages(chain, length, chapter_code.number, course)
     result = RestoreResult(nearest, None, 0.0, {})
-    if not _can_build_here(lab, chain[:length]):
-        result = Transition(lab, progress).goto(nearest, keep=keep)
-    with naming_kept_snapshot(lab.paths, result.automatic):
-        _build(lab, missing_chapters, chapter_code.number, progress)
-        new_snapshot = _keep(lab, chain, progress)
-    return replace(result, snapshot=new_snapshot, ready_seconds=time.monotonic() - start_time)
+    with allow_for_stalls(pressure_cgroup(lab.name)):
+        stage, checked_by = stages[0]
+        if not _has_incident(lab) and passes_now(lab, stage, checked_by, progress):
+            length, result = len(stage), replace(result, snapshot=_keep(lab, stage, progress))
+        elif not _can_build_here(lab, chain[:length]):
+            result = Transition(lab, progress).goto(nearest, keep=keep)
+        if missing := [entry.number for entry in chain[length:]]:
+            notify(not_there_yet(chapter_code.number, missing))
+        with naming_kept_snapshot(lab.paths, result.automatic):
+            for stage, checked_by in stages:
+                if len(stage) > length:
+                    build(lab, stage, length, checked_by, progress)
+                    length, result = len(stage), replace(result, snapshot=_keep(lab, stage, progress))
+    return replace(result, ready_seconds=time.monotonic() - start_time)
+
+
+def _stages(
+    chain: tuple[ChapterCode, ...], built: int, target: str, course: Sequence[ChapterCode]
+) -> list[tuple[tuple[ChapterCode, ...], str]]:
+    """Return the states to keep on the way to a chapter, each with a chapter that starts from it.
+
+    A snapshot costs about as much as one chapter's commands, so a state on the way is kept only if several start there.
+    """
+    starts = {chapter.number: required_chapters(chapter.number, course) for chapter in course}
+    stages = []
+    for length in range(built + 1, len(chain)):
+        numbers = [number for number, start in starts.items() if start == chain[:length]]
+        if len(numbers) > 1:
+            stages.append((chain[:length], numbers[0]))
+    return [*stages, (chain, target)]
 
 
 def first_with_work_of(chapter: str) -> str:
@@ -307,7 +332,7 @@ def not_there_yet(chapter: str, missing: Sequence[str]) -> str:
     """Return the message that tells the user that a start state is being built."""
     return tr(
         "The state that chapter {chapter} starts from does not exist yet. It is being built now, with the commands of "
-        "{listed}. This takes about a minute, only this once.",
+        "{listed}, and is then kept.",
         chapter=chapter,
         listed=", ".join(missing),
     )
@@ -345,77 +370,6 @@ def _has_incident(lab: Lab) -> bool:
     from labhelpers import incidents
 
     return bool(incidents.active(lab))
-
-
-class _ShortLoopWait:
-    """Sets ``loop_wait`` to 1 s while a state is built, since several steps only wait for the next HA loop cycle."""
-
-    def __init__(self, lab: Lab) -> None:
-        self._patroni = lab.patroni
-        self._original: dict[str, object] = {}
-
-    def begin(self) -> None:
-        """Shorten ``loop_wait`` once a cluster with a configuration exists; until then, do nothing."""
-        # A new leader holds the leader key a moment before it writes the configuration.
-        with suppress_and_log(PatroniUnreachableError):
-            can_begin = not self._original and self._patroni.known_leader()
-            if can_begin and (wait := self._patroni.config().get("loop_wait")):
-                self._original = {"loop_wait": wait}
-                self._patroni.patch_config({"loop_wait": 1})
-
-    def end(self) -> None:
-        """Restore the original ``loop_wait``."""
-        if self._original:
-            self._patroni.patch_config(self._original)
-
-
-def _build(lab: Lab, chapters: Sequence[ChapterCode], target: str, progress: ProgressCallback) -> None:
-    """Execute the cells that build the start state of chapter ``target``, then check it with ``%chapter``.
-
-    Raises:
-        LabError: A cell fails.
-    """
-    import nbformat
-
-    from labhelpers.course.authoring.kernelspecs import KERNELS
-    from labhelpers.course.checks import NEXT_HINT
-    from labhelpers.course.execution.executor import CellStarted, execute_notebook
-
-    cells = [(chapter.number, cell) for chapter in chapters for cell in chapter.builds]
-    cells.append((target, f"%chapter {target}"))
-    v4, user_language = nbformat.v4, language()
-    kernel = KERNELS[user_language].in_notebook()
-    notebook = v4.new_notebook(cells=[v4.new_code_cell(cell) for _, cell in cells], metadata={"kernelspec": kernel})
-    path = lab.paths.log / "states" / f"before-{target}.ipynb"
-    write_text(path, nbformat.writes(notebook))
-
-    def on_cell(event: CellStarted) -> None:
-        number, _ = cells[event.index - 1]
-        step = tr("Executing the commands of chapter {chapter}", chapter=number)
-        progress(tr("Checking the lab") if number == target else step, {})
-        short_loop_wait.begin()
-
-    lab.nodes.close()
-    short_loop_wait = _ShortLoopWait(lab)
-    record = execute_notebook(
-        path, path, lab=lab.name, language=user_language, on_cell=on_cell, log=path.with_suffix(".log")
-    )
-    if record.outcome != "passed":
-        with suppress_and_log(LabError):  # the cell's failure is the error to report
-            short_loop_wait.end()
-        if record.outcome == "interrupted":
-            raise KeyboardInterrupt
-        failed_index = sum(cell.outcome == "passed" for cell in record.cells)
-        message = tr(
-            "The start state of chapter {chapter} could not be built: chapter {of} did not pass ({reason}). Try "
-            "again, since a busy machine can be the cause. If it fails again, read the executed notebook: {notebook}",
-            chapter=target,
-            of=cells[failed_index][0],
-            reason=(record.reason or record.outcome).removesuffix(f". {NEXT_HINT}"),
-            notebook=path,
-        )
-        raise LabError(message)
-    short_loop_wait.end()
 
 
 def _unknown_target(

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -27,7 +28,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.engine import Engine
 from labhelpers.lab.diagnosis.problem import joined
-from labhelpers.lab.diagnosis.start_plan import Race, StartFacts, StartPlan, plan_start
+from labhelpers.lab.diagnosis.start_plan import Race, StartFacts, StartPlan, newest, plan_start
 from labhelpers.lab.diagnosis.wal_ends import WalEnd
 
 STOP_SECONDS = 60.0
@@ -120,7 +121,7 @@ class OrderedStart:
     def _plan(self) -> StartPlan:
         """Return the plan for the data that was compared, and for what etcd says now."""
         cluster, plan = self._driver.cluster, plan_start(self._facts)
-        if not self._facts.ends:
+        if not newest(self._facts.ends):  # etcd can't change the plan
             return plan
         try:
             wait_until(cluster.etcd_has_quorum, goal="etcd", timeout=QUORUM_SECONDS, every=POLL_SECONDS)
@@ -151,14 +152,15 @@ class OrderedStart:
 
     def _await(self, race: Race, is_interrupted: Callable[[], bool]) -> None:
         """Wait until a member leads, or none of the candidates can."""
-        cluster, voters = self._driver.cluster, list(race.voters)
+        cluster, voters, polls = self._driver.cluster, list(race.voters), count(1)
 
         def is_over() -> bool:
-            if is_interrupted() or cluster.leader_among(self._facts.members):
+            if is_interrupted() or cluster.leader_among([*race.candidates, *race.voters]):
                 return True
             statuses = {node: cluster.status(node) for node in race.candidates}
             if not any(statuses.values()):
-                return len(self._inactive(race.candidates)) == len(statuses)
+                # An SSH command at each poll would take the processor from the Patroni that is starting.
+                return next(polls) % 10 == 0 and len(self._inactive(race.candidates)) == len(statuses)
             if all(status.get("pause") or not may_lead(status.get("tags") or {}) for status in statuses.values()):
                 return True
             if voters and any(_has_replayed(status, self._facts.ends[node]) for node, status in statuses.items()):

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from labhelpers.common.environment import LIBPQ, forget_libpq
 from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
+from labhelpers.common.stalls import stall_factor
 from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
 
@@ -97,7 +98,7 @@ class Postgres:
             user=user,
             dbname=dbname,
             password=self._secret(user),
-            connect_timeout=CONNECT_TIMEOUT,
+            connect_timeout=round(CONNECT_TIMEOUT * stall_factor()),
             target_session_attrs=attributes,
             application_name="workshop",
             **LIBPQ,

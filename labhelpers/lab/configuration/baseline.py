@@ -38,15 +38,17 @@ class Baseline:
         salt: The salt for the digests of secrets.
         dynamic: The dynamic configuration.
         files: The files, by node and path.
+        snapshot: The id of the snapshot that the lab had just been put at, if any.
     """
 
     recorded_at: float
     salt: str
     dynamic: tuple[Line, ...]
     files: dict[str, dict[str, File]]
+    snapshot: str = ""
 
 
-def record_baseline(lab: Lab) -> None:
+def record_baseline(lab: Lab, snapshot: str = "") -> None:
     """Make the present configuration the baseline. The previous one stays if anything can't be read or written.
 
     Call this only after all nodes have started with it: a running service does not show a mistake in its files.
@@ -56,7 +58,7 @@ def record_baseline(lab: Lab) -> None:
         files, errors = read_files(lab, nodes, salt)
         if errors:
             raise LabError(str(errors))
-        baseline = Baseline(time.time(), salt, read_dynamic_configuration(lab, nodes, salt), files)
+        baseline = Baseline(time.time(), salt, read_dynamic_configuration(lab, nodes, salt), files, snapshot)
         write(lab.paths.baseline, baseline, mode=0o600, owner=lab.paths.root.stat() if os.geteuid() == 0 else None)
 
 

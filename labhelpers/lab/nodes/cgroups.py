@@ -37,6 +37,12 @@ def find_cgroup(lab: str, node: str) -> Path | None:
     return None
 
 
+def pressure_cgroup(lab: str) -> Path:
+    """Locate the cgroup of all of a lab's nodes, in the hierarchy of version 2. It exists while a node runs."""
+    root = CGROUPS / "unified" if (CGROUPS / "unified").is_dir() else CGROUPS / _v2_base()
+    return root / f"workshop-{lab}"
+
+
 @cache
 def _v2_base() -> str:
     """Return the cgroup below which LXC creates its own: that of process 1, without systemd's ``init.scope``.

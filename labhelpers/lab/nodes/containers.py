@@ -13,6 +13,7 @@ from pathlib import Path
 from labhelpers.common.errors import HostError, LabNotFoundError
 from labhelpers.common.i18n import LazyText
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.stalls import stall_factor
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.nodes.cgroups import State, find_cgroup, freezer_file, is_frozen
 from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
@@ -265,6 +266,7 @@ class Containers:
         self._wait_until_stopped(name, 20)
 
     def _wait_until_stopped(self, name: str, timeout: float, *, check: bool = True) -> bool:
+        timeout *= stall_factor()
         return self._lxc("lxc-wait", name, "-s", "STOPPED", "-t", f"{timeout:.0f}", timeout=timeout + 10, check=check)
 
     def _run_on_each(self, command: str, names: tuple[str, ...], *, unless: State) -> None:
@@ -286,4 +288,4 @@ class Containers:
 
     def _lxc(self, command: str, name: str, *arguments: str, timeout: float = 60, check: bool = True) -> bool:
         argv = [command, "-P", str(self._topology.lxc_path), "-n", name, *arguments]
-        return as_root(argv, timeout=timeout, check=check).returncode == 0
+        return as_root(argv, timeout=timeout * stall_factor(), check=check).returncode == 0

@@ -27,6 +27,7 @@ from labhelpers.common.errors import CommandFailedError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult, OutputStream, decoded
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.stalls import Deadline, at_most, stall_factor
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import bounded
 from labhelpers.lab.nodes.containers import Containers
@@ -153,7 +154,7 @@ class Node:
                     )
                 )
         started = time.monotonic()
-        remote = remote_command(command, user=user, login=login, timeout=timeout, input=input, env=env or {})
+        remote = remote_command(command, user=user, login=login, timeout=at_most(timeout), input=input, env=env or {})
         stdout, stderr = (self._stream(name, on_line, remote.mark) for name in ("stdout", "stderr"))
 
         def result(exited: int | None, error: str | None = None) -> CommandResult:
@@ -251,11 +252,12 @@ class Node:
             return self._connection
         paths = LabPaths(self._topology.lab)
         login = {"key_filename": str(paths.private_key), "look_for_keys": False, "allow_agent": False}
-        timeouts = dict.fromkeys(("banner_timeout", "auth_timeout", "channel_timeout"), CONNECT_TIMEOUT)
+        limit_seconds = CONNECT_TIMEOUT * stall_factor()
+        timeouts = dict.fromkeys(("banner_timeout", "auth_timeout", "channel_timeout"), limit_seconds)
         connection = _connection_class()(
             self.spec.address,
             user="root",
-            connect_timeout=CONNECT_TIMEOUT,
+            connect_timeout=limit_seconds,
             config=_fabric_config(),
             connect_kwargs={**login, **timeouts},
         )
@@ -288,13 +290,13 @@ class Node:
             connection = self._connect()
             promise = _start(connection, remote, *streams)
         runner = promise.runner
-        deadline = time.monotonic() + timeout + GRACE
+        deadline = Deadline(timeout + GRACE)
         pause = INPUT_SLEEP
         try:
             if remote.sent:
                 runner.write_proc_stdin(remote.sent)
             while not runner.process_is_finished and not runner.has_dead_threads:
-                if time.monotonic() > deadline:
+                if deadline.remaining() < 0:
                     connection.close()
                     raise TimeoutError
                 time.sleep(pause)

@@ -34,14 +34,16 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import plural, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import STATE
+from labhelpers.common.stalls import allow_for_stalls
 from labhelpers.common.state_files import write
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients.patroni_responses import streamed_to
 from labhelpers.lab.cluster import WRITABLE_ROLES
-from labhelpers.lab.configuration.baseline import record_baseline
+from labhelpers.lab.configuration.baseline import read_baseline, record_baseline
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
+from labhelpers.lab.nodes.cgroups import pressure_cgroup
 from labhelpers.lifecycle.boot import boot, prevent_election
 from labhelpers.lifecycle.playbook import ProgressCallback, ensure_network, no_progress
 from labhelpers.lifecycle.snapshots import compatibility, generations, records
@@ -111,14 +113,16 @@ class Transition:
         """
         lab, command = self._lab, f"goto {target.name}"
         refuse_in_exam(lab.paths)
-        with locked(lab.name, say_waiting):
+        with locked(lab.name, say_waiting), allow_for_stalls(pressure_cgroup(lab.name)):
             self.resume()
             automatic = self._inspect(target, keep)
             self._report(tr("Going to {name}", name=target.name), lab.containers.states())
             generation = self._build(command, target, automatic)
+            stop = _kill if automatic else _discard
             with naming_kept_snapshot(lab.paths, automatic) if automatic else naming_left_state(lab.paths):
-                self._stop(command, automatic.expected if automatic else expectations(lab), _kill)
-                lab.paths.baseline.unlink(missing_ok=True)
+                self._stop(command, automatic.expected if automatic else expectations(lab), stop)
+                if (baseline := read_baseline(lab)) is None or baseline.snapshot != target.id:
+                    lab.paths.baseline.unlink(missing_ok=True)
                 lab.paths.state_id.unlink(missing_ok=True)
                 self._switch_and_start(generation, automatic, is_good=True)
         return RestoreResult(target, automatic, self._ready_at - self._started_at, self._parts)
@@ -139,7 +143,7 @@ class Transition:
             WaitTimeoutError: The nodes do not become healthy.
         """
         lab, command = self._lab, f"snapshot {name}"
-        with locked(lab.name, say_waiting):
+        with locked(lab.name, say_waiting), allow_for_stalls(pressure_cgroup(lab.name)):
             self.resume()
             require_room(lab, self._free)
             end_recording(lab.paths.recordings, "snapshot")
@@ -308,9 +312,7 @@ class Transition:
             replicas,
         )
         with self._timed("streaming"):
-            # This opens the SSH connections that the fingerprint and the baseline will need.
-            lab.nodes.try_run(lab.topology.names, "true", timeout=OPTIONAL_STEP_SECONDS)
-            wait_until(lambda: _streaming(lab) >= replicas, goal=goal, timeout=READY_SECONDS, every=POLL_SECONDS)
+            wait_until(lambda: _streaming(lab) >= replicas, goal=goal, timeout=READY_SECONDS, every=2 * POLL_SECONDS)
         with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
             lab.patroni.wait_for_replicas(replicas, READY_SECONDS)
 
@@ -321,9 +323,11 @@ class Transition:
         return position.expected if position else records.NOTHING_EXPECTED
 
     def _record_baseline(self) -> None:
-        """Record the configuration as a good one, if all members work in this state."""
-        if self._expected().replicas == len(self._lab.topology.postgres) - 1:
-            record_baseline(self._lab)
+        """Record the configuration as a good one, if all members work in this state, unless it is recorded already."""
+        position, baseline = read_position(self._lab.paths), read_baseline(self._lab)
+        is_complete = self._expected().replicas == len(self._lab.topology.postgres) - 1
+        if position and is_complete and not (baseline and baseline.snapshot == position.snapshot_id):
+            record_baseline(self._lab, position.snapshot_id)
 
     def _note_settled(self, lab_fingerprint: str | None) -> None:
         if position := read_position(self._lab.paths):
@@ -343,6 +347,12 @@ class Transition:
         started_at = time.monotonic()
         yield
         self._parts[part] = round(time.monotonic() - started_at, 3)
+
+
+def _discard(lab: Lab) -> None:
+    """Kill all nodes at once, because nobody will return to this state."""
+    with ThreadPoolExecutor(len(lab.topology.names)) as pool:
+        list(pool.map(lab.containers.kill, lab.topology.names))
 
 
 def _kill(lab: Lab) -> None:

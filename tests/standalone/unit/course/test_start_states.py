@@ -15,7 +15,8 @@ from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.authoring.build_cells import all_chapter_code, digest, required_chapters
 from labhelpers.course.checks import run_check
-from labhelpers.course.execution.start_states import _ShortLoopWait, other_start
+from labhelpers.course.execution.builder import _ShortLoopWait
+from labhelpers.course.execution.start_states import other_start
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, write_position
 from tests.support import scripted_lab
