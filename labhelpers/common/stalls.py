@@ -16,6 +16,7 @@ from pathlib import Path
 LARGEST_FACTOR = 30
 """No limit grows by more, because a process that loops for ever waits for the processor too."""
 
+_INNER_LIMIT = re.compile(r"((?<![\w-])timeout |--command-timeout |connect_timeout=|PGCONNECT_TIMEOUT=)(\d+)")
 _cgroups: list[Path] = []
 
 
@@ -43,6 +44,12 @@ def stall_factor() -> float:
 def at_most(seconds: float) -> float:
     """Return the longest that a limit of so many seconds can become."""
     return seconds * LARGEST_FACTOR if _cgroups else seconds
+
+
+def with_longer_limits(script: str) -> str:
+    """Return one of our own scripts, with the limits of its ``timeout``, etcdctl and libpq times ``stall_factor``."""
+    factor = stall_factor()
+    return _INNER_LIMIT.sub(lambda match: f"{match[1]}{int(match[2]) * factor:.0f}", script) if factor > 1 else script
 
 
 class Deadline:

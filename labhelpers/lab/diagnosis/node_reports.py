@@ -17,7 +17,6 @@ from typing import Protocol
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult
-from labhelpers.common.stalls import stall_factor
 from labhelpers.lab.diagnosis.log_formats import Entry, patroni_entries, patroni_lines, postgres_entries, server_message
 from labhelpers.lab.nodes.topology import Topology
 
@@ -211,8 +210,7 @@ _STATE = """\
 export LC_ALL=C
 echo "unit $(systemctl is-active $unit) $(systemctl is-enabled $unit 2>/dev/null)"
 echo "started $(systemctl show --timestamp=unix -P ExecMainStartTimestamp $unit)"
-control=$(timeout $seconds $bin/pg_controldata $data 2>/dev/null) && is_not_cloning &&
-  sed 's/^/control /' <<<"$control"
+control=$(timeout 5 $bin/pg_controldata -D $data 2>/dev/null) && is_not_cloning && sed 's/^/control /' <<<"$control"
 ! is_cut || echo "setting is_cut yes"
 if [ -e $patroni_file ] && [ "$(grep ^scope: $patroni_file | tr -d '" ')" != scope:$scope ]; then
   python3 -c 'import sys, yaml
@@ -273,8 +271,7 @@ def script(topology: Topology, rest: str = _LOGS) -> str:
     version = topology.postgres_version
     return (
         f"unit={topology.patroni_unit} patroni_file={topology.patroni_config} data={topology.data_directory}\n"
-        f"bin=/usr/lib/postgresql/{version}/bin default_log={log_path(topology)} lines={LINES}\n"
-        f"seconds={5 * stall_factor():.0f} scope={topology.scope}\n"
+        f"bin=/usr/lib/postgresql/{version}/bin default_log={log_path(topology)} lines={LINES} scope={topology.scope}\n"
         f"is_not_cloning() {{ {IS_NOT_CLONING}; }}\n{IS_CUT}"
         f"configuration=/etc/postgresql/{version}/{topology.instance_name}/postgresql.conf\n{_STATE}{rest}"
     )

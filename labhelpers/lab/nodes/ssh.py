@@ -27,7 +27,7 @@ from labhelpers.common.errors import CommandFailedError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult, OutputStream, decoded
 from labhelpers.common.paths import LabPaths
-from labhelpers.common.stalls import Deadline, at_most, stall_factor
+from labhelpers.common.stalls import Deadline, at_most, stall_factor, with_longer_limits
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.common.waiting import bounded
 from labhelpers.lab.nodes.containers import Containers
@@ -154,7 +154,8 @@ class Node:
                     )
                 )
         started = time.monotonic()
-        remote = remote_command(command, user=user, login=login, timeout=at_most(timeout), input=input, env=env or {})
+        script = command if login else with_longer_limits(command)  # a cell runs as it is written
+        remote = remote_command(script, user=user, login=login, timeout=at_most(timeout), input=input, env=env or {})
         stdout, stderr = (self._stream(name, on_line, remote.mark) for name in ("stdout", "stderr"))
 
         def result(exited: int | None, error: str | None = None) -> CommandResult:

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from labhelpers.common.errors import WaitTimeoutError
-from labhelpers.common.stalls import allow_for_stalls
+from labhelpers.common.stalls import allow_for_stalls, with_longer_limits
 from labhelpers.common.waiting import timeout_factor, wait_until
 
 
@@ -60,3 +60,12 @@ def test_limits_stay_on_a_kernel_that_counts_no_stalls(machine):
     machine.share = 0.9
     with allow_for_stalls(machine.cgroup / "absent"):
         assert machine.seconds_until_timeout() == pytest.approx(10, rel=0.02)
+
+
+def test_limits_inside_a_script_grow_and_settings_do_not(machine):
+    script = "timeout {} psql 'connect_timeout={}'; patronictl edit-config -s retry_timeout=10; %%on e1 --timeout 9"
+    machine.share = 0.9
+    machine.sleep(1)
+    with allow_for_stalls(machine.cgroup):
+        assert with_longer_limits(script.format(5, 3)) == script.format(50, 30)
+    assert with_longer_limits(script.format(5, 3)) == script.format(5, 3)
