@@ -8,7 +8,6 @@ limit. A lab that is stuck waits for something else, and its limits stay as they
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -52,18 +51,6 @@ def with_longer_limits(script: str) -> str:
     return _INNER_LIMIT.sub(lambda match: f"{match[1]}{int(match[2]) * factor:.0f}", script) if factor > 1 else script
 
 
-class Deadline:
-    """A time limit in seconds, which stands still during stalls."""
-
-    def __init__(self, seconds: float) -> None:
-        now = time.monotonic()
-        self._at, self._latest = now + seconds, now + at_most(seconds)
-        self._read_at, self._stalled = now, sum(_pressure("total")) / 1e6
-
-    def remaining(self) -> float:
-        """Return the seconds that are left; none or less once the limit has passed."""
-        now, stalled = time.monotonic(), sum(_pressure("total")) / 1e6
-        # The counters begin again when all nodes restart, and stalls for both resources can overlap.
-        self._at += min(max(stalled - self._stalled, 0), now - self._read_at)
-        self._read_at, self._stalled = now, stalled
-        return min(self._at, self._latest) - now
+def stalled_seconds() -> float:
+    """Return the kernel's count of the time in which the lab has waited for the processor or a disk."""
+    return sum(_pressure("total")) / 1e6

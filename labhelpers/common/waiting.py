@@ -14,7 +14,7 @@ from typing import TypeVar
 
 from labhelpers.common.errors import UsageError, WaitTimeoutError
 from labhelpers.common.i18n import tr
-from labhelpers.common.stalls import Deadline, stall_factor
+from labhelpers.common.stalls import at_most, stall_factor, stalled_seconds
 
 T = TypeVar("T")
 
@@ -55,6 +55,23 @@ def _slowness() -> float:
         if math.isfinite(factor) and factor > 0:
             return factor
     raise UsageError(tr("WORKSHOP_SLOWNESS must be a positive number, such as 2, not {given!r}.", given=setting))
+
+
+class Deadline:
+    """A time limit in seconds, which stands still during stalls."""
+
+    def __init__(self, seconds: float) -> None:
+        now = time.monotonic()
+        self._at, self._latest = now + seconds, now + at_most(seconds)
+        self._read_at, self._stalled = now, stalled_seconds()
+
+    def remaining(self) -> float:
+        """Return the seconds that are left; none or less once the limit has passed."""
+        now, stalled = time.monotonic(), stalled_seconds()
+        # The counters begin again when all nodes restart, and stalls for both resources can overlap.
+        self._at += min(max(stalled - self._stalled, 0), now - self._read_at)
+        self._read_at, self._stalled = now, stalled
+        return min(self._at, self._latest) - now
 
 
 def wait_until(

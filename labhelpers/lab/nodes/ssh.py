@@ -27,9 +27,9 @@ from labhelpers.common.errors import CommandFailedError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult, OutputStream, decoded
 from labhelpers.common.paths import LabPaths
-from labhelpers.common.stalls import Deadline, at_most, stall_factor, with_longer_limits
+from labhelpers.common.stalls import at_most, stall_factor, with_longer_limits
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.common.waiting import bounded
+from labhelpers.common.waiting import Deadline, bounded
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.network import why_misrouted
