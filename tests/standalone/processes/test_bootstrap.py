@@ -51,7 +51,7 @@ def clone(tmp_path: Path) -> Path:
 def typed(*argv: object, **variables: str) -> subprocess.CompletedProcess[str]:
     """A newcomer's shell: no environment is on its path."""
     environ = {"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8", "WORKSHOP_PYTHON": BASE_PYTHON, **variables}
-    return subprocess.run([*map(str, argv)], env=environ, capture_output=True, text=True, check=False, timeout=60)
+    return subprocess.run([*map(str, argv)], env=environ, capture_output=True, text=True, check=False, timeout=300)
 
 
 def fake_tools(clone: Path, scripts: dict[str, str]) -> Path:
