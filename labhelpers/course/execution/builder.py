@@ -14,7 +14,6 @@ from labhelpers.common.stalls import stall_factor
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.build_cells import INSTALLATION, ChapterCode, digest
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.nodes.cgroups import pressure_cgroup
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lifecycle.playbook import ProgressCallback
 from labhelpers.lifecycle.snapshots.changes import fingerprint
@@ -24,8 +23,8 @@ SLOW_FACTOR = 5
 """On a lab that is so many times slower, more HA loop cycles cost more time than they save."""
 _FIRST_CELL = """\
 %load_ext labhelpers
-import pathlib, labhelpers.common.stalls
-labhelpers.common.stalls.allow_for_stalls(pathlib.Path({cgroup!r}));"""
+from labhelpers.lab.nodes.cgroups import allow_for_stalls_of
+allow_for_stalls_of({lab!r});"""
 
 
 def passes_now(lab: Lab, chain: Sequence[ChapterCode], target: str, progress: ProgressCallback) -> bool:
@@ -61,7 +60,7 @@ def build(lab: Lab, chain: Sequence[ChapterCode], built: int, target: str, progr
 
     lab.nodes.close()
     with ThreadPoolExecutor() as pool, closing(Nodes(lab.topology, lab.containers)) as nodes:
-        cells = [(target, _FIRST_CELL.format(cgroup=str(pressure_cgroup(lab.name))))]
+        cells = [(target, _FIRST_CELL.format(lab=lab.name))]
         installations = {}
         for position, chapter in enumerate(chain[built:]):
             early = [match for cell in chapter.early if position and (match := INSTALLATION.search(cell))]

@@ -14,6 +14,8 @@ from functools import cache
 from pathlib import Path
 from typing import Literal, Protocol
 
+from labhelpers.common.stalls import allow_for_stalls
+
 State = Literal["running", "frozen", "stopped", "absent"]
 
 CGROUPS = Path("/sys/fs/cgroup")
@@ -37,10 +39,10 @@ def find_cgroup(lab: str, node: str) -> Path | None:
     return None
 
 
-def pressure_cgroup(lab: str) -> Path:
-    """Locate the cgroup of all of a lab's nodes, in the hierarchy of version 2. It exists while a node runs."""
+def allow_for_stalls_of(lab: str) -> contextlib.ExitStack:
+    """Extend this process's time limits by the stalls of a lab's nodes, until the result is closed."""
     root = CGROUPS / "unified" if (CGROUPS / "unified").is_dir() else CGROUPS / _v2_base()
-    return root / f"workshop-{lab}"
+    return allow_for_stalls(root / f"workshop-{lab}")
 
 
 @cache

@@ -34,7 +34,6 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import plural, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import STATE
-from labhelpers.common.stalls import allow_for_stalls
 from labhelpers.common.state_files import write
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients.patroni_responses import streamed_to
@@ -43,7 +42,7 @@ from labhelpers.lab.configuration.baseline import read_baseline, record_baseline
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lab.nodes.cgroups import pressure_cgroup
+from labhelpers.lab.nodes.cgroups import allow_for_stalls_of
 from labhelpers.lifecycle.boot import boot, prevent_election
 from labhelpers.lifecycle.playbook import ProgressCallback, ensure_network, no_progress
 from labhelpers.lifecycle.snapshots import compatibility, generations, records
@@ -113,12 +112,12 @@ class Transition:
         """
         lab, command = self._lab, f"goto {target.name}"
         refuse_in_exam(lab.paths)
-        with locked(lab.name, say_waiting), allow_for_stalls(pressure_cgroup(lab.name)):
+        with locked(lab.name, say_waiting), allow_for_stalls_of(lab.name):
             self.resume()
             automatic = self._inspect(target, keep)
             self._report(tr("Going to {name}", name=target.name), lab.containers.states())
             generation = self._build(command, target, automatic)
-            stop = _kill if automatic else _discard
+            stop = partial(_kill, is_discarded=not automatic)
             with naming_kept_snapshot(lab.paths, automatic) if automatic else naming_left_state(lab.paths):
                 self._stop(command, automatic.expected if automatic else expectations(lab), stop)
                 if (baseline := read_baseline(lab)) is None or baseline.snapshot != target.id:
@@ -143,7 +142,7 @@ class Transition:
             WaitTimeoutError: The nodes do not become healthy.
         """
         lab, command = self._lab, f"snapshot {name}"
-        with locked(lab.name, say_waiting), allow_for_stalls(pressure_cgroup(lab.name)):
+        with locked(lab.name, say_waiting), allow_for_stalls_of(lab.name):
             self.resume()
             require_room(lab, self._free)
             end_recording(lab.paths.recordings, "snapshot")
@@ -349,22 +348,17 @@ class Transition:
         self._parts[part] = round(time.monotonic() - started_at, 3)
 
 
-def _discard(lab: Lab) -> None:
-    """Kill all nodes at once, because nobody will return to this state."""
-    with ThreadPoolExecutor(len(lab.topology.names)) as pool:
-        list(pool.map(lab.containers.kill, lab.topology.names))
+def _kill(lab: Lab, *, is_discarded: bool = False) -> None:
+    """Kill all nodes.
 
-
-def _kill(lab: Lab) -> None:
-    """Kill all nodes, etcd last.
-
-    The leader key is released in between: otherwise a return to this state would have to wait for the ttl.
+    Unless their state is discarded, etcd comes last, and the leader key is released in between: otherwise a return to
+    this state would have to wait for the ttl.
     """
-    containers, etcd = lab.containers, lab.topology.etcd
+    containers, last = lab.containers, () if is_discarded else lab.topology.etcd
     with ThreadPoolExecutor(len(lab.topology.names)) as pool:
-        list(pool.map(containers.kill, [node for node in lab.topology.names if node not in etcd]))
-        lab.etcd.release_leader_key(node for node in etcd if containers.state(node) == "running")
-        list(pool.map(containers.kill, etcd))
+        list(pool.map(containers.kill, [node for node in lab.topology.names if node not in last]))
+        lab.etcd.release_leader_key(node for node in last if containers.state(node) == "running")
+        list(pool.map(containers.kill, last))
 
 
 def _stop_order(lab: Lab) -> list[list[str]]:
