@@ -140,7 +140,7 @@ def run_check(lab: Lab, name: str, *, timeout: float = 0.0, answers: Mapping[str
         return results[-1].passed or any(finding.key in NODE_AWAY for finding in results[-1].findings)
 
     with suppress_and_log(WaitTimeoutError):
-        wait_until(is_over, goal=name, timeout=timeout, every=1.0)
+        wait_until(is_over, goal=name, timeout=timeout, every=0.25)
     return results[-1]
 
 

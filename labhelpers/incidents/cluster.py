@@ -19,6 +19,7 @@ from labhelpers.incidents.prediction.inputs import read_member_details
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.incidents.reinit import steps
 from labhelpers.lab.clients.etcd import NEEDS_ROOT, REFUSED_LOGIN
+from labhelpers.lab.clients.transport import yaml_document
 from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.diagnosis import Problem, assess, failover_warnings, health_problems, rejoin, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_membership import read_membership
@@ -121,6 +122,19 @@ class LiveCluster:
     def status(self, node: str) -> Mapping[str, Any]:
         """Return a member's answer to ``GET /patroni``; empty if it gives none."""
         return self._lab.patroni.node_status(node) or {}
+
+    def key_holder(self) -> str | None:
+        """Return the member that holds the leader key; None if there is none, or etcd does not tell."""
+        with suppress_and_log(EtcdUnreachableError):
+            return self._lab.etcd.get(self._lab.etcd.leader_key_path)
+        return None
+
+    def ttl_seconds(self) -> float:
+        """Return the ``ttl`` that is stored in etcd, for a time when no Patroni answers yet."""
+        with suppress_and_log(EtcdUnreachableError):
+            config = yaml_document(self._lab.etcd.get(self._lab.etcd.patroni_key("config")) or "")
+            return Settings.from_config(config).timing.ttl_seconds
+        return self.settings().timing.ttl_seconds
 
     def leader_among(self, nodes: Sequence[str]) -> str | None:
         """Return the one of these nodes that holds the leader key and was promoted, if any."""

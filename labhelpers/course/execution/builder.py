@@ -12,7 +12,7 @@ from labhelpers.common.i18n import language, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.stalls import stall_factor
 from labhelpers.common.state_files import write_text
-from labhelpers.course.authoring.build_cells import INSTALLATION, ChapterCode, digest
+from labhelpers.course.authoring.build_cells import FIRST_THAT_CHANGES, INSTALLATION, ChapterCode, digest
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lifecycle.playbook import ProgressCallback
@@ -88,7 +88,8 @@ def build(lab: Lab, chain: Sequence[ChapterCode], built: int, target: str, progr
                 progress(tr("Executing the commands of chapter {chapter}", chapter=number), {})
                 if cell in installations:
                     installations[cell].result()
-                short_loop_wait.begin()
+                if number != FIRST_THAT_CHANGES:  # asking for a Patroni that is not installed yet costs SSH connections
+                    short_loop_wait.begin()
 
         record = execute_notebook(
             path, path, lab=lab.name, language=user_language, on_cell=on_cell, log=path.with_suffix(".log")

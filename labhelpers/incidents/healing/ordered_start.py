@@ -36,7 +36,8 @@ STOP_SECONDS = 60.0
 QUORUM_SECONDS = 20.0
 RACE_SECONDS = 30.0
 """The time for starting PostgreSQL and winning the leader race, after an earlier leader key has expired."""
-POLL_SECONDS = 0.1
+POLL_SECONDS = 0.05
+POLLS_WITHOUT_KEY = 30
 _HELD_BACK = "held-back"
 
 
@@ -155,12 +156,16 @@ class OrderedStart:
         cluster, voters, polls = self._driver.cluster, list(race.voters), count(1)
 
         def is_over() -> bool:
-            if is_interrupted() or cluster.leader_among([*race.candidates, *race.voters]):
+            if is_interrupted():
+                return True
+            # While its PostgreSQL starts, Patroni takes a second to answer. So etcd is asked, and Patroni only seldom.
+            if next(polls) % POLLS_WITHOUT_KEY and cluster.key_holder() not in race.candidates:
+                return False
+            if cluster.leader_among([*race.candidates, *race.voters]):
                 return True
             statuses = {node: cluster.status(node) for node in race.candidates}
             if not any(statuses.values()):
-                # An SSH command at each poll would take the processor from the Patroni that is starting.
-                return next(polls) % 10 == 0 and len(self._inactive(race.candidates)) == len(statuses)
+                return len(self._inactive(race.candidates)) == len(statuses)
             if all(status.get("pause") or not may_lead(status.get("tags") or {}) for status in statuses.values()):
                 return True
             if voters and any(_has_replayed(status, self._facts.ends[node]) for node, status in statuses.items()):
@@ -168,7 +173,7 @@ class OrderedStart:
                 voters.clear()
             return False
 
-        timeout = cluster.settings().timing.ttl_seconds + RACE_SECONDS
+        timeout = cluster.ttl_seconds() + RACE_SECONDS
         with suppress_and_log(WaitTimeoutError):  # the caller looks at the result
             wait_until(is_over, goal="leader", timeout=timeout, every=POLL_SECONDS)
 

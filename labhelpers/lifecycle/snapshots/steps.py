@@ -259,8 +259,8 @@ class Transition:
         lab.nodes.try_run(lab.topology.postgres, "systemctl stop 'patroni@*'", timeout=STOP_SECONDS)
         # etcd's leader comes last: it would wait seven seconds for a follower that is stopping to take its place.
         etcd_leader = lab.etcd.leader()
-        rest = [node for node in groups[-1] if node != etcd_leader]
-        for group in (lab.topology.postgres, rest, lab.topology.etcd):
+        followers = [node for node in lab.topology.etcd if node != etcd_leader]
+        for group in ([*lab.topology.postgres, *followers], groups[-1]):
             self._report(step, lab.containers.states())
             lab.containers.stop(*group, timeout=STOP_SECONDS)
 
@@ -311,6 +311,8 @@ class Transition:
             replicas,
         )
         with self._timed("streaming"):
+            if not lab.paths.baseline.exists():  # open the SSH connections that recording it will need
+                lab.nodes.try_run(lab.topology.names, "true", timeout=OPTIONAL_STEP_SECONDS)
             wait_until(lambda: _streaming(lab) >= replicas, goal=goal, timeout=READY_SECONDS, every=2 * POLL_SECONDS)
         with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
             lab.patroni.wait_for_replicas(replicas, READY_SECONDS)

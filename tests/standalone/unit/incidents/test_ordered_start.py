@@ -96,6 +96,13 @@ class World(ScriptedCluster):
     def etcd_has_quorum(self):
         return self.states["e1"] == "running"
 
+    def key_holder(self):
+        self.call()
+        return self.leader
+
+    def ttl_seconds(self):
+        return 30
+
     def leader_among(self, nodes):
         self.call()
         return self.leader if self.leader in nodes else None
@@ -122,6 +129,7 @@ class World(ScriptedCluster):
 @pytest.fixture
 def world(tmp_path, monkeypatch):
     monkeypatch.setenv("WORKSHOP_SLOWNESS", "0.005")
+    monkeypatch.setattr("labhelpers.incidents.healing.ordered_start.POLLS_WITHOUT_KEY", 1)
     numbers = count()
     return lambda *ends, **options: World(tmp_path / str(next(numbers)), *ends, **options)
 
