@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -13,6 +14,7 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.stalls import stall_factor
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.build_cells import FIRST_THAT_CHANGES, INSTALLATION, ChapterCode, digest
+from labhelpers.course.authoring.own_chapters import is_own
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lifecycle.playbook import ProgressCallback
@@ -69,7 +71,7 @@ def build(lab: Lab, chain: Sequence[ChapterCode], built: int, target: str, progr
                 job = pool.submit(nodes.try_run, names, command, login=True, timeout=INSTALLATION_SECONDS)
                 installations[match.string] = job
             # The first cell would refuse a lab that has the chapter's packages already.
-            cells += [(chapter.number, cell) for cell in chapter.builds[1 if early else 0 :]]
+            cells += [(chapter.number, _code_of(cell, chapter)) for cell in chapter.builds[1 if early else 0 :]]
         cells.append((target, f"%chapter {target}"))
 
         v4, user_language, short_loop_wait = nbformat.v4, language(), _ShortLoopWait(lab)
@@ -110,6 +112,11 @@ def build(lab: Lab, chain: Sequence[ChapterCode], built: int, target: str, progr
         notebook=path,
     )
     raise LabError(message)
+
+
+def _code_of(cell: str, chapter: ChapterCode) -> str:
+    """Leave out a solution's two checks, which take longer than most solutions. A trainer's may serve as a wait."""
+    return cell if is_own(chapter.file.source) or cell in chapter.early else re.sub(r"\A%%solution .*\n", "", cell)
 
 
 class _ShortLoopWait:
