@@ -170,12 +170,12 @@ def by_hand(machine: Machine, command: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_documented_ansible_commands_ignore_cached_facts(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each has one task, whose facts matter to the next command if the trainer's Ansible keeps facts."""
+def test_documented_ansible_command_ignores_cached_facts(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It has one task, whose facts matter to its next run if the trainer's Ansible keeps facts."""
     monkeypatch.setenv("ANSIBLE_CACHE_PLUGIN", "jsonfile")
     monkeypatch.setenv("ANSIBLE_CACHE_PLUGIN_CONNECTION", str(machine.directory / "facts"))
     machine.answer(program_facts(machine))
-    statuses = [by_hand(machine, command).returncode for command in commands_of_the_guide()]
+    statuses = [by_hand(machine, command).returncode for command in 2 * commands_of_the_guide()]
     assert not machine.intruded.exists()
     assert statuses == [0, 0]
 
