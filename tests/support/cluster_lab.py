@@ -196,7 +196,8 @@ def client_reaches(namespace: str, address: str, port: int) -> bool:
 
 
 def sql(lab: Lab, node: str, query: str) -> str:
-    return inside(lab, node, f'timeout 5 sudo -u postgres psql -XAtqc "{query}"').stdout.strip()
+    # Without -h, Debian's wrapper reads postgresql.conf, and fails if Patroni is just rewriting it.
+    return inside(lab, node, f'timeout 5 sudo -u postgres psql -h /var/run/postgresql -XAtqc "{query}"').stdout.strip()
 
 
 def patronictl(lab: Lab, node: str) -> str:
