@@ -8,7 +8,6 @@ import io
 import logging
 import os
 import subprocess
-import sys
 import tarfile
 import tempfile
 from dataclasses import dataclass
@@ -19,11 +18,10 @@ from urllib.request import urlopen
 from labhelpers.common.environment import for_kernel
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
-from labhelpers.common.installation import CLONE
+from labhelpers.common.installation import DOWNLOADS
 from labhelpers.common.logs import suppress_and_log
 
-CACHE = (Path(sys.prefix, "share") if CLONE else Path.home() / ".cache") / "patroni-workshop" / "npm"
-"""In a clone's environment, a download by root or by the build of the container image serves every user."""
+CACHE = DOWNLOADS / "npm"
 REGISTRY = "https://registry.npmjs.org"
 NPM_TIMEOUT_SECONDS = 120
 SOCKET_TIMEOUT_SECONDS = 15
