@@ -181,7 +181,7 @@ class CommandSucceededError(LabError):
 
 
 class WaitTimeoutError(LabError):
-    """A wait timed out; the message repeats the timeout and the last observed state.
+    """A wait timed out; the message gives the time that was waited, and the last observed state.
 
     Attributes:
         goal: The awaited condition, as a noun phrase.

@@ -1,6 +1,7 @@
-"""Polls for a condition with a timeout, which is extended on slow machines.
+"""Time limits, and polling for a condition within one.
 
-Every wait has a timeout. When it expires, the error names the timeout and, if known, the last observed state.
+Callers pass plain seconds, and only this module extends them: by ``WORKSHOP_SLOWNESS``, and by the lab's ``pressure``.
+The function that waits uses a ``Deadline``, or ``extended`` if it must hand a fixed limit to a socket or a server.
 """
 
 from __future__ import annotations
@@ -12,11 +13,14 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TypeVar
 
+from labhelpers.common import pressure
 from labhelpers.common.errors import UsageError, WaitTimeoutError
 from labhelpers.common.i18n import tr
-from labhelpers.common.stalls import at_most, stall_factor, stalled_seconds
 
 T = TypeVar("T")
+
+LARGEST_FACTOR = 30
+"""No limit grows by more, because a process that loops for ever waits for the processor too."""
 
 
 def bounded(seconds: float) -> float:
@@ -37,15 +41,25 @@ def bounded(seconds: float) -> float:
 
 
 def timeout_factor() -> float:
-    """Return the factor by which the timeouts of waits for a state are multiplied on a slow machine.
+    """Return the factor for a limit that can't be moved once it is set. Scripts on the nodes get it as ``TIME_FACTOR``.
 
     Returns:
-        The value of ``WORKSHOP_SLOWNESS``, else 1; more while a slow lab is being prepared (``stalls``).
+        The value of ``WORKSHOP_SLOWNESS``, else 1; more while a lab under pressure is being prepared.
 
     Raises:
         UsageError: ``WORKSHOP_SLOWNESS`` is not a positive number.
     """
-    return _slowness() * stall_factor()
+    return round(_slowness() / max(1 - pressure.recent_share(), _slowness() / LARGEST_FACTOR), 3)
+
+
+def extended(seconds: float) -> float:
+    """Return a limit times ``timeout_factor``."""
+    return seconds * timeout_factor()
+
+
+def at_most(seconds: float) -> float:
+    """Return the longest that a ``Deadline`` of so many seconds can last."""
+    return seconds * (LARGEST_FACTOR if pressure.is_allowed_for() else _slowness())
 
 
 def _slowness() -> float:
@@ -53,25 +67,34 @@ def _slowness() -> float:
     with suppress(ValueError):
         factor = float(setting)
         if math.isfinite(factor) and factor > 0:
-            return factor
+            return min(factor, LARGEST_FACTOR)
     raise UsageError(tr("WORKSHOP_SLOWNESS must be a positive number, such as 2, not {given!r}.", given=setting))
 
 
 class Deadline:
-    """A time limit in seconds, which stands still during stalls."""
+    """A time limit of ``seconds`` times ``WORKSHOP_SLOWNESS``, which does not count the lab's pressure."""
 
     def __init__(self, seconds: float) -> None:
-        now = time.monotonic()
-        self._at, self._latest = now + seconds, now + at_most(seconds)
-        self._read_at, self._stalled = now, stalled_seconds()
+        self._seconds = bounded(seconds) * _slowness()
+        self._began = self._read_at = time.monotonic()
+        self._at, self._latest = self._began + self._seconds, self._began + at_most(seconds)
+        self._pressure = pressure.total_seconds()
 
     def remaining(self) -> float:
         """Return the seconds that are left; none or less once the limit has passed."""
-        now, stalled = time.monotonic(), stalled_seconds()
-        # The counters begin again when all nodes restart, and stalls for both resources can overlap.
-        self._at += min(max(stalled - self._stalled, 0), now - self._read_at)
-        self._read_at, self._stalled = now, stalled
+        now, total = time.monotonic(), pressure.total_seconds()
+        # The counters begin again when all nodes restart, and waits for both resources can overlap.
+        self._at += min(max(total - self._pressure, 0), now - self._read_at)
+        self._read_at, self._pressure = now, total
         return min(self._at, self._latest) - now
+
+    def has_passed(self) -> bool:
+        """Return whether the time is up."""
+        return self.remaining() <= 0
+
+    def waited_seconds(self) -> float:
+        """Return how long the wait has lasted once the time is up, to a second, for a message."""
+        return max(self._seconds, math.floor(time.monotonic() - self._began))
 
 
 def wait_until(
@@ -87,7 +110,7 @@ def wait_until(
     Args:
         condition: The function to poll. Its exceptions propagate.
         goal: The awaited condition as a noun phrase, for the error message.
-        timeout: Seconds to wait, which are multiplied by ``WORKSHOP_SLOWNESS``. See also ``stalls``.
+        timeout: Seconds to wait, which are extended on a slow machine.
         every: Seconds to sleep between two calls.
         last_state: Returns a description of the state, for the error message.
 
@@ -98,12 +121,12 @@ def wait_until(
         WaitTimeoutError: The condition is still false after the timeout.
         UsageError: The timeout is not finite, or ``WORKSHOP_SLOWNESS`` is invalid.
     """
-    scaled_timeout = bounded(timeout) * _slowness()
-    deadline = Deadline(scaled_timeout)
+    deadline = Deadline(timeout)
     while True:
         if value := condition():
             return value
         remaining = deadline.remaining()
         if remaining <= 0:
-            raise WaitTimeoutError(goal, scaled_timeout, last_state() if last_state else None)
-        time.sleep(min(every * stall_factor(), remaining))  # polling takes from a slow lab what it lacks
+            raise WaitTimeoutError(goal, deadline.waited_seconds(), last_state() if last_state else None)
+        # Polling takes from a lab under pressure what it lacks.
+        time.sleep(min(every * timeout_factor() / _slowness(), remaining))

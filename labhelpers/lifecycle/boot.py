@@ -18,7 +18,7 @@ from labhelpers.incidents.healing.ordered_start import OrderedStart, held_back, 
 from labhelpers.incidents.healing.report import old_data_note
 from labhelpers.lab.diagnosis.restore import restore_probe, restores_in
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.nodes.cgroups import allow_for_stalls_of
+from labhelpers.lab.nodes.cgroups import allow_for_pressure_of
 from labhelpers.lifecycle.playbook import ProgressCallback
 from labhelpers.lifecycle.starter import start_nodes
 from labhelpers.lifecycle.warnings import warn
@@ -41,7 +41,7 @@ def boot(lab: Lab, report: ProgressCallback, former_leader: str | None = None) -
     """
     engine = incidents.engine(lab)
     driver = replace(engine.driver, nodes=lab.nodes, cluster=LiveCluster(lab, lab.nodes))  # one set of connections
-    with allow_for_stalls_of(lab.name):
+    with allow_for_pressure_of(lab.name):
         return boot_with(
             replace(engine, driver=driver),
             lambda without_patroni: start_nodes(lab, without_patroni=without_patroni),

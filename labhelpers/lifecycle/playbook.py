@@ -5,6 +5,7 @@ Each step of the playbook may be repeated, so that an interrupted ``up`` is comp
 
 from __future__ import annotations
 
+import math
 import os
 import re
 import shutil
@@ -22,8 +23,8 @@ from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.output_buffer import OutputStream
 from labhelpers.common.paths import BUNDLED_STATE, STATE
-from labhelpers.common.stalls import stall_factor
 from labhelpers.common.suggested_commands import command_hint
+from labhelpers.common.waiting import extended, timeout_factor
 from labhelpers.lab.edition import DEFAULT_EDITION, Edition
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.firewall import ensure_rules
@@ -124,7 +125,7 @@ def ssh_answers(address: str) -> bool:
         True if an SSH banner arrives in time.
     """
     try:
-        with socket.create_connection((address, 22), timeout=SSH_BANNER_SECONDS * stall_factor()) as connection:
+        with socket.create_connection((address, 22), timeout=extended(SSH_BANNER_SECONDS)) as connection:
             return connection.recv(4) == b"SSH-"
     except OSError:
         return False
@@ -250,6 +251,7 @@ def _run_as_root(argv: list[str], tick: Callable[[], None], on_line: Callable[[s
         "WORKSHOP_LANGUAGE": language(),
         "ANSIBLE_CONFIG": str(PLAYBOOK / "ansible.cfg"),
         "STATE": str(STATE),
+        "TIME_FACTOR": math.ceil(timeout_factor()),
         **JSON_LINES,
         "ANSIBLE_HOME": str(STATE / "ansible"),
         **C_LOCALE,
@@ -258,7 +260,7 @@ def _run_as_root(argv: list[str], tick: Callable[[], None], on_line: Callable[[s
     user_settings = proxy_variables() | {name: os.environ[name] for name in MIRROR_VARIABLES if name in os.environ}
     assignments = (f"{name}={value}" for name, value in settings.items())
     command = root_argv(["env", *assignments, str(WITH_VARIABLES), "bash", "-c", ENDS_WITH_US, "watched", *argv])
-    output = OutputStream(on_line)
+    output, started = OutputStream(on_line), time.monotonic()
     exited = run_streaming(
         command,
         {"stdout": output},
@@ -273,7 +275,7 @@ def _run_as_root(argv: list[str], tick: Callable[[], None], on_line: Callable[[s
         message = tr(
             "{program} did not finish within {timeout:g} s. Check this machine: {doctor}",
             program=argv[0],
-            timeout=WARMUP_SECONDS,
+            timeout=math.floor(time.monotonic() - started),
             doctor=command_hint("doctor"),
         )
         raise HostError(message)

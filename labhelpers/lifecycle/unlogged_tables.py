@@ -10,7 +10,6 @@ from __future__ import annotations
 from labhelpers.common.errors import LONGEST_QUOTE
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult, shortened
-from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.warnings import warn
 
@@ -19,7 +18,8 @@ TIMEOUT_SECONDS = 10
 
 _LIST_TABLES = r"""
 shopt -s nullglob
-export PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=3 PGOPTIONS='-c lock_timeout=2s -c search_path=pg_catalog'
+export PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=$((3 * TIME_FACTOR))
+export PGOPTIONS='-c lock_timeout=2s -c search_path=pg_catalog'
 for cache in /var/lib/postgresql/*/*/patroni.dynamic.json; do  # an instance without Patroni keeps its rows
   pid_file=${cache%/*}/postmaster.pid
   [ -e "$pid_file" ] || continue
@@ -49,7 +49,7 @@ def warn_of_unlogged_tables(lab: Lab) -> None:
     nodes = [node for node in lab.topology.postgres if lab.containers.state(node) in ("running", "frozen")]
     if not nodes:
         return
-    results = lab.nodes.try_run(nodes, _LIST_TABLES, user="postgres", timeout=TIMEOUT_SECONDS * timeout_factor())
+    results = lab.nodes.try_run(nodes, _LIST_TABLES, user="postgres", timeout=TIMEOUT_SECONDS)
     if tables := "; ".join(line for result in results for line in result.stdout.splitlines()):
         message = tr(
             "These unlogged tables lose their rows, because Patroni restarts the leader as a standby first: {tables}. "

@@ -9,6 +9,7 @@ from labhelpers.common.errors import EtcdUnreachableError, failure_reason
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.common.patroni.settings import Settings
+from labhelpers.common.waiting import extended
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, FROZEN_ETCD_MEMBER
@@ -143,7 +144,7 @@ psql -XwAt "$conninfo" -c 'select inet_server_addr(), count(*) from commits'"""
 )
 def reports_connect(lab: Lab) -> None:
     def connect(edit: str = "") -> CommandResult:
-        environment = {"PGPASSWORD": lab.secret("app"), "PGCONNECT_TIMEOUT": "2", "EDIT": edit}
+        environment = {"PGPASSWORD": lab.secret("app"), "PGCONNECT_TIMEOUT": f"{extended(2):.0f}", "EDIT": edit}
         return lab.nodes[REPORTS_NODE].try_run(_TRY_REPORTS, user="postgres", env=environment, timeout=PROBE_SECONDS)
 
     def server(result: CommandResult) -> str:

@@ -54,7 +54,7 @@ print(rewind.get('$1') or '')"; }}
 """
 
 _REWIND_LOGIN = """\
-export PGUSER=$(read_config username) PGPASSWORD=$(read_config password) PGCONNECT_TIMEOUT=5
+export PGUSER=$(read_config username) PGPASSWORD=$(read_config password) PGCONNECT_TIMEOUT=$((5 * TIME_FACTOR))
 [ -n "$PGUSER" ] || {{ echo unset; exit 1; }}
 psql -X -h {leader} -d postgres -Atc "select length(pg_read_binary_file('global/pg_control')) > 0, count(*) \
 from pg_ls_dir('.', true, false) as f, pg_stat_file('PG_VERSION', true)" 2>&1

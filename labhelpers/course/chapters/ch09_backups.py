@@ -66,7 +66,7 @@ echo "$*" >>$0.calls
 /usr/bin/curl {redirections} "$@" | sed -E -e 's/"{old}"/\n/g; s/"{new}"/"{old}"/g; s/\n/"{new}"/g' \
   -e "s/$(printf {old} | base64)/$(printf {new} | base64)/" -e 's/\[(."name".*), (."name".*)\]/[\2, \1]/'
 END
-cd; PATH=$scratch:$PATH timeout 8 bash -c {script}
+cd; PATH=$scratch:$PATH timeout $((8 * TIME_FACTOR)) bash -c {script}
 [ -s $scratch/curl.calls ] || exit 3
 ! grep -qP 'https:|(-\w*o|--output) (?!/dev/null)' $scratch/curl.calls"""
 """Runs a script with a curl that swaps two members in its requests and responses, and reorders the list of members.
@@ -454,7 +454,7 @@ def leader_script(lab: Lab) -> Findings:
     probes = {
         "there": f"test -e {SCRIPT}",
         "executable": f"{AS_POSTGRES} test -x {SCRIPT}",
-        "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 bash -c {SCRIPT}",
+        "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout $((8 * TIME_FACTOR)) bash -c {SCRIPT}",
     }
     facts = yield from probe(lab, [backup], **probes)
     for node, fact in facts.items():
@@ -526,7 +526,7 @@ def _expect_any_leader(lab: Lab, backup: str, old: str) -> None:
         raise NotDoneError(
             tr("the script prints {old} now, but not {new} after a simulated switchover to it", old=old, new=new)
         )
-    offline = f"cd ~postgres; unshare --net {AS_POSTGRES} timeout 2 bash -c {SCRIPT} 2>/dev/null"
+    offline = f"cd ~postgres; unshare --net {AS_POSTGRES} timeout $((2 * TIME_FACTOR)) bash -c {SCRIPT} 2>/dev/null"
     if result.exited == 3 and script_output(lab, backup, offline) == old:
         raise NotDoneError(
             tr("the script prints {old} even without a network, so it queries neither etcd nor Patroni", old=old)

@@ -19,7 +19,7 @@ from labhelpers.lab.lab import Lab
 _TIME_OF_DAY = re.compile(r"\d\d:\d\d:\d\d")
 _UNREACHABLE = """\
 for way in {ways}; do
-  timeout 2 bash -c "</dev/tcp/${{way%:*}}/${{way#*:}}" || echo $way &
+  timeout $((2 * TIME_FACTOR)) bash -c "</dev/tcp/${{way%:*}}/${{way#*:}}" || echo $way &
 done
 wait"""
 

@@ -67,7 +67,7 @@ def _reads_etcd(lab: Lab, node: str) -> bool:
 
 
 def _expect_one_etcd_cluster(lab: Lab) -> None:
-    if nodes := failing_nodes(lab, "etcd", "etcdctl --command-timeout 1s endpoint health"):
+    if nodes := failing_nodes(lab, "etcd", "etcdctl --command-timeout ${TIME_FACTOR}s endpoint health"):
         raise NotDoneError(tr("etcd on {nodes} is stopped, or is not part of a quorum", nodes=nodes))
     if len({lab.etcd.status(node).cluster_id for node in lab.topology.etcd}) > 1:
         raise NotDoneError(tr("the etcd nodes have different cluster IDs, so they form separate clusters"))
@@ -161,7 +161,7 @@ def dcs_secured(lab: Lab) -> None:
     # Patroni always verifies the certificate, so it is enough that it reaches an etcd with TLS.
     if nodes := failing_nodes(lab, "etcd", "! curl -sf -m 2 http://$(hostname -I | xargs):2379/version"):
         raise NotDoneError(tr("etcd on {nodes} accepts clients without TLS", nodes=nodes))
-    if failing_nodes(lab, "e1", "! etcdctl --command-timeout 1s get /"):
+    if failing_nodes(lab, "e1", "! etcdctl --command-timeout ${TIME_FACTOR}s get /"):
         raise NotDoneError(tr("etcd accepts clients without a password"))
     # Neither program reports who is logged in. Patroni keeps the user that its file named when it started.
     for node in lab.topology.postgres:

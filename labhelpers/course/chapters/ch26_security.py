@@ -33,7 +33,7 @@ _DRAFT = "/etc/patroni/patroni.yml"
 _REPLICATION = "postgresql.authentication.replication"
 _DEBIAN_KEY = "/etc/ssl/private/ssl-cert-snakeoil.key"
 _FINGERPRINT = "openssl x509 -noout -fingerprint"
-_HANDSHAKE = "timeout 5 openssl s_client -connect localhost:5432 -starttls postgres"
+_HANDSHAKE = "timeout $((5 * TIME_FACTOR)) openssl s_client -connect localhost:5432 -starttls postgres"
 
 
 @check("26.callbacks", title=LazyText("No callback uses a temporary directory"))

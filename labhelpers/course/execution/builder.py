@@ -11,7 +11,7 @@ from pathlib import Path
 from labhelpers.common.errors import LabError, PatroniUnreachableError
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.common.stalls import stall_factor
+from labhelpers.common.pressure import recent_share
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.build_cells import FIRST_THAT_CHANGES, INSTALLATION, ChapterCode, digest
 from labhelpers.course.authoring.own_chapters import is_own
@@ -21,12 +21,12 @@ from labhelpers.lifecycle.playbook import ProgressCallback
 from labhelpers.lifecycle.snapshots.changes import fingerprint
 
 INSTALLATION_SECONDS = 600.0
-SLOW_FACTOR = 5
-"""On a lab that is so many times slower, more HA loop cycles cost more time than they save."""
+HIGH_PRESSURE = 0.8
+"""On a lab that waits for so much of its time, more HA loop cycles cost more time than they save."""
 _FIRST_CELL = """\
 %load_ext labhelpers
-from labhelpers.lab.nodes.cgroups import allow_for_stalls_of
-allow_for_stalls_of({lab!r});"""
+from labhelpers.lab.nodes.cgroups import allow_for_pressure_of
+allow_for_pressure_of({lab!r});"""
 
 
 def passes_now(lab: Lab, chain: Sequence[ChapterCode], target: str, progress: ProgressCallback) -> bool:
@@ -130,7 +130,7 @@ class _ShortLoopWait:
         """Shorten ``loop_wait`` once a cluster with a configuration exists; until then, do nothing."""
         # A new leader holds the leader key a moment before it writes the configuration.
         with suppress_and_log(PatroniUnreachableError):
-            can_begin = not self._original and stall_factor() < SLOW_FACTOR and self._patroni.known_leader()
+            can_begin = not self._original and recent_share() < HIGH_PRESSURE and self._patroni.known_leader()
             if can_begin and (wait := self._patroni.config().get("loop_wait")):
                 self._original = {"loop_wait": wait}
                 self._patroni.patch_config({"loop_wait": 1})

@@ -20,7 +20,7 @@ from click import unstyle
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, tr
-from labhelpers.common.stalls import at_most
+from labhelpers.common.waiting import at_most
 from labhelpers.course.execution.kernels import batch_kernel_manager, environment
 from labhelpers.course.execution.results import CellRecord, ChapterRecord, Outcome
 

@@ -32,7 +32,7 @@ from labhelpers.course.execution.builder import build, passes_now
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lab.nodes.cgroups import allow_for_stalls_of
+from labhelpers.lab.nodes.cgroups import allow_for_pressure_of
 from labhelpers.lifecycle.playbook import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.changes import expectations, fingerprint, is_unchanged
@@ -249,7 +249,7 @@ def goto_start(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progre
     refuse_in_exam(lab.paths)
     stages = _stages(chain, length, chapter_code.number, course)
     result = RestoreResult(nearest, None, 0.0, {})
-    with allow_for_stalls_of(lab.name):
+    with allow_for_pressure_of(lab.name):
         stage, checked_by = stages[0]
         if not _has_incident(lab) and passes_now(lab, stage, checked_by, progress):
             length, result = len(stage), replace(result, snapshot=_keep(lab, stage, progress))

@@ -27,7 +27,7 @@ def expect_admitted(
     Returns:
         The servers that ask for no password.
     """
-    login = f'psql -Xw "host=$server user={role} connect_timeout=3 {options}" -c "" 2>&1'
+    login = f'psql -Xw "host=$server user={role} connect_timeout=$((3 * TIME_FACTOR)) {options}" -c "" 2>&1'
     script = f"for server in {servers}; do echo $server \"$({login} | tr '\\n' ' ')\"; done"
     trusting_servers = []
     for line in "\n".join(script_outputs(lab, clients, script).values()).splitlines():

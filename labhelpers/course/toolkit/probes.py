@@ -16,7 +16,7 @@ from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, ReadFailedErr
 from labhelpers.lab.lab import Lab
 
 TOOLS = """\
-sql() { runuser -u postgres -- timeout 5 psql -XAtc "$@"; }
+sql() { runuser -u postgres -- timeout $((5 * TIME_FACTOR)) psql -XAtc "$@"; }
 holds() { [ "$(sql "$@")" = t ]; }
 shows() { [ "$(sql "show $1")" = "$2" ]; }
 admits() { psql -w -h "$(hostname)" -U "$1" -d "$2" -c '' 2>&1 | grep 'no password supplied'; }

@@ -61,7 +61,7 @@ A promotion that has waited for the startup process ends the pause too, at any m
 recovery target is left alone, because resuming would promote it.
 """
 _IS_PAUSED = (
-    "pgrep -x postgres >/dev/null && timeout 3 sudo -u postgres psql -XAtqc "
+    "pgrep -x postgres >/dev/null && timeout $((3 * TIME_FACTOR)) sudo -u postgres psql -XAtqc "
     f'"select 1 where pg_is_in_recovery() and pg_is_wal_replay_paused() and not {HAS_RECOVERY_TARGET}" '
     "2>/dev/null </dev/null | grep -q 1"
 )

@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.common.waiting import timeout_factor
+from labhelpers.common.waiting import extended
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.reinit.steps import CopyImpossibleError
 from labhelpers.lab.cluster import Cluster
@@ -55,7 +55,7 @@ class _Clock:
     def is_overdue(self) -> bool:
         """Whether Patroni has had enough time for its own repair."""
         limit_seconds = DIVERGED_AFTER_SECONDS if self.runs else STOPPED_AFTER_SECONDS
-        return time.monotonic() - self.since > limit_seconds * timeout_factor()
+        return time.monotonic() - self.since > extended(limit_seconds)
 
 
 class Rebuilder:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.common.waiting import timeout_factor, wait_until
+from labhelpers.common.waiting import Deadline, extended, wait_until
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.healing.rebuild import Rebuilder
 from labhelpers.lab.cluster import Cluster, health
@@ -120,7 +120,7 @@ class _Wait:
         self._expected = expected
         self._is_interrupted = is_interrupted
         self._rebuilder = rebuilder
-        self._behind_since: float | None = None
+        self._catch_up: Deadline | None = None
         self._lasting_since: float | None = None
         self._lasting_at = 0.0
         self._diagnosed_at = 0.0
@@ -145,14 +145,14 @@ class _Wait:
                 return all(problem.is_permanent for problem in dangers)
         now = time.monotonic()
         if cluster is not None:
-            self._help_onto_the_timeline(cluster, now)
+            self._help_onto_the_timeline(cluster)
         self._rebuilder.observe(cluster, self._problems)
         if now - self._diagnosed_at >= LOG_POLL_SECONDS:
             self._diagnose_and_rebuild()
             self._diagnosed_at = time.monotonic()
         return self._is_hopeless(now, GIVEN_UP_AFTER_SECONDS if cluster else HA_LOOP_SECONDS)
 
-    def _help_onto_the_timeline(self, cluster: Cluster, now: float) -> None:
+    def _help_onto_the_timeline(self, cluster: Cluster) -> None:
         """Let the leader begin its next WAL file if a replica waits for it; an idle leader never does so by itself.
 
         The replica's last record broke off at the end of a file, as happens on a full disk. A diverged replica is not
@@ -161,13 +161,13 @@ class _Wait:
         leader, diverged = cluster.leader, {problem.node for problem in self._problems if problem.diverged}
         replicas = [member for member in cluster.replicas if member.runs and member.node not in diverged]
         if leader is None or all(member.timeline == leader.timeline for member in replicas):
-            self._behind_since = None
-        elif self._behind_since is None:
-            self._behind_since = now
-        elif now - self._behind_since > TIMELINE_CATCH_UP_SECONDS * timeout_factor():
+            self._catch_up = None
+        elif self._catch_up is None:
+            self._catch_up = Deadline(TIMELINE_CATCH_UP_SECONDS)
+        elif self._catch_up.has_passed():
             with suppress_and_log(LabError):  # it is tried again after the same time
                 self._driver.cluster.begin_wal_file(leader.node)
-            self._behind_since = now
+            self._catch_up = Deadline(TIMELINE_CATCH_UP_SECONDS)
 
     def _diagnose_and_rebuild(self) -> None:
         refused = self._driver.cluster.refused()
@@ -190,7 +190,7 @@ class _Wait:
         if lasting and (len(lasting) == len(problems) or any(problem.halts_patroni for problem in lasting)):
             self._lasting_at = now
             self._lasting_since = now if self._lasting_since is None else self._lasting_since
-            return now - self._lasting_since > limit_seconds * timeout_factor()
-        if now - self._lasting_at > HA_LOOP_SECONDS * timeout_factor():
+            return now - self._lasting_since > extended(limit_seconds)
+        if now - self._lasting_at > extended(HA_LOOP_SECONDS):
             self._lasting_since = None
         return False

@@ -15,7 +15,7 @@ from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.common.waiting import timeout_factor, wait_until
+from labhelpers.common.waiting import Deadline, wait_until
 from labhelpers.incidents import actions, watchdog_device
 from labhelpers.incidents.catalogue import BY_HAND, label_of
 from labhelpers.incidents.driver import LabDriver
@@ -69,7 +69,7 @@ def heal(
             raise LabBusyError(engine.driver.topology.lab)
 
     started = time.monotonic()
-    report, deadline = HealReport(), started + REPAIRING_SECONDS * timeout_factor()
+    report, deadline = HealReport(), Deadline(REPAIRING_SECONDS)
     repairs: dict[Leftover, str] = {}
     with engine.journal.locked(tr("healing")):  # waits for a power cut that has begun
         watchdog_device.stop_processes(engine.driver)
@@ -189,18 +189,18 @@ def _repair_all(
     repairs: dict[Leftover, str],
     progress: Callable[[str], None],
     stuck: Container[str],
-    deadline: float,
+    deadline: Deadline,
     end_if_busy: Callable[[], None],
 ) -> Survey:
     """Repair the leftovers, note each attempt in ``repairs`` with its error if any, and return the last survey.
 
     Nodes are repaired from outside first (power, freezer, links), then inside, because a thawed node may contain
     suspended processes. The journal is locked only during a pass of repairs. An incident that began meanwhile (it is
-    not in ``stuck``) is not repaired, and no pass begins after ``deadline`` (monotonic seconds).
+    not in ``stuck``) is not repaired, and no pass begins after ``deadline``.
     """
     latest = look()
     for _ in range(REPAIR_PASSES):
-        if not latest.leftovers or time.monotonic() > deadline:
+        if not latest.leftovers or deadline.has_passed():
             break
         with engine.journal.locked(tr("healing")):
             end_if_busy()  # under this lock, which such a command takes before it stops a node (``Engine.forget``)

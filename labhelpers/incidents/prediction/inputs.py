@@ -47,7 +47,7 @@ def read_member_details(nodes: Nodes, topology: Topology, names: Sequence[str]) 
     """
     script = f"""\
 cd /
-runuser -u postgres -- timeout {QUERY_SECONDS} psql -XAtw -p {topology.port} -c {shlex.quote(_QUERY)}
+runuser -u postgres -- timeout $(({QUERY_SECONDS} * TIME_FACTOR)) psql -XAtw -p {topology.port} -c {shlex.quote(_QUERY)}
 systemctl show -p ExecStop -p ExecStopPost {topology.patroni_unit}
 echo '{_SEPARATOR}'
 cat {topology.patroni_config}"""

@@ -12,7 +12,7 @@ from IPython.core.magic_arguments import argument
 from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import in_seconds, tr
-from labhelpers.common.waiting import timeout_factor
+from labhelpers.common.waiting import extended
 from labhelpers.jupyter.flow import current_step
 from labhelpers.jupyter.magics.arguments import (
     HOST,
@@ -67,7 +67,7 @@ def watch(
         node: The node that runs the command, or ``host_name()`` for this machine.
         user: The user who runs the command on a node; root by default.
         until: The condition, as for ``--until``. Without one, the watch ends after ``timeout``.
-        timeout: Seconds to watch at most. With a condition, it is multiplied by the slow-machine factor.
+        timeout: Seconds to watch at most. With a condition, it is extended on a slow machine.
         every: Seconds between the starts of two runs.
         must_succeed: Without a condition, the last run must have the exit status 0, and not just any.
 
@@ -79,7 +79,7 @@ def watch(
     """
     conditions = parse_conditions(until, lab.topology.postgres) if until else []
     goal = _goal_of(conditions)
-    limit_seconds = timeout * timeout_factor() if until else timeout
+    limit_seconds = extended(timeout) if until else timeout
     only_last_run = "failed" not in str(until) and in_batch()
     started_at, started_on_clock = time.monotonic(), time.time()
     possible_at = started_at
@@ -103,7 +103,7 @@ def watch(
             obstacle = observation and find_obstacle(unmet, observation, started_on_clock)
             if not obstacle:
                 possible_at = time.monotonic()
-            if elapsed >= limit_seconds or time.monotonic() - possible_at >= OBSTACLE_SECONDS * timeout_factor():
+            if elapsed >= limit_seconds or time.monotonic() - possible_at >= extended(OBSTACLE_SECONDS):
                 if only_last_run:
                     block = _frame(lab, node, command, user)
                 if observation is None:
@@ -131,11 +131,10 @@ def _goal_of(conditions: Sequence[Condition]) -> str:
 
 def _frame(lab: Any, node: str, command: str, user: str | None) -> Block:
     block = Block(node, colour_of(node, lab.topology))
-    timeout = COMMAND_TIMEOUT_SECONDS * timeout_factor()
     if node == host_name():
-        result: Any = run_on_host(command, name=node, lab=lab.topology.lab, timeout=timeout)
+        result: Any = run_on_host(command, name=node, lab=lab.topology.lab, timeout=COMMAND_TIMEOUT_SECONDS)
     else:
-        (result,) = lab.nodes.try_run([node], command, user=user, login=True, timeout=timeout)
+        (result,) = lab.nodes.try_run([node], command, user=user, login=True, timeout=COMMAND_TIMEOUT_SECONDS)
     for line in result.stdout.splitlines():
         block.add(line)
     for line in result.stderr.splitlines():

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Literal
 
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import plural, tr
-from labhelpers.common.waiting import timeout_factor, wait_until
+from labhelpers.common.waiting import extended, wait_until
 from labhelpers.incidents.journal import Group
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing
@@ -211,7 +211,7 @@ def watch_seconds(prediction: Prediction, timing: Timing) -> float:
     """
     leader_stays = prediction.leaders == (prediction.old_leader,)
     latest = max(alternative.high_seconds for alternative in (prediction, *prediction.otherwise))
-    latest += PAUSE_SECONDS * timeout_factor()
+    latest += extended(PAUSE_SECONDS)
     return max(timing.given_up_seconds if leader_stays else timing.taken_over_seconds, latest)
 
 

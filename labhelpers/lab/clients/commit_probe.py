@@ -17,6 +17,7 @@ from labhelpers.common import state_files
 from labhelpers.common.errors import LabError
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.waiting import extended
 from labhelpers.lab.clients.postgres import CONNECT_TIMEOUT
 from labhelpers.lab.nodes.ssh import TIMED_OUT, Node
 from labhelpers.lab.nodes.topology import Topology
@@ -83,7 +84,7 @@ def commit_as_client(connection: psycopg.Connection[Any], topology: Topology, ti
         with suppress_and_log(psycopg.Error):  # the diagnosis then terminates the backend
             connection.cancel_safe(timeout=CONNECT_TIMEOUT)
 
-    timer = threading.Timer(timeout, cancel)
+    timer = threading.Timer(extended(timeout), cancel)
     timer.start()
     try:
         connection.execute("commit")  # it also succeeds if its wait is cancelled
@@ -108,7 +109,7 @@ def commit_as_superuser(node: Node, topology: Topology, timeout: float) -> int |
     Raises:
         LabError: A statement failed, or the node does not answer.
     """
-    psql = f"timeout -s INT {timeout:g} psql -p {topology.port} -XAtq -F ' ' -v ON_ERROR_STOP=1"
+    psql = f"timeout -s INT {extended(timeout):g} psql -p {topology.port} -XAtq -F ' ' -v ON_ERROR_STOP=1"
     result = node.try_run(psql, user="postgres", input=f"{_BEGIN}{_IDENTIFY}; commit; {_WRITTEN};", timeout=timeout + 5)
     values = result.stdout.split()
     if len(values) > 1:

@@ -18,6 +18,7 @@ import httpx2
 from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError, LabError
 from labhelpers.common.i18n import LazyText, in_seconds, tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.waiting import extended
 from labhelpers.lab.clients.transport import etcd_service, is_of_tls
 from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
@@ -413,7 +414,7 @@ class Etcd:
         return document
 
     def _send(self, node: str, method: str, path: str, body: dict[str, Any] | None, timeout: float) -> httpx2.Response:
-        lab = self._topology.lab
+        lab, timeout = self._topology.lab, extended(timeout)
         if not may_send(self._topology):
             raise EtcdUnreachableError(node, tr("the lab's network is down"), lab)
         try:

@@ -16,7 +16,7 @@ import httpx2
 from labhelpers.common.errors import LabError, PatroniRefusedError, PatroniUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.common.patroni.settings import Settings
-from labhelpers.common.waiting import wait_until
+from labhelpers.common.waiting import extended, wait_until
 from labhelpers.lab.clients import patroni_responses as responses
 from labhelpers.lab.clients.transport import Service, is_of_tls, patroni_service
 from labhelpers.lab.cluster import LEADER_ROLES, Cluster, Health, Member, health
@@ -79,7 +79,7 @@ class Patroni:
         if not may_send(self._topology):
             return None
         try:
-            return responses.read_status(self._service(node).ask("GET", "patroni", timeout=timeout).json())
+            return responses.read_status(self._service(node).ask("GET", "patroni", timeout=extended(timeout)).json())
         except (httpx2.HTTPError, ValueError):
             return None
 
@@ -257,7 +257,7 @@ class Patroni:
             return None
         try:
             answer = self._service(node).ask(
-                "PATCH", "config", content=iter(()), timeout=TIMEOUT, sender=self._service(sender or node)
+                "PATCH", "config", content=iter(()), timeout=extended(TIMEOUT), sender=self._service(sender or node)
             )
         except httpx2.HTTPError as error:
             return str(error) if is_of_tls(error) else None
@@ -510,7 +510,7 @@ class Patroni:
             return {}
 
     def _request(self, method: str, node: str, path: str, body: object, timeout: float) -> httpx2.Response:
-        lab = self._topology.lab
+        lab, timeout = self._topology.lab, extended(timeout)
         if not may_send(self._topology):
             raise PatroniUnreachableError(node, tr("the lab's network is down"), lab)
         try:

@@ -5,6 +5,7 @@ It uses libpq over the lab's network, by default as the role ``app`` of chapter 
 
 from __future__ import annotations
 
+import math
 import os
 import socket
 import threading
@@ -15,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from labhelpers.common.environment import LIBPQ, forget_libpq
 from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
-from labhelpers.common.stalls import stall_factor
+from labhelpers.common.waiting import extended
 from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
 
@@ -98,7 +99,7 @@ class Postgres:
             user=user,
             dbname=dbname,
             password=self._secret(user),
-            connect_timeout=round(CONNECT_TIMEOUT * stall_factor()),
+            connect_timeout=math.ceil(extended(CONNECT_TIMEOUT)),
             target_session_attrs=attributes,
             application_name="workshop",
             **LIBPQ,
@@ -155,7 +156,7 @@ class Postgres:
 
         with self.connect(node, user=user, dbname=dbname) as connection:
             try:
-                with answer_within(connection, node, timeout):
+                with answer_within(connection, node, extended(timeout)):
                     cursor = connection.execute(sql)
                     columns, rows = _rows(cursor)
                     while cursor.nextset():
@@ -237,7 +238,7 @@ def answer_within(connection: psycopg.Connection[Any], node: str, timeout: float
     Args:
         connection: The open connection that the block uses.
         node: The server's name, for the error message.
-        timeout: The limit in seconds.
+        timeout: The limit in seconds, which is not extended: it becomes the session's ``statement_timeout``.
 
     Yields:
         Nothing, once the limit is set.

@@ -28,7 +28,6 @@ import httpx2
 import yaml
 
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.common.stalls import stall_factor
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lab.nodes.topology import POSTGRES_PORT, Topology
@@ -173,7 +172,7 @@ class Service:
         def send() -> httpx2.Response:
             identity = sender.endpoint.patronictl if sender else self.endpoint.identity
             url = f"{self.endpoint.url}/{path}"
-            return identity.client.request(method, url, timeout=timeout * stall_factor(), **request)
+            return identity.client.request(method, url, timeout=timeout, **request)
 
         def endpoint_changed(refusal: Refusal = "request") -> bool:
             # A list, because any() would stop at the first change.

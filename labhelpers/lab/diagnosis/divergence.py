@@ -152,7 +152,7 @@ def _script(positions: Sequence[ReplayedPosition], timeline: int, topology: Topo
     A new timeline begins with a copy of the segment where it forked off, so its file is the one to read.
     """
     lines = [f"export LC_ALL=C; cd {topology.data_directory}/pg_wal || exit"]
-    waldump = f"timeout 5 {topology.bin_directory}/pg_waldump"
+    waldump = f"timeout $((5 * TIME_FACTOR)) {topology.bin_directory}/pg_waldump"
     for replayed in positions:
         high, low = replayed.position >> 32, (replayed.position & 0xFFFFFFFF) // replayed.segment_bytes
         lines.append(

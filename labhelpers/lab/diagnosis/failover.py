@@ -14,7 +14,6 @@ from typing import Any
 from labhelpers.common.errors import PatroniUnreachableError, failure_reason, quoted
 from labhelpers.common.i18n import bytes_text, tr
 from labhelpers.common.patroni.settings import Settings
-from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.clients.patroni import TIMEOUT
 from labhelpers.lab.cluster import Address, Cluster, Member
 from labhelpers.lab.diagnosis.log_messages import patroni_stopped
@@ -115,13 +114,13 @@ def _test_from_nodes(members: Sequence[Member], nodes: Runs, topology: Topology)
         for member in members
         if member.api_address and topology.node_at(member.api_address.host) == member.node
     }
-    curl = f"curl -qs -o /dev/null --noproxy '*' -m {TIMEOUT * timeout_factor():g}"
+    curl = f"curl -qs -o /dev/null --noproxy '*' -m $(({TIMEOUT:.0f} * TIME_FACTOR))"
     script = "".join(
         f'[ "$HOSTNAME" = {node} ] || {{ {curl} {address}/liveness; echo {node} $?; }} &\n'
         for node, address in targets.items()
     )
     script += f"unit={topology.patroni_unit}; {UNIT_LISTENS} || echo outside; wait"
-    results = nodes.try_run([member.node for member in members], script, timeout=SECONDS * timeout_factor())
+    results = nodes.try_run([member.node for member in members], script, timeout=SECONDS)
     yield from (_untested(result.node, failure_reason(result)) for result in results if result.failed or result.stderr)
     for node, address in targets.items():
         if senders := [result.node for result in results if node in _NOT_CONNECTED.findall(result.stdout)]:

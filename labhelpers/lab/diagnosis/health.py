@@ -12,7 +12,6 @@ from dataclasses import replace
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.clients.patroni import TIMEOUT
 from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.diagnosis.cluster import diagnose
@@ -64,7 +63,7 @@ def _examine(lab: Lab, cluster: Cluster | None, nodes: Nodes, states: Mapping[st
         for member in cluster.members
         if states.get(member.node) == "running" and member.node not in explained
     ]
-    statuses = {node: lab.patroni.node_status(node, TIMEOUT * timeout_factor()) for node in unexplained}
+    statuses = {node: lab.patroni.node_status(node, TIMEOUT) for node in unexplained}
     silent = [node for node, status in statuses.items() if status is None]
     problems += _silent_patronis(lab, silent, nodes)
     leader = cluster.leader

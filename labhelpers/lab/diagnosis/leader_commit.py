@@ -13,7 +13,7 @@ from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.patroni.settings import Settings
-from labhelpers.common.waiting import timeout_factor
+from labhelpers.common.waiting import extended
 from labhelpers.lab.clients.commit_probe import commit_as_client, commit_as_superuser
 from labhelpers.lab.clients.postgres import answer_within
 from labhelpers.lab.diagnosis import commit_failures
@@ -86,7 +86,7 @@ def _try_once(lab: Lab, node: Node, is_standby: bool) -> CommitResult:
     except (LabError, OSError) as error:  # the password's file can't be read
         return _failed(lab, node.name, str(error))
     try:
-        with connection, answer_within(connection, node.name, COMMIT_SECONDS * timeout_factor()):
+        with connection, answer_within(connection, node.name, extended(COMMIT_SECONDS)):
             result = CommitResult() if is_standby else _commit(lab, node, connection)
             if result.position is not None:
                 with suppress_and_log(psycopg.errors.InsufficientPrivilege):  # without pg_monitor, only failures show
@@ -109,7 +109,7 @@ def _commit(lab: Lab, node: Node, connection: psycopg.Connection[Any]) -> Commit
         return CommitResult([commit_failures.why_read_only(node.name, source)])
     with suppress_and_log(ConfigurationLimitExceeded):  # temp_file_limit does not keep a client from committing
         connection.execute(_WRITE_TEMPORARY_FILE)
-    position = commit_as_client(connection, lab.topology, COMMIT_SECONDS * timeout_factor())
+    position = commit_as_client(connection, lab.topology, COMMIT_SECONDS)
     return _timed_out(lab, node) if position is None else CommitResult(position=position)
 
 
@@ -125,7 +125,7 @@ def _without_connection(lab: Lab, node: Node, error: PostgresUnreachableError, i
     if state.in_recovery:
         return CommitResult([commit_failures.why_still_in_recovery(node.name, state, topology)])
     try:
-        position = commit_as_superuser(node, topology, COMMIT_SECONDS * timeout_factor())
+        position = commit_as_superuser(node, topology, COMMIT_SECONDS)
     except LabError as failure:
         return _failed(lab, node.name, str(failure))
     return _timed_out(lab, node) if position is None else CommitResult(position=position)
@@ -135,9 +135,7 @@ def _timed_out(lab: Lab, node: Node) -> CommitResult:
     state, settings = read_server_state(node, lab.topology) or ServerState(), Settings()
     with suppress_and_log(LabError):
         settings = Settings.from_config(lab.patroni.config(node.name))
-    return CommitResult(
-        [commit_failures.why_commit_waits(node.name, state, settings, COMMIT_SECONDS * timeout_factor())]
-    )
+    return CommitResult([commit_failures.why_commit_waits(node.name, state, settings, extended(COMMIT_SECONDS))])
 
 
 def _failed(lab: Lab, node: str, reason: str) -> CommitResult:

@@ -210,14 +210,15 @@ _STATE = """\
 export LC_ALL=C
 echo "unit $(systemctl is-active $unit) $(systemctl is-enabled $unit 2>/dev/null)"
 echo "started $(systemctl show --timestamp=unix -P ExecMainStartTimestamp $unit)"
-control=$(timeout 5 $bin/pg_controldata -D $data 2>/dev/null) && is_not_cloning && sed 's/^/control /' <<<"$control"
+control=$(timeout $((5 * TIME_FACTOR)) $bin/pg_controldata -D $data 2>/dev/null) && is_not_cloning &&
+  sed 's/^/control /' <<<"$control"
 ! is_cut || echo "setting is_cut yes"
 if [ -e $patroni_file ] && [ "$(grep ^scope: $patroni_file | tr -d '" ')" != scope:$scope ]; then
   python3 -c 'import sys, yaml
 print("setting scope", yaml.safe_load(open(sys.argv[1]))["scope"])' $patroni_file 2>/dev/null
 fi
 if port=$(sed -n 4p $data/postmaster.pid 2>/dev/null); then
-  ask() { runuser -u postgres -- timeout 2 psql -wXAtp "$port" "$@"; }
+  ask() { runuser -u postgres -- timeout $((2 * TIME_FACTOR)) psql -wXAtp "$port" "$@"; }
   if [ -e $data/standby.signal ]; then
     echo setting replayed $(ask -d replication=database -c 'select pg_last_wal_replay_lsn()' -c IDENTIFY_SYSTEM)
   else
@@ -230,7 +231,7 @@ on that timeline. Patroni's ``/patroni`` pairs a current position with a cached 
 """
 _LOGS = """\
 journalctl -qu $unit -n $lines -o short-unix | sed 's/^/journal /'
-setting() { timeout 2 $bin/postgres -C $1 -D $data --config-file=$configuration 2>/dev/null; }
+setting() { timeout $((2 * TIME_FACTOR)) $bin/postgres -C $1 -D $data --config-file=$configuration 2>/dev/null; }
 file() { echo "file $1 $2"; if [ -f "$2" ]; then tail -n $lines "$2" | sed 's/^/log /'; echo; else echo missing; fi; }
 for name in lc_messages log_min_messages; do echo "setting $name $(setting $name)"; done
 zone=$(setting log_timezone) && TZ=$zone date '+zone %Z %z'

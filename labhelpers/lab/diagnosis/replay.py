@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from labhelpers.common.i18n import bytes_text, tr
-from labhelpers.common.waiting import timeout_factor
+from labhelpers.common.waiting import Deadline
 from labhelpers.lab.diagnosis.commit_failures import ServerState, client_problem
 from labhelpers.lab.diagnosis.problem import Problem
 
@@ -34,17 +34,15 @@ def await_replay(read_xlog: Callable[[str], Xlog], replicas: Iterable[str], posi
     Returns:
         The WAL positions of the replicas that are still behind, by node. Those that report none are left out.
     """
-    started = progress_at = time.monotonic()
+    catch_up, stall = Deadline(CATCH_UP_SECONDS), Deadline(STALL_SECONDS)
     replayed = dict.fromkeys(replicas, 0)
     while True:
         xlogs = {node: read_xlog(node) for node in replayed}
         behind = {node: xlog for node, xlog in xlogs.items() if xlog.get("replayed_location", position) < position}
         before, replayed = replayed, {node: xlog["replayed_location"] for node, xlog in behind.items()}
-        now = time.monotonic()
         if any(replayed[node] > before[node] for node in replayed):
-            progress_at = now
-        factor = timeout_factor()
-        if not behind or now > min(progress_at + STALL_SECONDS * factor, started + CATCH_UP_SECONDS * factor):
+            stall = Deadline(STALL_SECONDS)
+        if not behind or stall.has_passed() or catch_up.has_passed():
             return behind
         time.sleep(POLL_SECONDS)
 

@@ -35,7 +35,7 @@ data={data} bin={bin}
 fact data
 if pgrep -F postmaster.pid -x postgres >/dev/null 2>&1; then
   fact running
-  runuser -u postgres -- timeout 3 psql -wXAtp {port} -c "select '{prefix}paused'
+  runuser -u postgres -- timeout $((3 * TIME_FACTOR)) psql -wXAtp {port} -c "select '{prefix}paused'
     where pg_is_in_recovery() and pg_is_wal_replay_paused() and {has_target}" 2>/dev/null </dev/null
 fi
 if [ -z "$patroni" ] && [ ! -e standby.signal ] && {{ [ -e recovery.signal ] || {{

@@ -9,7 +9,7 @@ import socket
 from collections.abc import Sequence
 
 from labhelpers.common.i18n import tr
-from labhelpers.common.waiting import timeout_factor
+from labhelpers.common.waiting import extended
 from labhelpers.lab.diagnosis.node_reports import SECONDS, Runs
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.nodes.network import may_send
@@ -32,7 +32,7 @@ def connection_error(address: tuple[str, int]) -> OSError | None:
         The error, such as a timeout or a refusal; None if the connection was made.
     """
     try:
-        socket.create_connection(address, timeout=CONNECT_SECONDS * timeout_factor()).close()
+        socket.create_connection(address, timeout=extended(CONNECT_SECONDS)).close()
     except OSError as error:
         return error
     return None
@@ -49,11 +49,11 @@ def is_ignored(address: tuple[str, int], seconds: float) -> bool:
         True if the wait timed out; False if the server answers, closes the connection or can't be reached.
     """
     try:
-        connection = socket.create_connection(address, timeout=CONNECT_SECONDS)
+        connection = socket.create_connection(address, timeout=extended(CONNECT_SECONDS))
     except OSError:
         return False
     with connection:
-        connection.settimeout(seconds)
+        connection.settimeout(extended(seconds))
         try:
             connection.sendall(ENCRYPTION_REQUEST)
             connection.recv(1)
@@ -72,11 +72,7 @@ def without_answer(nodes: Runs, running: Sequence[str], topology: Topology) -> l
     """
     if not may_send(topology):
         return []
-    hanging = [
-        node
-        for node in running
-        if is_ignored((topology.node(node).address, topology.port), ANSWER_SECONDS * timeout_factor())
-    ]
+    hanging = [node for node in running if is_ignored((topology.node(node).address, topology.port), ANSWER_SECONDS)]
     script = f'ps -o pid=,stat= -p "$(head -n 1 {topology.data_directory}/postmaster.pid)"'
     return [_problem(result.node, result.stdout) for result in nodes.try_run(hanging, script, timeout=SECONDS)]
 

@@ -14,7 +14,7 @@ from functools import cache
 from pathlib import Path
 from typing import Literal, Protocol
 
-from labhelpers.common.stalls import allow_for_stalls
+from labhelpers.common.pressure import allow_for_pressure
 
 State = Literal["running", "frozen", "stopped", "absent"]
 
@@ -39,10 +39,15 @@ def find_cgroup(lab: str, node: str) -> Path | None:
     return None
 
 
-def allow_for_stalls_of(lab: str) -> contextlib.ExitStack:
-    """Extend this process's time limits by the stalls of a lab's nodes, until the result is closed."""
+def lab_cgroup(lab: str) -> Path:
+    """Locate the cgroup of version 2 that holds all of a lab's nodes, and has their pressure files."""
     root = CGROUPS / "unified" if (CGROUPS / "unified").is_dir() else CGROUPS / _v2_base()
-    return allow_for_stalls(root / f"workshop-{lab}")
+    return root / f"workshop-{lab}"
+
+
+def allow_for_pressure_of(lab: str) -> contextlib.ExitStack:
+    """Extend this process's time limits by the pressure of a lab's nodes, until the result is closed."""
+    return allow_for_pressure(lab_cgroup(lab))
 
 
 @cache

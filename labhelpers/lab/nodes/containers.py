@@ -13,7 +13,6 @@ from pathlib import Path
 from labhelpers.common.errors import HostError, LabNotFoundError
 from labhelpers.common.i18n import LazyText
 from labhelpers.common.paths import LabPaths
-from labhelpers.common.stalls import stall_factor
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.nodes.cgroups import State, find_cgroup, freezer_file, is_frozen
 from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
@@ -245,7 +244,9 @@ class Containers:
             if self.state(name) != "stopped":
                 self._lxc("lxc-stop", name, "--nowait")
         for name in nodes:
-            if not self._wait_until_stopped(name, timeout, check=False):
+            try:
+                self._wait_until_stopped(name, timeout)
+            except HostError:
                 self.kill(name)
 
     def kill(self, name: str) -> None:
@@ -265,9 +266,8 @@ class Containers:
         self._lxc("lxc-stop", name, "-k", check=False)
         self._wait_until_stopped(name, 20)
 
-    def _wait_until_stopped(self, name: str, timeout: float, *, check: bool = True) -> bool:
-        timeout *= stall_factor()
-        return self._lxc("lxc-wait", name, "-s", "STOPPED", "-t", f"{timeout:.0f}", timeout=timeout + 10, check=check)
+    def _wait_until_stopped(self, name: str, timeout: float) -> None:
+        self._lxc("lxc-wait", name, "-s", "STOPPED", timeout=timeout)
 
     def _run_on_each(self, command: str, names: tuple[str, ...], *, unless: State) -> None:
         for name in self._verified_names(names):
@@ -286,6 +286,6 @@ class Containers:
                 raise HostError(_NOT_THE_LABS.translate(name=name, parent=directory, group=group))
         return nodes
 
-    def _lxc(self, command: str, name: str, *arguments: str, timeout: float = 60, check: bool = True) -> bool:
+    def _lxc(self, command: str, name: str, *arguments: str, timeout: float = 60, check: bool = True) -> None:
         argv = [command, "-P", str(self._topology.lxc_path), "-n", name, *arguments]
-        return as_root(argv, timeout=timeout * stall_factor(), check=check).returncode == 0
+        as_root(argv, timeout=timeout, check=check)

@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
@@ -18,6 +19,7 @@ from labhelpers.common import suggested_commands
 from labhelpers.common.environment import as_child
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import LazyText
+from labhelpers.common.waiting import Deadline, at_most
 
 if TYPE_CHECKING:
     from labhelpers.lab.nodes.topology import Topology
@@ -150,14 +152,27 @@ def require_sudo_did_not_refuse(exited: int | None, output: str) -> None:
         raise RootNeedsPasswordError
 
 
-def _bounded(argv: Sequence[str], timeout: float) -> tuple[list[str], float | None]:
-    """Return the command line and the timeout for ``subprocess``.
-
-    ``subprocess`` can't kill what sudo runs, so with sudo the program ``timeout`` enforces the limit, as root.
-    """
+def _killable(argv: Sequence[str], timeout: float) -> list[str]:
+    """Return the command line. sudo can't pass on SIGKILL, so ``timeout`` sends it, two seconds after a SIGTERM."""
     if os.geteuid() == 0:
-        return list(argv), timeout
-    return root_argv(["timeout", "--foreground", "-k", "2", f"{timeout:g}", *argv]), None
+        return list(argv)
+    return root_argv(["timeout", "--foreground", "-k", "2", f"{at_most(timeout):g}", *argv])
+
+
+def _communicate(process: subprocess.Popen[str], input: str | None, deadline: Deadline) -> tuple[str, str]:
+    """Return a command's output. After the deadline, or at any other exception, end the command."""
+    try:
+        while not deadline.has_passed():
+            with suppress(subprocess.TimeoutExpired):
+                return process.communicate(input, deadline.remaining())
+            input = None
+        raise TimeoutError
+    except BaseException:
+        if os.geteuid() == 0:
+            process.kill()
+        elif process.poll() is None:
+            subprocess.call(root_argv(["kill", str(process.pid)]), stderr=subprocess.DEVNULL, **as_child())
+        raise
 
 
 def as_root(
@@ -182,32 +197,28 @@ def as_root(
         HostError: This user can't become root, the program is missing, or the command timed out.
     """
     logger.debug("running %s as root", argv[0])
-    command, subprocess_timeout = _bounded(argv, timeout)
+    deadline = Deadline(timeout)
     try:
-        result = subprocess.run(
-            command,
-            input=input,
-            stdin=None if input is not None else subprocess.DEVNULL,
+        with subprocess.Popen(
+            _killable(argv, timeout),
+            stdin=subprocess.DEVNULL if input is None else subprocess.PIPE,
             stdout=output or subprocess.PIPE,
             stderr=subprocess.PIPE,
             encoding="utf-8",
             errors="replace",
-            timeout=subprocess_timeout,
-            check=False,
             **as_child(),
-        )
-        if subprocess_timeout is None and result.returncode in TIME_IS_UP:
-            raise subprocess.TimeoutExpired(command, timeout)
-    except subprocess.TimeoutExpired as error:
+        ) as process:
+            stdout, stderr = _communicate(process, input, deadline)
+        if process.returncode in TIME_IS_UP and deadline.has_passed():
+            raise TimeoutError
+    except TimeoutError as error:
         summary, doctor = " ".join(argv[:6]), suggested_commands.command_hint("doctor")
-        raise HostError(_COMMAND_TIMED_OUT.translate(said=summary, timeout=timeout, doctor=doctor)) from error
-    except PermissionError as error:
-        if isinstance(error.__context__, KeyboardInterrupt):  # at Ctrl-C, subprocess tries to kill sudo
-            raise error.__context__ from None
-        raise
+        message = _COMMAND_TIMED_OUT.translate(said=summary, timeout=deadline.waited_seconds(), doctor=doctor)
+        raise HostError(message) from error
     except FileNotFoundError as error:
         doctor = suggested_commands.command_hint("doctor")
         raise HostError(_PROGRAM_MISSING.translate(program=argv[0], doctor=doctor)) from error
+    result = subprocess.CompletedProcess(argv, process.returncode, stdout, stderr)
     require_sudo_did_not_refuse(result.returncode, result.stderr)
     if check and result.returncode != 0:
         raise RootCommandFailedError(argv, result.returncode, result.stderr)

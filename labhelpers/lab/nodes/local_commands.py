@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import subprocess
 import threading
-import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from io import BufferedReader
 from typing import Any
 
 from labhelpers.common.output_buffer import OutputStream, decoded
+from labhelpers.common.waiting import Deadline
 
 TICK_SECONDS = 0.1
 DRAIN_TIMEOUT_SECONDS = 2.0
@@ -51,7 +51,7 @@ def run_streaming(
         threading.Thread(target=_read, args=(getattr(process, name), stream), daemon=True)
         for name, stream in streams.items()
     ]
-    deadline = time.monotonic() + timeout
+    deadline = Deadline(timeout)
     exited = None
     try:
         for reader in readers:
@@ -59,7 +59,7 @@ def run_streaming(
         if input and process.stdin:
             with suppress(BrokenPipeError):  # the command has failed at once, as its output says
                 os.write(process.stdin.fileno(), input)
-        while exited is None and (remaining := deadline - time.monotonic()) > 0:
+        while exited is None and (remaining := deadline.remaining()) > 0:
             if tick:
                 tick()
             with suppress(subprocess.TimeoutExpired):

@@ -27,9 +27,8 @@ from labhelpers.common.errors import CommandFailedError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult, OutputStream, decoded
 from labhelpers.common.paths import LabPaths
-from labhelpers.common.stalls import at_most, stall_factor, with_longer_limits
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.common.waiting import Deadline, bounded
+from labhelpers.common.waiting import Deadline, at_most, bounded, extended
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.network import why_misrouted
@@ -133,7 +132,7 @@ class Node:
             command: The script.
             user: The user to run it as; by default root.
             login: Whether to use the environment of that user's login, as for a command that a person types.
-            timeout: Seconds that the script may take.
+            timeout: Seconds that the script may take, which ``WORKSHOP_SLOWNESS`` multiplies.
             input: The text for its standard input.
             env: Variables to export, which appear in no command line.
             on_line: Called for each line of output as it arrives.
@@ -144,7 +143,7 @@ class Node:
         Raises:
             UsageError: ``timeout`` is not finite, or a name in ``env`` is not valid.
         """
-        bounded(timeout)
+        longest = at_most(bounded(timeout))
         for variable in env or {}:
             if not variable.isidentifier():
                 raise UsageError(
@@ -154,8 +153,7 @@ class Node:
                     )
                 )
         started = time.monotonic()
-        script = command if login else with_longer_limits(command)  # a cell runs as it is written
-        remote = remote_command(script, user=user, login=login, timeout=at_most(timeout), input=input, env=env or {})
+        remote = remote_command(command, user=user, login=login, timeout=longest, input=input, env=env or {})
         stdout, stderr = (self._stream(name, on_line, remote.mark) for name in ("stdout", "stderr"))
 
         def result(exited: int | None, error: str | None = None) -> CommandResult:
@@ -170,12 +168,12 @@ class Node:
                 outcome = self._execute(remote, timeout, (stdout, stderr))
             except Exception as error:
                 self.close()
-                return result(None, self._explain(error, timeout))
+                return result(None, self._explain(error, round(time.monotonic() - started)))
             except BaseException:  # on an interrupt, closing the channel ends the remote command
                 self.close()
                 raise
-        if outcome.exited == TIMED_OUT and time.monotonic() - started >= timeout:
-            return result(None, tr("the command did not finish within {timeout:g} s and was stopped", timeout=timeout))
+        if outcome.exited == TIMED_OUT and time.monotonic() - started >= longest:
+            return result(None, tr("the command did not finish within {timeout:g} s and was stopped", timeout=longest))
         if not stdout.has_begun:
             login_output = (stderr.before + stdout.before).strip()
             reason = login_output or tr("its shell ended, perhaps in ~/.bashrc or ~/.profile")
@@ -236,12 +234,12 @@ class Node:
             return tr("the node is {state}; bring it back: {heal}", state=state, heal=heal)
         return why_misrouted(self._topology)
 
-    def _explain(self, error: Exception, timeout: float) -> str:
+    def _explain(self, error: Exception, waited_seconds: float) -> str:
         if self._containers.state(self.name) == "frozen":
             heal = command_hint("heal", self._topology.lab)
             return tr("the node is frozen and did not answer; thaw it: {heal}", heal=heal)
         if isinstance(error, TimeoutError):
-            return tr("no answer within {timeout:g} s", timeout=timeout + GRACE)
+            return tr("no answer within {timeout:g} s", timeout=waited_seconds)
         return tr("SSH failed ({error})", error=error)
 
     def _connect(self) -> Connection:
@@ -253,7 +251,7 @@ class Node:
             return self._connection
         paths = LabPaths(self._topology.lab)
         login = {"key_filename": str(paths.private_key), "look_for_keys": False, "allow_agent": False}
-        limit_seconds = CONNECT_TIMEOUT * stall_factor()
+        limit_seconds = extended(CONNECT_TIMEOUT)
         timeouts = dict.fromkeys(("banner_timeout", "auth_timeout", "channel_timeout"), limit_seconds)
         connection = _connection_class()(
             self.spec.address,
@@ -297,7 +295,7 @@ class Node:
             if remote.sent:
                 runner.write_proc_stdin(remote.sent)
             while not runner.process_is_finished and not runner.has_dead_threads:
-                if deadline.remaining() < 0:
+                if deadline.has_passed():
                     connection.close()
                     raise TimeoutError
                 time.sleep(pause)

@@ -10,11 +10,14 @@ command's.
 from __future__ import annotations
 
 import base64
+import math
 import re
 import secrets
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
+
+from labhelpers.common.waiting import timeout_factor
 
 BASH = "/bin/bash --norc -p"
 """A bash that reads no ``~/.bashrc``, as it otherwise does under sshd, and takes no functions, options or start-up
@@ -84,7 +87,8 @@ def remote_command(
 
     Args:
         user: The user to run it as; None for root.
-        login: Whether to use the environment of that user's login, instead of a fixed, minimal one.
+        login: Whether to use the environment of that user's login, instead of a fixed, minimal one. That one has
+            ``TIME_FACTOR``, the whole number by which our scripts multiply their own limits.
         timeout: Seconds after which the node ends the script.
         input: The text for the script's standard input, or None for none.
         env: Variables to export. They are sent through the connection's standard input, because ``ps`` shows command
@@ -96,8 +100,8 @@ def remote_command(
     mark, user = new_mark(), user or "root"
     setup = 'eval "$(cat <&4)"; exec 4<&-; ' if env else ""  # by a descriptor that a login leaves open
     if not login:
-        name = shlex.quote(user)
-        setup = f"export PATH={PATH} HOME=~ USER={name} LOGNAME={name} LC_ALL=C.UTF-8; {setup}"
+        name, factor = shlex.quote(user), f"TIME_FACTOR={math.ceil(timeout_factor())}"
+        setup = f"export PATH={PATH} HOME=~ USER={name} LOGNAME={name} LC_ALL=C.UTF-8 {factor}; {setup}"
     command = _bounded(script, setup, timeout)
     another_login = login and user != "root"
     job = _after_a_login(command, user, mark) if login else _in_clean_environment(command, user)

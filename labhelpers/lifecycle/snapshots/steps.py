@@ -42,7 +42,7 @@ from labhelpers.lab.configuration.baseline import read_baseline, record_baseline
 from labhelpers.lab.exam import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lab.nodes.cgroups import allow_for_stalls_of
+from labhelpers.lab.nodes.cgroups import allow_for_pressure_of
 from labhelpers.lifecycle.boot import boot, prevent_election
 from labhelpers.lifecycle.playbook import ProgressCallback, ensure_network, no_progress
 from labhelpers.lifecycle.snapshots import compatibility, generations, records
@@ -112,7 +112,7 @@ class Transition:
         """
         lab, command = self._lab, f"goto {target.name}"
         refuse_in_exam(lab.paths)
-        with locked(lab.name, say_waiting), allow_for_stalls_of(lab.name):
+        with locked(lab.name, say_waiting), allow_for_pressure_of(lab.name):
             self.resume()
             automatic = self._inspect(target, keep)
             self._report(tr("Going to {name}", name=target.name), lab.containers.states())
@@ -142,7 +142,7 @@ class Transition:
             WaitTimeoutError: The nodes do not become healthy.
         """
         lab, command = self._lab, f"snapshot {name}"
-        with locked(lab.name, say_waiting), allow_for_stalls_of(lab.name):
+        with locked(lab.name, say_waiting), allow_for_pressure_of(lab.name):
             self.resume()
             require_room(lab, self._free)
             end_recording(lab.paths.recordings, "snapshot")

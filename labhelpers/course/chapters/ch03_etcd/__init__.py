@@ -34,7 +34,7 @@ RETENTION = "ETCD_AUTO_COMPACTION_RETENTION"
 
 See https://etcd.io/docs/v3.5/op-guide/maintenance/#auto-compaction
 """
-_LOCAL_MEMBERS = "systemctl is-active -q etcd && etcdctl --command-timeout 2s member list"
+_LOCAL_MEMBERS = "systemctl is-active -q etcd && etcdctl --command-timeout $((2 * TIME_FACTOR))s member list"
 TEMPLATE = """\
 ETCD_NAME='{{ node }}'
 ETCD_DATA_DIR='/var/lib/etcd/default'

@@ -26,7 +26,7 @@ _STARTED = "now serving peer"
 _TRIAL = f"""\
 ip link set lo up && ip address add "$1" dev lo && data=$(mktemp -d -p /var/tmp) || exit
 shift
-exec 3< <(exec timeout 10 env "$@" ETCD_DATA_DIR="$data" etcd 2>&1)
+exec 3< <(exec timeout $((10 * TIME_FACTOR)) env "$@" ETCD_DATA_DIR="$data" etcd 2>&1)
 sed '/{_STARTED}/q' <&3
 kill $! 2>/dev/null
 wait $!

@@ -147,9 +147,9 @@ def _logins(lab: Lab, logins: dict[str, Login], primary: str) -> Findings:
     for node, login in logins.items():
         if node == primary:
             continue
-        conninfo = f"host={host} user={login.role} dbname=postgres replication=1 connect_timeout=3 sslmode=prefer"
-        script = f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "{conninfo}"'
-        result = lab.nodes[node].try_run(script, env={"REPLICATION": login.password}, timeout=10)
+        conninfo = f"host={host} user={login.role} dbname=postgres replication=1 sslmode=prefer"
+        script = f'PGCONNECT_TIMEOUT=$((3 * TIME_FACTOR)) psql -XAtc IDENTIFY_SYSTEM "{conninfo}"'
+        result = lab.nodes[node].try_run(script, env={"PGPASSWORD": login.password}, timeout=10)
         if result.failed and "password authentication failed" in result.stderr:
             yield _wrong_password(
                 lab,

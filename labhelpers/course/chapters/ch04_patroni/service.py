@@ -21,7 +21,7 @@ from labhelpers.lab.lab import Lab
 DCS = "/etc/patroni/dcs.yml"
 _TRIAL_TIMEOUT_SECONDS = 60.0
 _PATRONICTL = """\
-exec 3< <(exec timeout 30 {runner} patronictl --config-file {path} list --format json 2>&1)
+exec 3< <(exec timeout $((30 * TIME_FACTOR)) {runner} patronictl --config-file {path} list --format json 2>&1)
 output=$(grep -m 6 -E '^\\[|ERROR|Error' <&3)
 kill $! 2>/dev/null
 echo "$output" && grep -q '^\\[' <<<"$output"
@@ -122,7 +122,7 @@ def _config_findings(lab: Lab, nodes: Iterable[str]) -> Findings:
     probes = {
         "readable": f"{as_postgres} test -r {path}",
         "patronictl": _PATRONICTL.format(runner=as_postgres, path=path),
-        "validation": f"{as_postgres} timeout 25 {_VALIDATE} {path} 2>&1",
+        "validation": f"{as_postgres} timeout $((25 * TIME_FACTOR)) {_VALIDATE} {path} 2>&1",
     }
     trials, unreachable = run_probes(lab, [node for node in faults if not faults[node]], probes, _TRIAL_TIMEOUT_SECONDS)
     yield from unreachable

@@ -46,7 +46,7 @@ _KNOWS_CALLBACK = f"grep -q {SCRIPT} $data_dir/patroni.dynamic.json"
 _LAST_CALL = f"journalctl -qo cat -t move-vip --since @$(stat -c %Y {SCRIPT}) | tail -n 1"
 _KEEPALIVED_STATE = """\
 exec 9</etc/keepalived && flock 9 && rm -f /tmp/keepalived.data && systemctl kill --kill-whom=main -s USR1 keepalived &&
-  timeout 3 sh -c 'until grep -qs "< Interfaces >" /tmp/keepalived.data; do sleep 0.1; done' &&
+  timeout $((3 * TIME_FACTOR)) sh -c 'until grep -qs "< Interfaces >" /tmp/keepalived.data; do sleep 0.1; done' &&
   sed -E "s/$(hostname)|$(hostname -i)/localhost/g" /tmp/keepalived.data"""
 """On SIGUSR1, keepalived writes the configuration that it has loaded and its scripts' results, then the interfaces."""
 _POSTGRES_NODES = ("pg-1", "pg-2", "pg-3")

@@ -53,8 +53,8 @@ def run_on_host(script: str, *, name: str, lab: str, timeout: float, on_line: On
     streams = {label: _stream(name, label, on_line) for label in ("stdout", "stderr")}
     options: dict[str, Any] = {"stdin": subprocess.DEVNULL, "start_new_session": True, "env": host_environment(lab)}
     exit_status = run_streaming(["bash", "-c", script], streams, timeout=timeout, end=_end, **options)
-    error = tr("stopped after {timeout:g} s", timeout=timeout) if exit_status is None else None
     seconds = time.monotonic() - started_at
+    error = tr("stopped after {timeout:g} s", timeout=max(timeout, int(seconds))) if exit_status is None else None
     return CommandResult(name, script, exit_status, streams["stdout"].text, streams["stderr"].text, seconds, error)
 
 

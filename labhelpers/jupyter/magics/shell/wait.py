@@ -18,7 +18,7 @@ from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import CommandFailedError, LabError, UsageError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.output_buffer import CommandResult
-from labhelpers.common.waiting import timeout_factor
+from labhelpers.common.waiting import extended
 from labhelpers.jupyter.magics.arguments import HOST, duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
@@ -65,7 +65,7 @@ def wait(
 
     Args:
         names: The names of the nodes, or only ``host`` for this machine.
-        timeout: Seconds, which are multiplied by the slow-machine factor.
+        timeout: Seconds, which are extended on a slow machine.
         advice: A sentence that ends the message of a timeout.
         secrets: Environment variables whose values are hidden in the output.
         quiet: Show only the nodes on which the wait failed.
@@ -76,9 +76,9 @@ def wait(
         CommandFailedError: The wait ended early, for example because its node is stopped.
         CellInterruptedError: A person stopped the cell.
     """
-    limit_seconds = math.ceil(timeout * timeout_factor())
+    limit_seconds = math.ceil(extended(timeout))
     script = _LOOP.format(condition=condition, limit=limit_seconds)
-    script_seconds = limit_seconds + LAST_ATTEMPT_SECONDS
+    script_seconds = timeout + LAST_ATTEMPT_SECONDS
     variables = dict(secrets or {})
     if list(names) == [HOST]:
         if user or variables:
@@ -99,7 +99,8 @@ def wait(
     if any(result.seconds < limit_seconds - 1 for result in failures):  # bash counts whole seconds
         raise CommandFailedError(results)
     if failures:
-        raise _timeout_error([result.node for result in failures], condition, limit_seconds, advice)
+        waited = max(limit_seconds, *(math.floor(result.seconds) for result in failures))
+        raise _timeout_error([result.node for result in failures], condition, waited, advice)
 
 
 def _block(lab: Lab, result: CommandResult, secrets: Sequence[str]) -> Block:

@@ -25,7 +25,7 @@ from labhelpers import incidents
 from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
-from labhelpers.common.waiting import timeout_factor
+from labhelpers.common.waiting import extended
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.changes import describe_changes
 from labhelpers.incidents import HealReport, Incident
@@ -204,12 +204,12 @@ class Panel:
 
     def _wait_for_clicks(self) -> None:
         """Let the work of earlier clicks finish. Its errors are shown in the panel."""
-        wait(list(self._latest_work.values()), timeout=PRESS_TIMEOUT_SECONDS * timeout_factor())
+        wait(list(self._latest_work.values()), timeout=extended(PRESS_TIMEOUT_SECONDS))
 
     def _wait_for(self, work: Future[Any] | None, key: str) -> Any:
         if work is None:
             raise LabError(tr("{key}: already in progress.", key=key))
-        timeout = PRESS_TIMEOUT_SECONDS * timeout_factor()
+        timeout = extended(PRESS_TIMEOUT_SECONDS)
         try:
             return work.result(timeout=timeout)
         except TimeoutError:

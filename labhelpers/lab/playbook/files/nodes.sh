@@ -173,8 +173,8 @@ start() {
 report_failed_start() { echo "$1 does not start: $("$here/why-stopped.sh" "$lab_dir" "$1")" >&2; }
 
 wait_for_ssh() {
-  local deadline=$((SECONDS + 120))
-  until [ "$(timeout 2 bash -c 'head -c 4 2>/dev/null </dev/tcp/"$0"/22' "$(address_of "$1")" 2>/dev/null)" = SSH- ]; do
+  local deadline=$((SECONDS + 120 * ${TIME_FACTOR:=1}))
+  until [ "$(timeout $((2 * TIME_FACTOR)) bash -c 'head -c 4 2>/dev/null </dev/tcp/"$0"/22' "$(address_of "$1")" 2>/dev/null)" = SSH- ]; do
     [ "$(lxc-info -P "$LXC_PATH" -n "$1" -sH 2>/dev/null)" != STOPPED ] || { report_failed_start "$1"; exit 1; }
     [ "$SECONDS" -lt "$deadline" ] || { echo "$1 started, but SSH does not answer there. Type: sudo lxc-attach -P $LXC_PATH -n $1 -- systemctl --failed" >&2; exit 1; }
     sleep 0.1

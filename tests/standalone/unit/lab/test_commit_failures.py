@@ -91,8 +91,7 @@ def test_replay_lag_is_tolerated_only_with_a_configured_delay(xlog: dict[str, in
 
 @pytest.mark.parametrize(("step", "is_behind"), [(0, True), (1, True), (10, False)])
 def test_wait_for_a_progressing_replay_is_bounded(monkeypatch: pytest.MonkeyPatch, step: int, is_behind: bool) -> None:
-    Clock().rule(monkeypatch, "lab.diagnosis.replay")
-    monkeypatch.setenv("WORKSHOP_SLOWNESS", "1")
+    Clock().rule(monkeypatch, "lab.diagnosis.replay", "common.waiting")
     positions = [1]
 
     def read_xlog(node: str) -> dict[str, int]:

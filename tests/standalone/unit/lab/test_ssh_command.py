@@ -89,6 +89,7 @@ def test_internal_command_environment_ignores_user_settings(home: Path) -> None:
         "USER": "root",
         "LOGNAME": "root",
         "LC_ALL": "C.UTF-8",
+        "TIME_FACTOR": os.environ.get("WORKSHOP_SLOWNESS", "1"),
     }
 
 
