@@ -88,6 +88,11 @@ def require_lab_support() -> None:
         raise HostError(str(missing))
 
 
+def features_lacking_for(incident: str) -> list[str]:
+    """Return the titles of the kernel features that an incident needs, and that this machine does not offer."""
+    return [feature.title for feature, _ in kernel_features.missing(try_kernel()) if incident in feature.incidents]
+
+
 def try_kernel() -> str:
     """Return the output of ``try-kernel.sh``, which fails after its first line where namespaces are not permitted."""
     return as_root(["env", f"STATE={STATE}", str(kernel_features.TRY)], check=False).stdout

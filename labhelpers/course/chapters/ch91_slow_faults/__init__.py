@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.common.patroni.settings import DEFAULT_TIMING, Settings
+from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.chapters import ch11_synchronous_replication, ch14_failsafe_mode
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
@@ -16,6 +16,9 @@ from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import NotDoneError, task
 from labhelpers.lab.diagnosis.packet_loss import lossy_links, lost_pings
 from labhelpers.lab.lab import Lab
+
+TTL_SECONDS = 20
+"""The lease that the chapter's first step sets."""
 
 
 @check("91.links", title=LazyText("No packets are lost between the nodes"))
@@ -45,8 +48,9 @@ def survives_slow_etcd(lab: Lab) -> None:
     settings = Settings.from_config(lab.patroni.config())
     if settings.paused:
         raise NotDoneError(tr("the cluster is paused, so Patroni would not react to a failure"))
-    if settings.timing.ttl_seconds > DEFAULT_TIMING.ttl_seconds:  # the chapter's shorter lease may have been skipped
-        raise NotDoneError(tr("the longer ttl would delay every failover"))
+    if (ttl := settings.timing.ttl_seconds) > TTL_SECONDS:
+        message = LazyText("a ttl of {ttl:g} s instead of {limit} s would delay every failover")
+        raise NotDoneError(message.translate(ttl=ttl, limit=TTL_SECONDS))
     if not settings.failsafe:
         raise NotDoneError(tr("the leader would still demote itself once its requests to etcd have timed out"))
     for node in lab.topology.postgres:
@@ -56,13 +60,16 @@ def survives_slow_etcd(lab: Lab) -> None:
 
 def _not_the_disk(lab: Lab, answer: str) -> str | None:
     """Say what a message of etcd is about, unless it is the one that names the disk."""
-    if "fdatasync" in answer.lower():
+    answer = answer.lower()
+    if "fdatasync" in answer:
         return None
     if "slow disk" in answer:
         return tr("etcd's leader only guesses there; a slow member has measured the wait")
     if any(words in answer for words in ("took too long", "timed out", "leader", "election", "deadline")):
         return tr("that is an effect, which a slow network would have too")
-    return tr("that message does not name a system call that writes to the disk")
+    if "fsync" in answer:
+        return tr("that is close, but etcd's message names a variant of that system call: copy it from the log")
+    return tr("that is not the message in which a member reports how long it waited for its disk")
 
 
 def _explain_wait_event(lab: Lab, answer: str) -> str | None:

@@ -5,6 +5,9 @@ task.slow-disk-message:
   - name: the guess of etcd's leader
     answer: leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk
     shows: only guesses
+  - name: from memory
+    answer: slow fsync
+    shows: names a variant of that system call
   - name: the whole line
     answer: '{"level":"warn","msg":"slow fdatasync","took":"15.0s","expected-duration":"1s"}'
     shows: null
@@ -18,14 +21,14 @@ task.survives-slow-etcd:
     undo: |
       %%on pg-1 --user postgres
       patronictl edit-config --force -p failsafe_mode=null
-  - name: a longer lease
+  - name: the default lease, which is longer than the chapter's
     do: |
       %%on pg-1 --user postgres
-      patronictl edit-config --force -s ttl=70 -s retry_timeout=30
+      patronictl edit-config --force -s ttl=30 -s failsafe_mode=true
     shows: would delay every failover
     undo: |
       %%on pg-1 --user postgres
-      patronictl edit-config --force -s ttl=20 -s retry_timeout=6
+      patronictl edit-config --force -s ttl=20 -s failsafe_mode=null
   - name: a pause
     do: |
       %%on pg-1 --user postgres
