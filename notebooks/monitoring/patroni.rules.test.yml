@@ -89,22 +89,22 @@ tests:
           - {labels: '{alertname="EtcdNoQuorum"}', value: 1}
           - {labels: '{alertname="EtcdMemberUnhealthy"}', value: 3}
 
-  - name: one fsync of e2 takes over four seconds, in the fifth minute
+  - name: in the fifth minute, one fsync is slow on a quiet e2, and one on a busy e3; e1 is fast, and restarts
     interval: 1m
     input_series:
-      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e1", le="0.008"}', values: 0+6x20}
-      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e1", le="4.096"}', values: 0+6x20}
-      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e1", le="8.192"}', values: 0+6x20}
-      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e1", le="+Inf"}', values: 0+6x20}
-      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e2", le="0.008"}', values: 0+6x4 29+6x15}
-      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e2", le="4.096"}', values: 0+6x4 29+6x15}
-      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e2", le="8.192"}', values: 0+6x20}
-      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e2", le="+Inf"}', values: 0+6x20}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_count{job="etcd", instance="e1"}', values: 0+600x4 0+600x15}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e1", le="0.512"}', values: 0+600x4 0+600x15}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_count{job="etcd", instance="e2"}', values: 0+24x20}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e2", le="0.512"}', values: 0+24x4 119+24x15}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_count{job="etcd", instance="e3"}', values: 0+600x20}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="e3", le="0.512"}', values: 0+600x4 2999+600x15}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 7m
-        exp_samples: [{labels: '{alertname="EtcdSlowDisk", instance="e2"}', value: 1}]
+        exp_samples:
+          - {labels: '{alertname="EtcdSlowDisk", instance="e2"}', value: 1}
+          - {labels: '{alertname="EtcdSlowDisk", instance="e3"}', value: 1}
       - {expr: ALERTS, eval_time: 11m, exp_samples: []}
 
   - name: lag, a slot, archiving and a pending restart; pg-3 and its slot stay below the thresholds

@@ -95,10 +95,13 @@ groups:
           summary: "etcd at {{ $labels.instance }} does not answer, or has no leader."
           runbook_url: REPOSITORY_URL/notebooks/en/runbooks/replace-etcd-member.md
 
-      # Patroni writes so little that the 99th percentile is about the slowest fsync. "for" is below the range, so one
-      # stall fires this alert, as it can demote the leader. etcd counts an fsync only once it has ended.
+      # One stall can demote the leader, and a percentile would hide it among the fast calls, so this counts the slow ones.
+      # Keep "for" below the range. etcd counts an fsync only once it has ended. It does not time the write before it,
+      # which a frozen file system blocks: etcd_disk_wal_write_duration_seconds covers only the copy into a buffer.
       - alert: EtcdSlowDisk
-        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd"}[5m])) > 0.5
+        expr: >-
+          increase(etcd_disk_wal_fsync_duration_seconds_count{job="etcd"}[5m])
+          > ignoring (le) increase(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", le="0.512"}[5m])
         for: 1m
         labels: {severity: warning}
         annotations:
