@@ -27,7 +27,8 @@ if "--defaults" in sys.argv:
     engine = create_engine(URL)
 else:
     timeouts = {"connect_timeout": 5, "tcp_user_timeout": 10000, "keepalives_idle": 4, "keepalives_interval": 1}
-    engine = create_engine(URL, connect_args=timeouts, pool_pre_ping=True)
+    options = "-c lock_timeout=5s -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=5"
+    engine = create_engine(URL, connect_args=dict(timeouts, options=options), pool_pre_ping=True)
 
 
 def work(worker: str) -> None:

@@ -119,11 +119,13 @@ bootstrap:
         wal_log_hints: "on"
         # How long commits wait for a standby that the network has cut off. The default is 60 s.
         wal_sender_timeout: 30s
-        # Ends the idle session of a lost client or proxy, with its locks, after a minute instead of two hours
-        # (chapter 25). If the client was waiting for an answer, Linux retransmits that for about 15 minutes.
-        tcp_keepalives_idle: 30
-        tcp_keepalives_interval: 10
-        tcp_keepalives_count: 3
+        # Ends the idle session of a lost client or proxy, with its locks, after 55 s instead of two hours (chapter 25).
+        # If the client was waiting for an answer, Linux retransmits that for about 15 minutes. The session of a client
+        # that gave up during a network stall ends with the next probe. A proxy answers these probes itself, and must
+        # probe its own clients: option clitcpka in HAProxy (chapter 17).
+        tcp_keepalives_idle: 10
+        tcp_keepalives_interval: 5
+        tcp_keepalives_count: 9
         # A slot must not fill the disk: keep this well below the free space for pg_wal (chapter 16). The price: a
         # logical slot that exceeds it is lost, and its consumer needs a new full copy.
         max_slot_wal_keep_size: 20GB

@@ -24,7 +24,8 @@ from tests.support.drivers import libpq_options
 from tests.support.sql import psql, wait_for_sql
 
 HARD_STOP = Command("17", "hard-stop-after")
-RAISE_TIMEOUT = Sentence("17", "raise it above your longest wait for a lock")
+RAISE_TIMEOUT = Sentence("17", "raise both above your longest wait for a lock")
+CLIENT_PROBES = Command("17", "option clitcpka")
 USER_TIMEOUT = Command("17", "tcp_user_timeout=10000")
 LOST_PACKET = Sentence("17", "one lost packet ends no connection")
 KEEPS_COPY = Sentence("17", "keeps a copy of one that you have edited")
@@ -34,10 +35,10 @@ SHUTDOWN_SESSIONS_PORT = 5001
 LOCK_SECONDS, ROWS = 20, 300_000
 
 
-def connect_through_haproxy(lab: Lab) -> psycopg.Connection[Any]:
+def connect_through_haproxy(lab: Lab, **options: Any) -> psycopg.Connection[Any]:
     wait_for_health_checks(lab)
-    address, password = lab.topology.node("backup").address, lab.secret("app")
-    return psycopg.connect(host=address, port=SHUTDOWN_SESSIONS_PORT, user="app", password=password, connect_timeout=10)
+    login = f"host={lab.topology.node('backup').address} user=app password={lab.secret('app')} connect_timeout=10"
+    return psycopg.connect(login, port=SHUTDOWN_SESSIONS_PORT, **options)
 
 
 def still_waits(connection: psycopg.Connection[Any]) -> bool:
@@ -81,6 +82,31 @@ def test_hard_stop_after_ends_the_wait_of_a_connection_from_before_a_reload(lab:
             print(f"The wait ended after {time.monotonic() - start:.0f} s.")
             lab.patroni.wait_for_leader("pg-2", "pg-3")
             assert still_waits(control)
+
+
+def retry_after_a_network_stall(lab: Lab) -> None:
+    """Lose a commit's packets until the client gives up, and then write the same order again."""
+    proxy, insert = lab.nodes["backup"], "insert into orders values (1)"
+    rule = f"type filter hook input priority 0; tcp dport {SHUTDOWN_SESSIONS_PORT} drop;"
+    with closing(connect_through_haproxy(lab, **libpq_options())) as first:
+        first.execute(insert)
+        proxy.run(f"nft 'table inet stall {{ chain input {{ {rule} }}; }}'")
+        with pytest.raises(psycopg.OperationalError):
+            first.commit()
+    proxy.run("nft delete table inet stall")
+    with connect_through_haproxy(lab, options="-c lock_timeout=20s") as retry:
+        retry.execute(insert)
+
+
+@proves(CLIENT_PROBES)
+def test_haproxy_frees_the_locks_of_a_client_that_gave_up_during_a_network_stall(lab: Lab) -> None:
+    set_up(lab)
+    retry_after_a_network_stall(lab)
+    assert psql(lab, "pg-1", "delete from orders returning 'saved'").startswith("saved")
+
+    lab.nodes["backup"].run(f"sed -i '/{CLIENT_PROBES.text}/d' {HAPROXY_CFG} && systemctl restart haproxy")
+    with pytest.raises(psycopg.errors.LockNotAvailable):  # the control
+        retry_after_a_network_stall(lab)
 
 
 def load_behind_a_lock(lab: Lab, option: str) -> None:

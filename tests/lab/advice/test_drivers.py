@@ -170,7 +170,8 @@ def test_a_pool_does_not_fill_the_server_while_its_statements_wait(lab: Lab, dir
                 undo.enter_context(incidents.incident(lab, "replica-frozen", replica))
         wait_until(lambda: min(map(waiting, controls)) > 2 * POOL_SIZE, goal="twice a pool's size", timeout=90, every=1)
 
-        assert [waiting(program) for program in advised] == [WORKERS] * len(advised)
+        # After a lock_timeout, a worker pauses for a moment.
+        wait_until(lambda: set(map(waiting, advised)) == {WORKERS}, goal="one backend for each worker", timeout=5)
 
 
 @proves(NO_QUERY_TIMEOUT)
