@@ -281,7 +281,7 @@ class Patroni:
         """Switch over to a node and wait until it is the leader. Nothing happens if it already is.
 
         The request is repeated while Patroni can't serve it yet (503): after the loss of an etcd node, the leader first
-        has to find another one.
+        has to find another one. After ``Switchover status unknown`` it is still running, and is not repeated.
 
         Args:
             candidate: The name of the node to promote.
@@ -309,7 +309,7 @@ class Patroni:
                 last_refusal = error.reason
                 if error.status != httpx2.codes.SERVICE_UNAVAILABLE:
                     raise
-                return False
+                return "status unknown" in error.reason
             return True
 
         description = tr("Patroni to accept a switchover to {candidate}", candidate=candidate)

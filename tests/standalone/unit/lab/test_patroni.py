@@ -199,3 +199,23 @@ def test_healthy_cluster_has_the_synchronous_standbys_that_it_can_have(
     monkeypatch.setattr(patroni, "config", lambda: config)
     with nullcontext() if is_healthy else pytest.raises(WaitTimeoutError):
         patroni.wait_for_healthy(timeout=0)
+
+
+@pytest.mark.parametrize(
+    ("answer", "requests"), [("Switchover status unknown", 1), ("failed to write failover key into DCS", 2)]
+)
+def test_switchover_is_requested_again_only_if_it_is_not_running(
+    monkeypatch: pytest.MonkeyPatch, answer: str, requests: int
+) -> None:
+    patroni, sent, awaited = Patroni(load_topology("test-unit")), [], []
+
+    def write(*request: Any, **_: Any) -> None:
+        sent.append(request)
+        if len(sent) == 1:
+            raise PatroniUnreachableError("pg-1", f"503 {answer}", status=503)
+
+    monkeypatch.setattr(patroni, "cluster", lambda: HEALTHY)
+    monkeypatch.setattr(patroni, "_write", write)
+    monkeypatch.setattr(patroni, "wait_for_leader", lambda node, **_: awaited.append(node))
+    patroni.switchover("pg-2")
+    assert (len(sent), awaited) == (requests, ["pg-2"])
