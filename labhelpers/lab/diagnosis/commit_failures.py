@@ -127,7 +127,7 @@ def why_read_only(node: str, source: str) -> Problem:
     return client_problem("read-only", node, text, remedy)
 
 
-def why_commit_waits(node: str, state: ServerState, settings: Settings, timeout: float) -> Problem:
+def why_commit_waits(node: str, state: ServerState, settings: Settings, timeout: float, topology: Topology) -> Problem:
     """Explain why the test commit did not return.
 
     Args:
@@ -143,10 +143,15 @@ def why_commit_waits(node: str, state: ServerState, settings: Settings, timeout:
         remedy = "psql -c 'alter system reset synchronous_standby_names' -c 'select pg_reload_conf()'"
     elif settings.synchronous == "off":
         remedy = tr("bring that standby back, or remove synchronous_standby_names from postgresql.parameters")
-    elif settings.strict:
-        remedy = tr("bring a replica back: with synchronous_mode_strict, the leader does not commit alone")
     else:
-        remedy = tr("bring that standby back, or wait until Patroni replaces it")
+        remedy = tr(
+            "Patroni replaces a lost standby, but keeps a slow one. If another replica is healthy, set the tag "
+            "nosync: true in {file} on the slow one until it is repaired, and run there: systemctl reload {unit}",
+            file=topology.patroni_config,
+            unit=topology.patroni_unit,
+        )
+        if settings.strict:
+            remedy += tr(". If none is, bring one back: with synchronous_mode_strict, the leader does not commit alone")
     return client_problem("commits-wait", node, text, remedy, is_permanent=is_altered or settings.synchronous == "off")
 
 

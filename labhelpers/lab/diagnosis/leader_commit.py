@@ -135,7 +135,8 @@ def _timed_out(lab: Lab, node: Node) -> CommitResult:
     state, settings = read_server_state(node, lab.topology) or ServerState(), Settings()
     with suppress_and_log(LabError):
         settings = Settings.from_config(lab.patroni.config(node.name))
-    return CommitResult([commit_failures.why_commit_waits(node.name, state, settings, extended(COMMIT_SECONDS))])
+    problem = commit_failures.why_commit_waits(node.name, state, settings, extended(COMMIT_SECONDS), lab.topology)
+    return CommitResult([problem])
 
 
 def _failed(lab: Lab, node: str, reason: str) -> CommitResult:

@@ -40,14 +40,15 @@ def test_a_firewall_is_blamed_only_if_postgresql_listens(state: ServerState | No
         (replace(WAITING, standby_names_file="/data/postgresql.auto.conf"), {}, "alter system reset", True),
         (WAITING, {}, "postgresql.parameters", True),
         (WAITING, {"synchronous_mode": True, "synchronous_mode_strict": True}, "synchronous_mode_strict", False),
-        (WAITING, {"synchronous_mode": True}, "Patroni replaces it", False),
+        (WAITING, {"synchronous_mode": True}, "nosync: true", False),
+        (WAITING, {"synchronous_mode": True, "synchronous_mode_strict": True}, "nosync: true", False),
         (ServerState(), {}, "wait_event", False),
     ],
 )
 def test_the_remedy_for_a_waiting_commit_depends_on_who_named_the_standby(
     state: ServerState, config: dict[str, bool], remedy: str, is_permanent: bool
 ) -> None:
-    problem = commit_failures.why_commit_waits("pg-1", state, Settings.from_config(config), 2)
+    problem = commit_failures.why_commit_waits("pg-1", state, Settings.from_config(config), 2, TOPOLOGY)
     assert remedy in problem.remedy and problem.is_permanent == is_permanent
 
 
