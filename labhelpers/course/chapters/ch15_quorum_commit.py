@@ -204,7 +204,7 @@ CHAPTER = ChapterSpec(
     tasks=(
         question(
             "commit-wait-event",
-            LazyText("Find what the blocked sessions are waiting for"),
+            LazyText("Find what the blocked session is waiting for"),
             LookupTask("pg-1", "sql \"select distinct wait_event from pg_stat_activity where wait_event = 'SyncRep'\""),
             LazyText("The view pg_stat_activity has one row for each session. Look at those of the user app."),
             "psql -c 'select usename, state, … from pg_stat_activity'",

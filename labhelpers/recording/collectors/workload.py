@@ -8,7 +8,8 @@ writes a line of JSON for each attempt to its standard output, and ends when its
 outlives the process that started it.
 
 There are two kinds of client. The ordinary one gives libpq all hosts and ``target_session_attrs=read-write``, and
-abandons an attempt on a silent server after a timeout, as is recommended for applications. The pinned one keeps one
+abandons an attempt once its server has been silent for a timeout. A server that answers the client's reads on a second
+connection is not silent, so a commit may wait for a slow disk or a standby for any time. The pinned client keeps one
 connection to one node, without any timeout: after a freeze it is still connected, and accepts the acknowledgements of
 the thawed server.
 
@@ -29,10 +30,11 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 import psycopg
 from psycopg import pq
+from psycopg.conninfo import make_conninfo
 
 from labhelpers.recording.records import NO_ANSWER, TABLE, Attempt, Reading, Record, to_json
 from labhelpers.recording.stalls import BEAT_SECONDS, Heartbeat
@@ -66,7 +68,9 @@ class ClientSettings:
         nodes: The names of the PostgreSQL nodes, by IP address.
         pinned_to: The only node that the client connects to; None for an ordinary client.
         rate: Commits a second; None for as many as possible.
-        statement_timeout_seconds: The time to wait for the response to a commit; None (a pinned client) waits forever.
+        statement_timeout_seconds: The time to wait for a silent server; None (a pinned client) waits forever.
+        is_direct: False behind a proxy or a virtual IP address, where another server may answer the reads. They then
+            do not extend the wait for a commit.
         retry_pause_seconds: The pause after a refused attempt, which equals the sampler's interval. Each refused
             attempt is a login at every replica, which costs processor time.
     """
@@ -77,6 +81,7 @@ class ClientSettings:
     pinned_to: str | None = None
     rate: float | None = 20.0
     statement_timeout_seconds: float | None = 1.5
+    is_direct: bool = True
     retry_pause_seconds: float = 0.25
 
     def to_line(self) -> str:
@@ -91,6 +96,14 @@ class ClientSettings:
             line: The output of ``to_line``.
         """
         return cls(**json.loads(line))
+
+
+class Server(NamedTuple):
+    """One of the hosts of a connection string, as libpq's parameters."""
+
+    host: str
+    hostaddr: str
+    port: int
 
 
 class NoReplyError(Exception):
@@ -183,10 +196,16 @@ class Writer:
     Args:
         emit: Receives each finished attempt.
         stopping: Ends the loop when it is set.
+
+    Attributes:
+        server: The server to which it is connected; None while it has no connection.
+        read_at: The monotonic time at which each server last answered the client's reader.
     """
 
     def __init__(self, settings: ClientSettings, emit: Callable[[Attempt], None], stopping: threading.Event) -> None:
         self.settings = settings
+        self.server: Server | None = None
+        self.read_at: dict[Server | None, float] = {}
         self._emit = emit
         self._stopping = stopping
         self._connection: psycopg.Connection[Any] | None = None
@@ -260,10 +279,6 @@ class Writer:
         name = self.settings.nodes.get(address)  # a virtual IP address does not tell which node has answered
         return ended("acknowledged", node=name, timeline=int(walfile[:8], 16))
 
-    def is_connected(self) -> bool:
-        """Return whether the writer currently has a connection."""
-        return self._connection is not None
-
     def connect(self) -> psycopg.Connection[Any]:
         """Open a connection unless there is one.
 
@@ -273,6 +288,8 @@ class Writer:
         if self._connection is None:
             self._connection = psycopg.connect(self.settings.conninfo, autocommit=True)
             self._connection.add_notice_handler(self._on_notice)
+            info = self._connection.info
+            self.server = Server(info.host, info.hostaddr, info.port)
         return self._connection
 
     def _on_notice(self, notice: psycopg.errors.Diagnostic) -> None:
@@ -281,23 +298,22 @@ class Writer:
 
     def drop(self) -> None:
         """Close the connection at once, without a message to the server, which may be frozen."""
-        connection, self._connection = self._connection, None
+        connection, self._connection, self.server = self._connection, None, None
         if connection is not None:
             connection.pgconn.finish()
 
     def _commit(self, connection: psycopg.Connection[Any], sequence: int) -> tuple[str, str]:
         """Commit one row in one transaction. Returns once the server has acknowledged it (ReadyForQuery)."""
         pgconn, self._warning = connection.pgconn, None
-        timeout = self.settings.statement_timeout_seconds
-        deadline = None if timeout is None else time.monotonic() + timeout
+        sent_at = time.monotonic()
         pgconn.send_query_params(self._insert, [self.settings.client.encode(), str(sequence).encode()])
         while pgconn.flush():
-            self._wait(pgconn, deadline, for_writing=True)
+            self._wait(pgconn, sent_at, for_writing=True)
         answer: tuple[str, str] | None = None
         problem: Exception | None = None
         while True:
             while pgconn.is_busy():
-                self._wait(pgconn, deadline)
+                self._wait(pgconn, sent_at)
                 pgconn.consume_input()
             result = pgconn.get_result()
             if result is None:
@@ -316,10 +332,11 @@ class Writer:
             raise CommitCancelledError(self._warning)
         return answer
 
-    def _wait(self, pgconn: pq.abc.PGconn, deadline: float | None, *, for_writing: bool = False) -> None:
-        socket = pgconn.socket
+    def _wait(self, pgconn: pq.abc.PGconn, sent_at: float, *, for_writing: bool = False) -> None:
+        socket, timeout = pgconn.socket, self.settings.statement_timeout_seconds
         while not self._stopping.is_set():
-            wait_seconds = 0.2 if deadline is None else max(min(0.2, deadline - time.monotonic()), 0.0)
+            alive_at = max(sent_at, self.read_at.get(self.server, sent_at)) if self.settings.is_direct else sent_at
+            wait_seconds = 0.2 if timeout is None else max(min(0.2, alive_at + timeout - time.monotonic()), 0.0)
             reading, writing = ([], [socket]) if for_writing else ([socket], [])
             # Also after the timeout, because this process may be late.
             if any(select.select(reading, writing, [], wait_seconds)):
@@ -346,27 +363,30 @@ class Reader:
         )
 
     def run(self, writer: Writer) -> None:
-        """Read until ``stopping`` is set. Failed attempts are repeated and not recorded.
+        """Read from the writer's server until ``stopping`` is set. Failed attempts are repeated and not recorded.
 
-        The search for a server is left to the writer. A second search would double the logins at the replicas, just
-        while one of them is promoted.
+        Each server gets a thread, because a read from a frozen one does not return.
 
         Args:
             writer: The client's writer. The reader connects only while the writer is connected.
         """
-        while not self._stopping.is_set():
-            if writer.is_connected():
-                # Errors are expected during an outage, which the writer records.
-                with suppress(psycopg.Error), psycopg.connect(self._settings.conninfo, autocommit=True) as connection:
-                    self._read(connection)
-            self._stopping.wait(self._settings.retry_pause_seconds)
+        threads: dict[Server, threading.Thread] = {}
+        while not self._stopping.wait(self._settings.retry_pause_seconds):
+            if (server := writer.server) and not (server in threads and threads[server].is_alive()):
+                threads[server] = threading.Thread(target=self._read, args=(server, writer), daemon=True)
+                threads[server].start()
 
-    def _read(self, connection: psycopg.Connection[Any]) -> None:
-        while not self._stopping.wait(READ_EVERY_SECONDS):
-            row = connection.execute(self._query, [self._settings.client]).fetchone()
-            if row is not None:
-                node = self._settings.nodes.get(row[1], row[1])
-                self._emit(Reading(time.monotonic(), self._settings.client, row[0], node))
+    def _read(self, server: Server, writer: Writer) -> None:
+        """Read until the writer has moved on. A demotion ends this session, and a replica refuses a new one."""
+        conninfo = make_conninfo(self._settings.conninfo, **server._asdict())
+        # Errors are expected during an outage, which the writer records.
+        with suppress(psycopg.Error), psycopg.connect(conninfo, autocommit=True) as connection:
+            while writer.server in (server, None) and not self._stopping.is_set():
+                row = connection.execute(self._query, [self._settings.client]).fetchone()
+                now = writer.read_at[server] = time.monotonic()
+                if row is not None:
+                    self._emit(Reading(now, self._settings.client, row[0], self._settings.nodes.get(row[1], row[1])))
+                self._stopping.wait(READ_EVERY_SECONDS)
 
 
 def keep_beating(heartbeat: Heartbeat, stopping: threading.Event) -> None:

@@ -164,7 +164,8 @@ class Client(ClientProcess):
         name: The prefix of the client's name, to which a random suffix is added.
         rate: Commits a second; by default ``RATE``, or ``PINNED_RATE`` for a pinned client.
         namespace: The network namespace to run in, if any.
-        statement_timeout_seconds: The time to wait for the response to a commit. A pinned client has no timeout.
+        statement_timeout_seconds: The time to wait for a silent server or, with ``proxy``, for any commit. A pinned
+            client has no timeout.
         proxy: The node or virtual IP address, and the port, to connect to instead of the PostgreSQL nodes.
 
     Raises:
@@ -208,6 +209,7 @@ class Client(ClientProcess):
             pinned_to=pinned_to,
             rate=self.rate,
             statement_timeout_seconds=None if pinned_to else statement_timeout_seconds,
+            is_direct=proxy is None,
         )
 
     def info(self) -> ClientInfo:

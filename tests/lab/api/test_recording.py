@@ -27,7 +27,7 @@ from labhelpers.recording.charts.embedding import LARGEST_BYTES, bundle
 from labhelpers.recording.charts.incident import incident_figure
 from labhelpers.recording.collectors.postgres import PostgresProbe
 from labhelpers.recording.lock import end_recording
-from labhelpers.recording.records import TABLE, Attempt
+from labhelpers.recording.records import NO_ANSWER, TABLE, Attempt
 from tests.support.cluster_lab import cluster_lab, command, ensure_app, replica_of, sql
 from tests.support.recount import lost_and_acknowledged
 from tests.support.this_machine import workshop
@@ -94,6 +94,25 @@ def test_recording_of_a_steady_cluster_shows_no_loss(lab: Lab) -> None:
     rows = read_rows(lab, [account.counted_on], [account.client])[account.counted_on][account.client]
     assert rows <= {attempt.sequence for attempt in history.attempts}, "each row is in the client's log"
     assert session.outage() is None
+
+
+def test_client_waits_for_a_slow_leader_and_leaves_it_when_it_freezes(lab: Lab) -> None:
+    leader = lab.patroni.wait_for_leader(timeout=30)
+    as_if_proxied = recording.ClientSpec(name="proxied", proxy=(leader, lab.topology.port))
+    with recording.Session(lab, "lent, puis gelé", [recording.ClientSpec(), as_if_proxied]).start() as session:
+        direct, proxied = (client.name for client in session.clients)
+        wait_for_commits(session)
+        with incidents.incident(lab, "slow-disk", leader, fsync_ms=2500):
+            wait_for_commits(session, 3, since=time.monotonic() + 1, timeout=60)
+            assert direct not in session.recording.failures
+            assert acknowledged(session, direct)[-1].seconds > 2.4
+            assert session.recording.failures[proxied][0].error == NO_ANSWER
+            lab.containers.freeze(leader)
+            frozen_at = time.monotonic()
+            first, *_ = wait_until(lambda: session.recording.failures.get(direct), goal="a failure", timeout=10)
+            lab.containers.unfreeze(leader)
+    assert first.error == NO_ANSWER and first.finished - frozen_at < 1.5 + 0.5 * timeout_factor()
+    assert set(experiment.results(experiment.load(session.path)).recording) == {"lent, puis gelé"}
 
 
 def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) -> None:

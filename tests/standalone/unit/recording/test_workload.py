@@ -13,7 +13,7 @@ from contextlib import nullcontext
 from itertools import pairwise
 from pathlib import Path
 from types import SimpleNamespace
-from typing import cast
+from typing import Any, cast
 
 import pytest
 from psycopg.pq.abc import PGconn
@@ -26,6 +26,7 @@ from labhelpers.recording.collectors.workload import (
     NoReplyError,
     Pace,
     RefusedError,
+    Server,
     Writer,
     classify,
     one_line,
@@ -155,7 +156,27 @@ def test_answer_that_came_while_the_client_was_suspended_is_read(answered: bool)
         if answered:
             servers.send(b"Z")
         with nullcontext() if answered else pytest.raises(NoReplyError):
-            writer._wait(link, deadline=time.monotonic() - 60)
+            writer._wait(link, sent_at=time.monotonic() - 60)
+
+
+@pytest.mark.parametrize(
+    ("reads_from", "is_direct", "seconds"), [("pg-1", True, 60), ("pg-2", True, 0), ("pg-1", False, 0)]
+)
+def test_only_reads_from_the_same_server_extend_the_wait_for_a_commit(
+    clock: Clock, monkeypatch: pytest.MonkeyPatch, reads_from: str, is_direct: bool, seconds: float
+) -> None:
+    writer = Writer(ClientSettings("app-1", NOBODY, {}, is_direct=is_direct), lambda _: None, threading.Event())
+    writer.server, sent_at = Server("pg-1", "", 5432), clock.now
+
+    def read_for_a_minute(*arguments: Any) -> tuple[list[int], ...]:
+        clock.now += arguments[-1]
+        writer.read_at[Server(reads_from, "", 5432)] = min(clock.now, sent_at + 60)
+        return [], [], []
+
+    monkeypatch.setattr("labhelpers.recording.collectors.workload.select", SimpleNamespace(select=read_for_a_minute))
+    with pytest.raises(NoReplyError):
+        writer._wait(cast(PGconn, SimpleNamespace(socket=0)), sent_at)
+    assert clock.now - sent_at == pytest.approx(seconds + 1.5)
 
 
 def test_commit_attempts_use_the_hosts_monotonic_clock(client: tuple[subprocess.Popen[bytes], Path]) -> None:
