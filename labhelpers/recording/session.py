@@ -63,7 +63,7 @@ class Session:
 
     Args:
         lab: The lab to record.
-        name: The recording's name in tables and in its file name. Unusual characters become hyphens.
+        name: The recording's name in tables. In its file name, unusual characters become hyphens.
         clients: The clients that write during the recording.
         directory: The directory of the recording's file; by default the lab's directory of recordings.
         cluster: The scope whose leader key is watched; by default the course's cluster.
@@ -95,7 +95,7 @@ class Session:
         if len({program.name for program in programs}) < len(programs):
             raise UsageError(tr("Two programs have the same name. Give each its own, with name=."))
         recorded_cluster = lab.cluster(cluster)
-        self.name = safe_name(name)
+        self.name = name
         settings = read_settings(recorded_cluster.patroni)
         self.settings = settings or Settings()
         self._known_timing = settings.timing if settings else None
@@ -105,7 +105,7 @@ class Session:
         topology, timing = lab.topology, self.settings.timing
         directory = directory or lab.paths.recordings
         directory.mkdir(parents=True, exist_ok=True)
-        self.path = directory / f"{self.name}-{time.strftime('%Y%m%d-%H%M%S')}.jsonl"
+        self.path = directory / f"{safe_name(name)}-{time.strftime('%Y%m%d-%H%M%S')}.jsonl"
         with contextlib.ExitStack() as on_failure:
             self._lock = take_lock(directory, lab.name, self.name)
             on_failure.callback(self._lock.close)

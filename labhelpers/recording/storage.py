@@ -71,7 +71,16 @@ def latest_file(directory: Path, name: str) -> Path | None:
     Returns:
         The recording's file; None if there is none.
     """
-    return max(directory.glob(f"{safe_name(name)}-{'[0-9]' * 8}-{'[0-9]' * 6}.jsonl"), default=None)
+    paths = sorted(directory.glob(f"{safe_name(name)}-{'[0-9]' * 8}-{'[0-9]' * 6}.jsonl"), reverse=True)
+    return next((path for path in paths if not _has_similar_name(path, name)), None)
+
+
+def _has_similar_name(path: Path, name: str) -> bool:
+    """Return whether a recording has another name with the same file name. Up to 1.3.0, it kept only the latter."""
+    with suppress(OSError):  # `Recording.load` reports it
+        if path.is_file() and isinstance(header := next(Follower(path).lines(), None), Header):
+            return header.name not in (name, safe_name(name)) and safe_name(header.name) == safe_name(name)
+    return False
 
 
 class RecordingWriter:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -44,6 +45,14 @@ def test_a_recording_is_recalled_by_its_whole_name(tmp_path: Path) -> None:
     assert latest_file(tmp_path, "07 freeze") == tmp_path / "07-freeze-20260102-090000.jsonl"
     lab: Any = SimpleNamespace(paths=SimpleNamespace(recordings=tmp_path))
     assert experiment.recall(lab, "07") is None
+
+
+@pytest.mark.parametrize(("name", "day"), [("délai < 8 ms", 2), ("délai > 8 ms", 3), ("délai = 8 ms", 1)])
+def test_names_that_share_a_file_name_are_recalled_apart(tmp_path: Path, name: str, day: int) -> None:
+    """The first recording is from a release that kept only the file name's form."""
+    for number, stored_name in enumerate(("d-lai-8-ms", "délai < 8 ms", "délai > 8 ms"), 1):
+        write(tmp_path / f"d-lai-8-ms-2026010{number}-100000.jsonl", replace(scenes.header(), name=stored_name))
+    assert latest_file(tmp_path, name) == tmp_path / f"d-lai-8-ms-2026010{day}-100000.jsonl"
 
 
 @pytest.mark.parametrize(("lost", "expected"), [((), "first"), ((7, 8), "second")])
