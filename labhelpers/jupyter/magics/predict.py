@@ -50,10 +50,12 @@ class PredictionMagics(WorkshopMagics):
     def outcome(self, line: str) -> None:
         """Show what was predicted under KEY beside the value of an expression.
 
-        %outcome KEY [--known] [--unit U] [--must CONDITION] [--outage KIND] EXPRESSION
+        %outcome KEY [--known] [--unit U] [--must CONDITION] [--baseline TEST] [--outage KIND] EXPRESSION
 
         A value that does not satisfy --must comes from a run that did not go as planned: the prediction stays open and
         is not graded, and a batch fails. With --known the value is called the answer, since nothing was measured.
+        A rate or a latency needs --baseline, a Python expression that is true if the control measurement was sound.
+        If it is false, the prediction is not graded either, but a batch goes on.
         With --outage the value is the seconds that a client waited, and a batch's report lists it among the outages.
         KIND is the cause, such as switchover. A recording reports its outage by itself.
         """
@@ -61,10 +63,19 @@ class PredictionMagics(WorkshopMagics):
         must = condition_of(f"%outcome {args.key}", args.must) if args.must else None
         try:
             measured = evaluate(args.expression, self.names)
+            is_supported = not args.baseline or evaluate(args.baseline, self.names)
         except LabError as error:
             if isinstance(error.__cause__, NameError) and current_step(self.shell):
                 raise error.__cause__ from None  # the notebook then skips this step, and says why
             raise
+        if not is_supported:
+            text = tr(
+                "Your prediction is not graded: this machine was too slow or too busy for the control measurement, so "
+                "the result ({measured}) does not show the effect of the incident. Read on for the expected result.",
+                measured=question.measured_text(measured, args.unit),
+            )
+            NotebookCanvas().draw(card(text, WARN), text)
+            return
         if must is not None and not must.is_right(measured):
             _report_unplanned_run(args, measured)
             return
@@ -103,6 +114,7 @@ class OutcomeLine:
         expression: The Python expression, as written.
         unit: The unit of its value; "" if not given.
         must: The required value, or a condition over ``value``; "" if not given.
+        baseline: A Python expression that is true if the control measurement supports a verdict; "" if not given.
         known: True if the value is called the answer, because nothing was measured.
         outage: The cause of the outage whose duration is the value; "" if not given.
     """
@@ -111,6 +123,7 @@ class OutcomeLine:
     expression: str
     unit: str = ""
     must: str = ""
+    baseline: str = ""
     known: bool = False
     outage: str = ""
 
@@ -148,7 +161,7 @@ def _report_of(args: OutcomeLine, quiz: Quiz | None, measured: Any) -> dict[str,
 
 
 _OPTION = re.compile(
-    r"""--(?P<name>unit|must|outage)\s+(?:"(?P<double>[^"]*)"|'(?P<single>[^']*)'|(?P<plain>\S+))(?:\s+|$)"""
+    r"""--(?P<name>unit|must|baseline|outage)\s+(?:"(?P<double>[^"]*)"|'(?P<single>[^']*)'|(?P<plain>\S+))(?:\s+|$)"""
 )
 
 
