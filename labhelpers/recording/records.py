@@ -370,6 +370,7 @@ class Awake:
         since: The start of the period, in monotonic seconds.
         process: A client's name, or ``sampler``.
         slept_seconds: The time for which the machine slept just before ``since``, if it did.
+        pressure_seconds: Of the sampler: the kernel's count of the time in which the lab has waited for a processor.
     """
 
     kind: ClassVar[str] = "awake"
@@ -377,6 +378,7 @@ class Awake:
     since: float
     process: str
     slept_seconds: float | None = None
+    pressure_seconds: float | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -169,6 +169,7 @@ class Recording:
         records: All records, in order of writing; likewise ``samples``, ``attempts`` and ``readings``.
         commits: Each client's acknowledged attempts, by the time at which they finished.
         failures: Its other attempts, likewise.
+        pressure: The sampler's heartbeats that have the lab's processor pressure, in time order.
         primaries: The promotions and the demotions.
         marks: The incidents and other marks, each in its latest state, in order of their beginning.
         faults: Those marks that are incidents.
@@ -186,6 +187,7 @@ class Recording:
         self.client_ends: dict[str, float] = {}
         self.program_ends: dict[str, ProgramEnd] = {}
         self.stalls = Stalls()
+        self.pressure: list[Awake] = []
         self.attempts: list[Attempt] = []
         self.commits: dict[str, list[Attempt]] = {}
         self.failures: dict[str, list[Attempt]] = {}
@@ -242,6 +244,8 @@ class Recording:
                 self.program_ends[record.client] = record
             case Awake():
                 self.stalls.add(record)
+                if record.pressure_seconds is not None:
+                    _insert(self.pressure, record)
             case Reading():
                 self.readings.append(record)
             case Mark():

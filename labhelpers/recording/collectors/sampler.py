@@ -24,9 +24,10 @@ from typing import TYPE_CHECKING, Any, cast
 
 import httpx2
 
+from labhelpers.common.pressure import read_pressure
 from labhelpers.lab.clients.etcd import REFUSED_LOGIN
 from labhelpers.lab.clients.transport import Service, etcd_service, patroni_service
-from labhelpers.lab.nodes.cgroups import StatesReader
+from labhelpers.lab.nodes.cgroups import StatesReader, lab_cgroup
 from labhelpers.lab.nodes.network import may_send
 from labhelpers.recording import records
 from labhelpers.recording.collectors.addresses import AddressProbe
@@ -34,6 +35,7 @@ from labhelpers.recording.collectors.leader_key import KeyWatch
 from labhelpers.recording.collectors.lease import read_lease
 from labhelpers.recording.collectors.postgres import PostgresProbe
 from labhelpers.recording.records import (
+    Awake,
     EtcdSample,
     KeyEvent,
     LeaseSample,
@@ -211,7 +213,13 @@ class Sampler:
                 probe.close()
 
     async def _keep_beating(self) -> None:
-        heartbeat = Heartbeat(SAMPLER, self._on_record)
+        pressure_file = lab_cgroup(self._topology.lab) / "cpu.pressure"
+
+        def record_with_pressure(awake: Awake) -> None:
+            microseconds = read_pressure(pressure_file).get("total")
+            self._on_record(replace(awake, pressure_seconds=None if microseconds is None else microseconds / 1e6))
+
+        heartbeat = Heartbeat(SAMPLER, record_with_pressure)
         try:
             while True:
                 await asyncio.sleep(BEAT_SECONDS)
