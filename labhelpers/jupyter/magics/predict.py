@@ -63,11 +63,14 @@ class PredictionMagics(WorkshopMagics):
         must = condition_of(f"%outcome {args.key}", args.must) if args.must else None
         try:
             measured = evaluate(args.expression, self.names)
-            is_supported = not args.baseline or evaluate(args.baseline, self.names)
+            is_supported = not args.baseline or evaluate(f"bool({args.baseline})", self.names)
         except LabError as error:
             if isinstance(error.__cause__, NameError) and current_step(self.shell):
                 raise error.__cause__ from None  # the notebook then skips this step, and says why
             raise
+        if must is not None and not must.is_right(measured):
+            _report_unplanned_run(args, measured)
+            return
         if not is_supported:
             text = tr(
                 "Your prediction is not graded: this machine was too slow or too busy for the control measurement, so "
@@ -75,9 +78,6 @@ class PredictionMagics(WorkshopMagics):
                 measured=question.measured_text(measured, args.unit),
             )
             NotebookCanvas().draw(card(text, WARN), text)
-            return
-        if must is not None and not must.is_right(measured):
-            _report_unplanned_run(args, measured)
             return
         quiz = self.session.predictions.get(args.key)
         if quiz is not None:

@@ -17,6 +17,8 @@ from labhelpers.recording.charts.text_layout import text_width
 
 ROUND_TRIPS_MS = (0, 2, 8, 40)
 COMMITS = 60
+NOISE_MS = 5.0
+"""Apart from the round trip, the commits at all distances take the same time, give or take this much."""
 ROW_PIXELS = 26
 HALF_BAR = 0.38
 _COMMIT = "select pg_current_xact_id(), pg_logical_emit_message(true, 'workshop', '')"
@@ -55,6 +57,12 @@ def measure(lab: Lab, *, synchronous: bool) -> CommitTimes:
     return times
 
 
+def is_steady(synchronous: CommitTimes) -> bool:
+    """Return whether the round trips explain the differences between these times. A busy machine adds its own."""
+    own_ms = [commit_ms - round_trip_ms for round_trip_ms, commit_ms in synchronous.items()]
+    return max(own_ms) - min(own_ms) <= NOISE_MS
+
+
 def show(asynchronous: CommitTimes, synchronous: CommitTimes) -> None:
     """Display one bar for each distance and mode."""
     from labhelpers.recording.charts.figure import Chart  # it imports Plotly, which loads slowly
@@ -68,7 +76,10 @@ def show(asynchronous: CommitTimes, synchronous: CommitTimes) -> None:
     end = 1.04 * max(commit_ms for _, _, commit_ms, _ in bars)
     ticks = {float(at): str(at) for at in range(0, int(end) + 1, 10 * (1 + int(end) // 60))}
     title = tr("The fastest of {commits} commits, by the round trip between the sites", commits=COMMITS)
-    frame = Frame.wrapped(Headline((title,), ()), [], NARROWEST_PIXELS)
+    busy = tr("The machine was too busy: these times differ by more than the round trips explain.")
+    is_sound = is_steady(synchronous) and max(asynchronous.values()) - min(asynchronous.values()) <= NOISE_MS
+    remarks = () if is_sound else (busy,)
+    frame = Frame.wrapped(Headline((title,), remarks), [], NARROWEST_PIXELS)
     layout = frame.layout(round(max(map(text_width, rows))) + 2 * PADDING, PADDING, ROW_PIXELS * len(rows), []) | {
         "template": "none",
         "shapes": [
@@ -78,4 +89,4 @@ def show(asynchronous: CommitTimes, synchronous: CommitTimes) -> None:
         "xaxis": horizontal_axis(0, end, ticks, tr("milliseconds")) | {"fixedrange": True},
         "yaxis": row_axis(rows),
     }
-    show_frozen(Chart(layout=layout), f"{title}. {'; '.join(rows)}.")
+    show_frozen(Chart(layout=layout), " ".join([f"{title}.", *remarks, f"{'; '.join(rows)}."]))

@@ -11,7 +11,7 @@ from IPython.core.inputtransformer2 import TransformerManager
 
 from labhelpers.common.i18n import speaking
 from labhelpers.course.authoring.catalogue import notebooks_directory
-from labhelpers.course.chapters.ch91_slow_faults import CHAPTER, trials
+from labhelpers.course.chapters.ch91_slow_faults import CHAPTER, commit_times, trials
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle import requirements
 
@@ -40,6 +40,15 @@ def test_table_has_the_readers_words_units_and_decimal_comma(monkeypatch, capsys
     with speaking("fr"):
         trials.show(None, "loss_percent", "latency_ms")
     assert " ".join(capsys.readouterr().out.split()) == "paquets perdus un commit avant l'incident 2 % 11,6 ms 10 % ?"
+
+
+@pytest.mark.parametrize(("times", "is_busy"), [((1.1, 3.6, 9.7, 41.9), False), ((6.7, 25.7, 20.5, 49.6), True)])
+def test_distance_chart_says_when_its_bars_are_noise(monkeypatch, times: tuple[float, ...], is_busy: bool) -> None:
+    shown = []
+    monkeypatch.setattr(commit_times, "show_frozen", lambda chart, text: shown.extend([chart.to_json(), text]))
+    distances = commit_times.ROUND_TRIPS_MS
+    commit_times.show(dict.fromkeys(distances, 0.8), dict(zip(distances, times, strict=True)))
+    assert ["too busy" in text for text in shown] == [is_busy, is_busy]
 
 
 def test_default_lease_is_refused_because_it_is_longer_than_the_chapters() -> None:

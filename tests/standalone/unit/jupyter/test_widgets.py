@@ -218,15 +218,14 @@ def test_a_run_that_did_not_go_as_planned_is_not_graded(
     assert not quiz.closed
 
 
-@pytest.mark.parametrize(("control", "measured", "is_graded"), [(99, 7, True), (10, 7, False), (10, 99, False)])
+@pytest.mark.parametrize(("control", "is_graded"), [(99, True), (10, False)])
 def test_a_rate_is_graded_only_if_its_baseline_supports_it(
-    control: int, measured: int, is_graded: bool, capsys: pytest.CaptureFixture[str]
+    control: int, is_graded: bool, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """A batch goes on, even if the value is not the planned one."""
     quiz = parse_question("lossy", "question: How many?\nanswers: [most: value >= 50, less than half: value < 50]")
     magics: Any = PredictionMagics(None, NotebookSession(predictions={"lossy": quiz}))
     magics.log_progress = lambda _: None
-    magics.outcome(f'lossy --must "value < 95" --baseline "{control} >= 80" {measured}')
+    magics.outcome(f'lossy --must "value < 95" --baseline "{control} >= 80" 7')
     output = capsys.readouterr().out
     assert ("not graded" not in output, "less than half" in output, quiz.closed) == (is_graded,) * 3
 
