@@ -179,7 +179,7 @@ def try_partition(lab: Lab, number: int, case: Case, directory: Path) -> Line:
         verdict.seen,
         verdict.right and (incident.prediction.loses or not lost),
         verdict.inside,
-        outage.waited_seconds,
+        outage.outage_seconds,
         lost,
         dual_acknowledgement(session.recording.attempts),
     )

@@ -14,8 +14,9 @@ import pandas as pd
 from labhelpers.common.i18n import seconds, tr
 from labhelpers.common.patroni.settings import Settings
 from labhelpers.incidents.catalogue import STRENGTHS
-from labhelpers.recording.analysis.results import IncidentResult, results_of, stages_of, total_lost
+from labhelpers.recording.analysis.results import IncidentResult, results_of, total_lost
 from labhelpers.recording.analysis.summary import nodes_words, title_of_fault
+from labhelpers.recording.analysis.timeline import Timeline
 from labhelpers.recording.analysis.wording import Outage, exit_words
 from labhelpers.recording.analysis.writable import RECENT_COMMIT_SECONDS, first_repair, recent_commits, writers_at
 from labhelpers.recording.records import PROGRAM, SWITCHOVER, Mark, client_label
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
 
 
 def compare(*sessions: Recorded) -> TextTable:
-    """Compare recordings in a table to read, with one row for each set of simultaneous faults.
+    """Compare recordings in a table to read, with a row for each incident and those that joined it.
 
     The columns are the settings, strengths and roles in which the rows differ, the nodes that could write until the
     first repair, the outage's duration and cause, the leader, the timeline and the lost commits. Empty columns are left
@@ -76,8 +77,7 @@ def writers(session: Session) -> tuple[str, ...]:
         The sorted names of the nodes.
     """
     recording = session.recording
-    *_, faults = stages_of(recording)
-    return writers_at(recording, first_repair(recording, faults, recording.end))
+    return writers_at(recording, first_repair(recording, Timeline(recording).rows[-1]))
 
 
 def _settings(session: Recorded) -> dict[str, str | None]:
@@ -94,22 +94,20 @@ def _settings(session: Recorded) -> dict[str, str | None]:
 def _rows(session: Recorded) -> Iterator[dict[str, Any]]:
     """Yield each incident's row for the built-in clients, and one for each program."""
     recording, settings = session.recording, _settings(session)
-    incidents = results_of(recording, session.accounts)
-    next_starts = [*(incident.faults[-1].at for incident in incidents[1:]), recording.end]
-    for incident, next_start in zip(incidents, next_starts, strict=True):
-        outage = incident.outage
+    for incident in results_of(recording, session.accounts):
+        outage, faults = incident.outage, incident.row.faults
         row = {
-            "kinds": tuple(fault.what for fault in incident.faults),  # the nodes do not tell two experiments apart
-            "roles": _member_roles(incident.faults),
+            "kinds": tuple(fault.what for fault in faults),  # the nodes do not tell two experiments apart
+            "roles": _member_roles(faults),
             "program": "",
-            tr("incident"): _titles(incident.faults),
-            tr("nodes"): ", ".join(filter(None, map(nodes_words, incident.faults))) or NOTHING,
+            tr("incident"): _titles(faults),
+            tr("nodes"): nodes_words(faults) or NOTHING,
             tr("recording"): session.name,
             **settings,
             **dict.fromkeys(STRENGTHS, NOTHING),
             **{name: UNKNOWN if value is None else f"{value:g}" for name, value in incident.strengths.items()},
             "client": client_label(main.client) if (main := recording.main_client) else NOTHING,
-            tr("who writes"): _writers(recording, first_repair(recording, incident.faults, next_start)),
+            tr("who writes"): _writers(recording, first_repair(recording, incident.row)),
             **_durations(outage),
             "leader": _leader_change(outage) if outage else NOTHING,
             "timeline": _timeline_change(recording, outage) if outage else NOTHING,
@@ -119,7 +117,7 @@ def _rows(session: Recorded) -> Iterator[dict[str, Any]]:
         yield row
         for program in incident.programs:
             name = client_label(program.client.client)
-            client = {"program": name, "client": name, tr("commits lost"): _count(program.lost)}
+            client = {"program": name, "client": name, tr("commits lost"): _count(program.lost_commits)}
             yield row | client | _durations(program.outage)
 
 
@@ -130,7 +128,7 @@ def _member_roles(faults: Sequence[Mark]) -> str | None:
 
 
 def _leader_change(outage: Outage) -> str:
-    change = _change(outage.old_leader, outage.new_leader)
+    change = " → ".join(leader or "?" for leader in outage.leaders) if any(outage.leaders) else NOTHING
     if outage.failed_over:
         return change if outage.took_over else tr("{leader}, not promoted", leader=change)
     return tr("{leader}, demoted or stopped", leader=change) if outage.demotions else change
@@ -171,6 +169,8 @@ def _durations(outage: Outage | None) -> dict[str, str]:
 def _wait(outage: Outage) -> str:
     if outage.is_damaged:
         return tr("damaged recording")
+    if outage.is_inherited:
+        return tr("see above")
     if not outage.is_over:
         return f"> {seconds(outage.bounds[0])}" if outage.exit_status is None else exit_words(outage.exit_status)
     if not outage.was_observed:

@@ -25,7 +25,7 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.prediction import predictor
 from labhelpers.recording import charts
 from labhelpers.recording.analysis.audit import lost_commits
-from labhelpers.recording.analysis.results import pauses_of_client, results_of
+from labhelpers.recording.analysis.timeline import Timeline
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.archive import PastSession, load_session
 from labhelpers.recording.collectors.program import Program
@@ -190,8 +190,8 @@ def finish(session: Session) -> Cost:
         session.stop()
         session.account(leader=node)
     recording, client = session.recording, session.recording.main_client
-    pauses = pauses_of_client(recording, results_of(recording), client) if client else None
-    downtime = None if pauses is None else sum(pause.seconds for group in pauses for pause in group)
+    pauses = Timeline(recording).writes[client.client].known_pauses if client else None
+    downtime = None if pauses is None else sum(pause.seconds for pause in pauses)
     cost = Cost(downtime, lost_commits(session.accounts))
     print(cost)
     return cost

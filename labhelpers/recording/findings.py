@@ -81,7 +81,7 @@ def _client_fields(incident: IncidentResult, result: ClientResult | None) -> dic
         is_plain = not result.client.is_program and outage.is_over and (outage.outages or 0) < 2
         remarks = [*([] if is_plain else [outage.client_sentence()]), *outage.recovery_sentences()]
     return {
-        "seconds": outage.waited_seconds if outage else None,
+        "seconds": outage.outage_seconds if outage else None,
         "recovered": outage.recovered if outage else None,
         "figures": {name: figures.get(name) for name in FIGURES},
         "remark": " ".join(remarks) or None,
@@ -95,7 +95,7 @@ def _program_finding(incident: IncidentResult, program: ClientResult, accounts: 
         "client": client_label(name),
         "client_name": client_label(name),
         "acknowledged": next((account.acknowledged for account in accounts if account.client == name), None),
-        "lost": program.lost,
+        "lost": program.lost_commits,
     }
 
 
@@ -126,6 +126,6 @@ def note_outage(session: EndedSession) -> None:
     """
     outage = session.outage() if progress.is_kept() else None
     if outage is not None and outage.was_observed and outage.fault is not None:
-        lost = result_of(results_of(session.recording, session.accounts), outage).lost
-        entry = progress.OutageEntry(session.name, outage.fault.what, outage.waited_seconds, lost)
+        lost = result_of(results_of(session.recording, session.accounts), outage).lost_commits
+        entry = progress.OutageEntry(session.name, outage.fault.what, outage.outage_seconds, lost)
         progress.write(session.lab.paths, entry)

@@ -13,16 +13,17 @@ __lazy_modules__ = [
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from labhelpers.common.activity import activity
 from labhelpers.common.i18n import LazyText, duration, plural, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.analysis.audit import lost_commits
-from labhelpers.recording.analysis.pauses import least_gap_seconds, pauses_between
+from labhelpers.recording.analysis.pauses import find_gaps, least_gap_seconds
 from labhelpers.recording.collectors.workload_launcher import RATE
 from labhelpers.recording.records import Attempt
-from labhelpers.recording.stalls import Stall
+from labhelpers.recording.stalls import Stall, running_seconds
 
 if TYPE_CHECKING:
     from labhelpers.recording.session import Session
@@ -80,10 +81,9 @@ def pauses(
     commit_times = [attempt.finished for attempt in attempts if attempt.outcome == "acknowledged"]
     commits = sorted(at for at in commit_times if at <= until)
     moments = [min((attempt.at for attempt in attempts), default=until), *commits, until]
-    return {
-        moments[position]: seconds
-        for position, seconds in pauses_between(moments, least_gap_seconds(rate or RATE), stalls)
-    }
+    failures = sorted(attempt.finished for attempt in attempts if attempt.outcome != "acknowledged")
+    gaps = find_gaps(pairwise(moments), least_gap_seconds(rate or RATE), stalls, failures)
+    return {gap.begin: running_seconds(stalls, gap.begin, gap.end) for gap in gaps if not gap.is_slow}
 
 
 def pauses_of(session: Session, until: float) -> dict[float, float]:

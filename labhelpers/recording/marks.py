@@ -19,7 +19,7 @@ from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import SimQuery, healthy, predict
 from labhelpers.lab.cluster import Cluster
 from labhelpers.recording.analysis.manual_freezes import manual_mark
-from labhelpers.recording.analysis.outage import last_holder
+from labhelpers.recording.analysis.timeline import last_holder
 from labhelpers.recording.records import EtcdSample, Mark, MemberSample
 from labhelpers.recording.storage import Recording
 from labhelpers.simulation.model import CLIENT

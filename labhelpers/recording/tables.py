@@ -12,6 +12,7 @@ from labhelpers.incidents.catalogue import STRENGTHS
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.episodes import zero_of
 from labhelpers.recording.analysis.results import ClientResult, IncidentResult, results_of
+from labhelpers.recording.analysis.summary import first_roles
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.storage import Recording
 
@@ -28,8 +29,9 @@ RESULTS: Columns = {
     "recording": ("string", "The recording's name."),
     "incident": (
         "string",
-        f"The incident's id, such as `primary-power-cut`; simultaneous faults are joined by ` + `. `{UNMARKED}` for "
-        "a fault that only the nodes or the leader key show, or a pause of over 2 s; NA if there was none.",
+        f"The incident's id, such as `primary-power-cut`; those in force or joining it are added with ` + `. "
+        f"`{UNMARKED}` for a fault that only the nodes or the leader key show, or a pause of over 2 s; NA if "
+        "there was none.",
     ),
     "client": ("string", "A program's `name`; `multi-host` for the built-in client, or `pinned to pg-1`."),
     "nodes": ("string", "The nodes that its faults hit, such as `e1, e2`."),
@@ -38,8 +40,8 @@ RESULTS: Columns = {
         "Their roles just before, in that order: `leader`, `synchronous standby`, `replica`, `etcd leader`, "
         "`etcd follower`, or `?`.",
     ),
-    "seconds": ("Float64", f"The time of the incident's latest fault, {SECONDS}."),
-    "resumed": ("boolean", "Whether the client committed again, or never had to wait."),
+    "seconds": ("Float64", f"The time of the last fault before the outage, or else of the row's last, {SECONDS}."),
+    "resumed": ("boolean", "Whether the client committed after its outage, if any, and after the row's last fault."),
     "resumed_after_undo": ("boolean", "Whether it was waiting when the incident was undone, and committed again then."),
     "recovered": (
         "boolean",
@@ -49,7 +51,7 @@ RESULTS: Columns = {
     "rate_before": ("Float64", "Its commits a second before the recording's first incident, after its warm-up."),
     "rate_during": (
         "Float64",
-        "Its commits a second under the incident, pauses included: until the undo, the next incident or the end.",
+        "Its commits a second under the incident, pauses included: until the last undo, the next row or the end.",
     ),
     "rate_after": (
         "Float64",
@@ -61,7 +63,9 @@ RESULTS: Columns = {
         "The client's longest time between two commits; 0 if that was below 0.3 s, three commits at its rate, or two "
         "of a program's usual pauses. NA if it did not resume, if the recording itself was stalled for over a tenth of "
         "that time, or if a program reported commits while no node was a primary, had too slow a pattern, or was "
-        "out of the incident's reach.",
+        "out of the incident's reach. Also NA if the client was still in the outage of an earlier row. A run of slow "
+        "commits has no outage, unless a gap is four times as long as those around it, lasts over 10 s, or has a "
+        "failed attempt.",
     ),
     "waited_seconds": ("Float64", "The least that the client waited: also if it hangs, but not if it exited."),
     "outages": (
@@ -72,7 +76,7 @@ RESULTS: Columns = {
     "downtime_seconds": ("Float64", "The total of these pauses, with one that still lasts."),
     "failed_attempts": (
         "Int64",
-        "Its attempts that were not acknowledged, until the next incident. For a program, the lines that `failed` "
+        "Its attempts that were not acknowledged, until the next row. For a program, the lines that `failed` "
         "matches; NA without that pattern.",
     ),
     "lost_commits": (
@@ -82,7 +86,7 @@ RESULTS: Columns = {
     "duplicate_keys": ("Int64", "A program's keys that `stored` returns more than once, in the whole recording."),
     "latency_ms": (
         "Float64",
-        "The median duration of its commits before the incident, since the previous one; of all, if there was no "
+        "The median duration of its commits in the period of `rate_before`; of all, if there was no "
         "incident. A program needs the group `ms` in its pattern.",
     ),
     "latency_during_ms": ("Float64", "The same under the incident; NA if no commit succeeded then."),
@@ -92,7 +96,7 @@ RESULTS: Columns = {
         "replaced while it did not answer.",
     ),
     "old_leader": ("string", "The holder of the leader key before the incident."),
-    "new_leader": ("string", "The member that acquired the key next, or else the old leader."),
+    "new_leader": ("string", "Its holder at the next row's first incident, or at the end; NA if nobody held it."),
     "exit_status": ("Int64", "That of a program that exited by itself; negative for a signal."),
     "stderr": ("string", "The last 2,000 characters of a program's log on standard error, once it has ended."),
     "stdout": ("string", "The same on standard output."),
@@ -173,8 +177,9 @@ class Recorded(Protocol):
 def results(*sessions: Recorded) -> pd.DataFrame:
     """Return the outage and the lost commits, with a row for each recording, incident and client.
 
-    A fault that begins while others last has a row of its own, which names them all; an outage that spans both rows is
-    in both. Each lost commit counts for exactly one row. A recording without an incident has a row for each client.
+    An incident joins the row before it if it begins during an outage of the built-in client or during a failover, or if
+    it repeats a lasting one within 5 s. Each pause, demotion, failed attempt and lost commit counts for at most one
+    row. A recording without an incident has a row for each client.
 
     Args:
         *sessions: The recordings, from ``start``, ``recall`` or ``load``.
@@ -252,9 +257,9 @@ def _settings_fields(settings: Settings) -> dict[str, Any]:
 def _incident_fields(incident: IncidentResult) -> dict[str, Any]:
     if incident.outage is None:
         return {}
-    roles = {node: role for fault in incident.faults for node, role in fault.roles_by_node.items()}
+    roles = first_roles(incident.row.faults)
     return {
-        "incident": " + ".join(dict.fromkeys(fault.what for fault in incident.faults)) or UNMARKED,
+        "incident": " + ".join(dict.fromkeys(fault.what for fault in incident.row.faults)) or UNMARKED,
         "nodes": ", ".join(roles) or None,
         "roles": ", ".join(role or "?" for role in roles.values()) if any(roles.values()) else None,
         "old_leader": incident.outage.old_leader,
@@ -265,8 +270,8 @@ def _incident_fields(incident: IncidentResult) -> dict[str, Any]:
 def _client_fields(result: ClientResult) -> dict[str, Any]:
     end = result.program_end
     return {
-        "lost_commits": result.lost,
-        "latency_ms": _rounded(result.latency_ms),
+        "lost_commits": result.lost_commits,
+        "latency_ms": _rounded(result.writes.latency_ms),
         "outages": result.outages,
         "downtime_seconds": _rounded(result.downtime_seconds),
         "failed_attempts": result.failed_attempts,
@@ -280,17 +285,11 @@ def _client_fields(result: ClientResult) -> dict[str, Any]:
 
 
 def _outage_fields(outage: Outage) -> dict[str, Any]:
-    has_given_up = not outage.is_over and outage.exit_status is not None
+    rates = ("rate_before", "rate_during", "rate_after", "latency_during_ms")
     return {
-        "resumed": outage.is_over,
-        "resumed_after_undo": outage.resumed_after_undo,
-        "recovered": outage.recovered,
-        "rate_before": _rounded(outage.recovery.rate_before),
-        "rate_during": _rounded(outage.rate_during),
-        "latency_during_ms": _rounded(outage.latency_during_ms),
-        "rate_after": _rounded(outage.recovery.rate_after),
-        "outage_seconds": _rounded(outage.waited_seconds),
-        "waited_seconds": None if has_given_up else _rounded(outage.bounds[0]),
+        **{name: getattr(outage, name) for name in ("resumed", "resumed_after_undo", "recovered")},
+        **{name: _rounded(getattr(outage, name)) for name in ("outage_seconds", "waited_seconds")},
+        **{name: _rounded(getattr(outage.pace, name)) for name in rates},
     }
 
 

@@ -78,7 +78,7 @@ def wait_for_writes(
 def _is_judged(recording: Recording, client: str | None) -> bool:
     """Return whether observing a program for longer would tell no more about its recovery."""
     outage = measure_outage(recording, client=client)
-    if outage is None or outage.recovery.rate_before is None or outage.recovered:
+    if outage is None or outage.pace.rate_before is None or outage.recovered:
         return True
     if not outage.is_over or outage.fault_until is not None or outage.program_end is not None:
         return True
@@ -104,7 +104,9 @@ def _is_settled(recording: Recording, client: str | None) -> bool:
         earliest, latest = fault.low_seconds or 0.0, fault.high_seconds or 0.0
     watched_seconds = outage.observed_until - outage.fault_at
     return watched_seconds > (
-        earliest if outage.interrupted and not outage.is_hiccup else max(UNDISTURBED_SECONDS, latest)
+        earliest
+        if outage.interrupted and not (outage.is_hiccup or outage.is_inherited)
+        else max(UNDISTURBED_SECONDS, latest)
     )
 
 

@@ -9,8 +9,7 @@ from dataclasses import replace
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.recording.analysis.pauses import LONGEST_BASELINE_SECONDS, baseline_of, with_pace
-from labhelpers.recording.analysis.recovery import seconds_for_rate
+from labhelpers.recording.analysis.pauses import LONGEST_BASELINE_SECONDS, baseline_of, seconds_for_rate, with_pace
 from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
 from labhelpers.recording.analysis.wording import exit_sentence, log_sentences
 from labhelpers.recording.collectors.program import ProgramClient

@@ -94,11 +94,7 @@ def duplicates_sentences(count: int) -> list[str]:
 
 
 def lost_commits(accounts: Collection[Account]) -> int | None:
-    """Count the lost acknowledged commits of all clients.
-
-    Returns:
-        The total; None if there is no audit, because the commits were not counted.
-    """
+    """Count the lost acknowledged commits of all clients; None if they were not counted."""
     return sum(len(account.lost) for account in accounts) if accounts else None
 
 
@@ -109,13 +105,11 @@ def account_for(
     counted_on: str,
     readings: Iterable[Reading] = (),
 ) -> Account:
-    """Audit the commits of one client.
+    """Audit the commits of one client. The attempts and the readings of others are ignored.
 
     Args:
-        attempts: The recorded attempts; those of other clients are ignored.
         rows: The sequence numbers in the table, by node and then by client.
         counted_on: The node in ``rows`` that decides whether a commit is lost, normally the leader.
-        readings: The rows that readers saw during the recording.
     """
     present = set(rows[counted_on].get(client, ()))
     by_outcome: dict[str, list[Attempt]] = defaultdict(list)
@@ -148,11 +142,7 @@ def account_for(
 
 
 def read_rows(lab: Lab, nodes: Iterable[str], clients: Collection[str]) -> dict[str, dict[str, set[int]]]:
-    """Read the clients' rows on several nodes.
-
-    Returns:
-        The sequence numbers, by node and then by client. A node that does not answer is left out, not counted as empty.
-    """
+    """Read the sequence numbers by node and client. A node that does not answer is left out, not counted as empty."""
     from psycopg import sql
 
     names = ", ".join(sql.quote(client) for client in clients)
@@ -178,9 +168,6 @@ def account_on(
     Args:
         nodes: Further nodes on which to look for lost commits.
         leader: The node that decides whether a commit is lost; None for the current leader.
-
-    Returns:
-        One audit for each client, in the order of ``clients``.
 
     Raises:
         LabError: There is no leader, or it does not answer.

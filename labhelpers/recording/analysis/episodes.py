@@ -62,14 +62,7 @@ class Events:
             self._marked(mark)
 
     def seen_late(self, at: float) -> bool:
-        """Check whether a stall of the sampler delayed an observation.
-
-        Args:
-            at: The time of the observation, in monotonic seconds.
-
-        Returns:
-            True if the observed change may be older than ``at``.
-        """
+        """Return whether a stall of the sampler delayed an observation, so that the change may be older."""
         return self._stalls.hides(at) is not None
 
     def _marked(self, mark: Mark) -> None:
@@ -109,17 +102,13 @@ def _is_caused_by(state_mark: Mark, incident_mark: Mark) -> bool:
     """Return whether the incident froze or stopped the node. After a clean shutdown the node stops some time later."""
     until = incident_mark.until if incident_mark.until is not None else float("inf")
     latest = until if state_mark.what == "stopped" else min(until, incident_mark.at + MAX_ACTION_SECONDS)
-
     return set(state_mark.nodes) <= set(incident_mark.nodes) and incident_mark.begun_at - 1.0 <= state_mark.at <= latest
 
 
 def episode_starts(events: Events) -> list[float]:
-    """Find the starts of a recording's episodes. Simultaneous incidents are one episode, with their consequences.
+    """Return the starts of a recording's episodes, in order. Simultaneous incidents are one, with their consequences.
 
-    A change of leader without an incident, such as a switchover from a terminal, is an episode too.
-
-    Returns:
-        The times in ascending order, in monotonic seconds. Incidents that are older than the recording have none.
+    A change of leader without an incident is an episode too. An incident that is older than the recording is none.
     """
     marks = [mark for mark in events.shown_marks() if mark.is_incident and mark.at >= (events.begin or 0.0)]
     periods = [(mark.at, mark.until or float("inf"), 0.0) for mark in marks]

@@ -20,22 +20,13 @@ from labhelpers.recording.records import Attempt, client_label
 
 
 def dual_acknowledgement(attempts: Iterable[Attempt]) -> float:
-    """Measure split brain: the time in which two nodes both acknowledged commits.
-
-    Returns:
-        The total overlap, in seconds.
-    """
+    """Measure split brain: the seconds in which two nodes both acknowledged commits."""
     return sum(split.seconds for split in writers_of(attempts).split_brains(lanes=()))
 
 
 @dataclass(frozen=True, slots=True)
 class ReportLine:
-    """A line of the report.
-
-    Attributes:
-        text: The translated statement.
-        holds: Whether the invariant holds; None for an observation that is not judged.
-    """
+    """A translated line of the report, and whether its invariant holds; None for an observation."""
 
     text: str
     holds: bool | None = None
@@ -74,18 +65,14 @@ def report(results: Sequence[IncidentResult], accounts: Sequence[Account]) -> Re
     """Check the invariants of a recording and collect further observations.
 
     An invariant that could be checked for only some clients names them, and an observation names the others.
-
-    Args:
-        results: The results of all incidents.
-        accounts: The commit audit of each client whose commits were counted.
     """
     rows = [row for result in results for row in result.clients]
-    writers = [row for row in results[-1].clients if row.names_nodes is not None]
-    unknown = {row.client.client for row in rows if row.lost is None}
+    writers = [row for row in results[-1].clients if row.writes.commits]
+    unknown = {row.client.client for row in rows if row.lost_commits is None}
     accounts = [account for account in accounts if account.lost or account.client not in unknown]
     uncounted = [row.client.client for row in writers if row.client.client not in {one.client for one in accounts}]
-    located = [row.client.client for row in writers if row.names_nodes]
-    unlocated = [row.client.client for row in writers if not row.names_nodes]
+    located = [row.client.client for row in writers if any(commit.node for commit in row.writes.commits)]
+    unlocated = [row.client.client for row in writers if row.client.client not in located]
     if uncounted or any(row.client.is_program for row in writers):
         judged = [_of([account.client], _losses([account])) for account in accounts]
     else:

@@ -1,6 +1,7 @@
 """Builds lanes: each member's role and state over time, as intervals (stretches) without a change.
 
-Equal samples extend the last stretch, so a lane's size depends on the number of changes, not on the duration.
+Equal samples extend the last stretch, so a lane's size depends on the number of changes, not on the duration. Times are
+monotonic seconds.
 """
 
 from __future__ import annotations
@@ -32,8 +33,6 @@ class Stretch:
     """A period in which a lane did not change.
 
     Attributes:
-        begin: The start, in monotonic seconds.
-        end: The end, in monotonic seconds.
         what: A member's ``LaneState``, or the state of the leader key.
         timeline: The member's timeline, if known.
         note: The member's notes from ``note_of``, or the holder of the leader key.
@@ -64,13 +63,7 @@ class Stretches:
         self._all: list[Stretch] = []
 
     def note(self, at: float, state: str, timeline: int | None = None, note: str = "") -> None:
-        """Record the lane's state, by extending the last stretch or starting a new one.
-
-        Args:
-            at: The time from which the state holds, in monotonic seconds.
-            state: A member's ``LaneState``, or the state of the leader key.
-            timeline: The member's timeline, if known.
-        """
+        """Record the state that holds from ``at`` on, by extending the last stretch or starting a new one."""
         if (last := self.last) is not None:
             at = max(at, last.end)
             is_same = (last.what, last.timeline, last.note) == (state, timeline, note)
@@ -84,11 +77,7 @@ class Stretches:
             del self._all[shortest]
 
     def until(self, at: float) -> None:
-        """Extend the last stretch, if there is one.
-
-        Args:
-            at: The new end, in monotonic seconds. An earlier time is ignored.
-        """
+        """Extend the last stretch, if there is one and it ends before ``at``."""
         if self._all:
             self._all[-1].end = max(self._all[-1].end, at)
 
@@ -98,15 +87,7 @@ class Stretches:
         return self._all[-1] if self._all else None
 
     def between(self, begin: float, end: float) -> Iterator[Stretch]:
-        """Clip the lane to an interval.
-
-        Args:
-            begin: The start of the interval, in monotonic seconds.
-            end: The end of the interval, in monotonic seconds.
-
-        Yields:
-            A clipped copy of each stretch that touches the interval.
-        """
+        """Yield a clipped copy of each stretch that touches an interval."""
         for stretch in self._all:
             if stretch.end >= begin and stretch.begin <= end:
                 yield replace(stretch, begin=max(stretch.begin, begin), end=min(stretch.end, end))
@@ -119,11 +100,7 @@ class Stretches:
 
 
 def lane_state(sample: MemberSample, key_holder: str | None) -> LaneState:
-    """Classify a sample for its member's lane.
-
-    Args:
-        key_holder: The holder of the leader key. A replica that holds the key is being promoted.
-    """
+    """Classify a sample for its member's lane. A replica that holds the leader key is being promoted."""
     if sample.node_state == "frozen":
         return "frozen"
     if sample.node_state in ("stopped", "absent"):
@@ -138,12 +115,7 @@ def lane_state(sample: MemberSample, key_holder: str | None) -> LaneState:
 
 
 def note_of(sample: MemberSample) -> str:
-    """List the notes to show beside a member's role.
-
-    Returns:
-        The comma-separated, untranslated notes: paused replay, paused cluster, synchronous standby, and Patroni's state
-        for a member without a role.
-    """
+    """List the untranslated notes to show beside a member's role, with commas between them."""
     flags = {"replay paused": sample.replay_paused, "paused": sample.cluster_paused, "sync": sample.sync_standby}
     notes = [note for note, is_set in flags.items() if is_set]
     if sample.role is None and sample.state and sample.node_state == "running":
@@ -163,11 +135,7 @@ class MemberLane:
         self._has_led = False  # since it has held the key
 
     def node_changed(self, at: float, state: NodeState) -> None:
-        """Record a change of the member's LXC state.
-
-        Args:
-            at: The time of the change, in monotonic seconds.
-        """
+        """Record a change of the member's LXC state."""
         self._node_state = state
         if state == "frozen":
             self.stretches.note(at, "frozen")
@@ -177,12 +145,7 @@ class MemberLane:
             self.stretches.until(at)
 
     def sampled(self, sample: MemberSample, key_holder: str | None) -> None:
-        """Record a sample of the member.
-
-        Args:
-            sample: The sample. A single one without an answer is ignored.
-            key_holder: The last known holder of the leader key.
-        """
+        """Record a sample of the member. A single one without an answer is ignored."""
         if sample.answered and self._node_state in ("frozen", "stopped", "absent"):
             return  # an answer sent just before the node stopped
         state = lane_state(sample, key_holder)
@@ -221,11 +184,7 @@ class KeyLane:
         return [stretch.begin for stretch in since_held if stretch.what == "absent"]
 
     def changed(self, event: KeyEvent) -> None:
-        """Record a change of the leader key.
-
-        Args:
-            event: The change. If another member takes the key, that is also added to ``changes``.
-        """
+        """Record a change of the leader key. If another member takes it, that is also added to ``changes``."""
         self.stretches.until(event.at)
         self.stretches.note(event.at, event.state, note=event.holder or "")
         if event.state == "held" and event.holder is not None:

@@ -10,7 +10,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from labhelpers.incidents.catalogue import freezing
-from labhelpers.recording.analysis.outage import last_holder
+from labhelpers.recording.analysis.timeline import last_holder
 from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
 from labhelpers.recording.records import Mark
 from labhelpers.recording.storage import Recording
@@ -22,13 +22,7 @@ SAME_INCIDENT_SECONDS = 10.0
 
 @dataclass(frozen=True, slots=True)
 class ManualFreeze:
-    """A period in which one node was frozen.
-
-    Attributes:
-        node: The node's name.
-        begin: The time of the freeze, in monotonic seconds.
-        end: The time of the thaw, in monotonic seconds; None while the node is frozen.
-    """
+    """A period in which one node was frozen, in monotonic seconds. It has no end while the node is frozen."""
 
     node: str
     begin: float
@@ -36,11 +30,7 @@ class ManualFreeze:
 
 
 def manual_mark(recording: Recording) -> Mark | None:
-    """Build the mark for the latest group of manually frozen nodes.
-
-    Returns:
-        The mark, which has an end once none of the nodes is frozen; None if there was no manual freeze.
-    """
+    """Build the mark of the latest group of manually frozen nodes, if any. It ends once none of them is frozen."""
     freezes = _last_together(_manual_freezes(recording))
     if not freezes:
         return None
@@ -79,7 +69,6 @@ def _manual_freezes(recording: Recording) -> list[ManualFreeze]:
 
 
 def _explains(mark: Mark, freeze: ManualFreeze) -> bool:
-
     until = mark.until if mark.until is not None else float("inf")
     return freeze.node in mark.nodes and mark.begun_at - MARK_DELAY_SECONDS <= freeze.begin <= until
 

@@ -3,67 +3,48 @@
 No time stamp comes from the periodic samples. The fault's comes from its mark (for a freeze, from LXC's state, read
 twenty times a second), the leader key's from the watch on etcd, the promotion's from the new leader's own history, and
 the client's from the client. An event that was not observed is None.
-
-A measurement reads only the records of its own incident, which it finds by bisection.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Sequence
+from dataclasses import replace
+from math import inf
 from operator import attrgetter
 
 from labhelpers.recording.analysis.contradictions import impossible_commit
-from labhelpers.recording.analysis.pauses import (
-    Period,
-    all_pauses,
-    baseline_of,
-    find_pauses,
-    first_fault_at,
-    least_gap_seconds,
-    pause_after,
-    with_pace,
-)
-from labhelpers.recording.analysis.recovery import measure_recovery, measure_slowdown
-from labhelpers.recording.analysis.times import (
-    BRIEF_SECONDS,
-    LEAST_GAP_SECONDS,
-    MARK_DELAY_SECONDS,
-    Pause,
-    Recovery,
-    Slowdown,
-)
+from labhelpers.recording.analysis.pauses import Period
+from labhelpers.recording.analysis.recovery import measure_pace, slow_stretch
+from labhelpers.recording.analysis.timeline import Row, Timeline, last_holder, undone_at
+from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS, Pause
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.records import NO_ANSWER, Attempt, ClientInfo, KeyEvent, Mark, NodeEvent, ProgramEnd
-from labhelpers.recording.stalls import Stall, notable, stalls_between
-from labhelpers.recording.storage import AT, FINISHED, Recording, between
+from labhelpers.recording.records import NO_ANSWER, Attempt, ClientInfo, KeyEvent, Mark
+from labhelpers.recording.stalls import notable, stalls_between
+from labhelpers.recording.storage import FINISHED, Recording, between
 from labhelpers.simulation.prediction import Prediction
 
 MAX_ACTION_SECONDS = 10.0
 """An incident's action follows its entry in the journal within this time, even on a slow machine."""
-AFTERMATH_SECONDS = 10.0
-"""An incident causes no outage that begins this long after its end: all members react within ``loop_wait``."""
 
 
 def find_fault(recording: Recording) -> Mark | None:
-    """Find the latest marked incident.
-
-    Returns:
-        The incident's mark; None if there is none.
-    """
-    return recording.faults[-1] if recording.faults else None
+    """Return the mark from which the latest outage and its prediction count; None if no incident is marked."""
+    if len(recording.faults) < 2:
+        return next(iter(recording.faults), None)
+    timeline = Timeline(recording)
+    return timeline.cause(timeline.rows[-1])
 
 
 def measure_outage(
     recording: Recording, fault: Mark | None = None, *, prediction: Prediction | None = None, client: str | None = None
 ) -> Outage | None:
-    """Measure the outage after a fault, up to the start of the next incident or the end of the recording.
+    """Measure the outage after a fault, in the row of ``results`` to which that fault belongs.
 
     Args:
         recording: The recording, which may still be running.
         fault: The incident's mark. By default the latest marked incident, or else the first fault that the nodes,
             the leader key or a client's pause show.
+        prediction: That of this incident. It is left out if the outage counts from another, or further ones joined it.
         client: The client's name in the tables or in the records. By default the recording's ``main_client``.
 
     Returns:
@@ -73,58 +54,45 @@ def measure_outage(
         UsageError: The recording has no such client.
     """
     info = recording.main_client if client is None else recording.client_named(client)
-    fault = fault or find_fault(recording)
-    window = _window(recording, fault)
-    if window is None:
+    timeline = Timeline(recording)
+    rows = (row for row in timeline.rows if fault and fault.id in (mark.id for mark in row.faults))
+    row = next(rows, timeline.rows[-1])
+    outage, cause = outage_in(timeline, row, info), timeline.cause(row)
+    is_simulated = cause is None or (cause is row.marks[-1] and (fault or cause).id == cause.id)
+    return replace(outage, prediction=prediction) if outage and is_simulated else outage
+
+
+def outage_in(timeline: Timeline, row: Row, client: ClientInfo | None) -> Outage | None:
+    """Measure what happened to a client and to the leader key in one row; None if the recording has no fault."""
+    recording, fault = timeline.recording, timeline.cause(row)
+    start = _marked_fault(recording, fault) if fault else timeline.unmarked
+    if start is None:
         return None
-    leadership = _leadership(recording, window)
-    writes = _writes_and_recovery(recording, info, window, leadership) if info else _Writes(window.end)
-    last, first = (writes.gap.before, writes.gap.after) if writes.gap else (None, None)
-    failures = (
-        failures_of(recording, info, window.begin, window.next_begin) if info and not writes.is_out_of_reach else None
+    undone = [undone_at(recording, mark) or inf for mark in row.marks]
+    is_joined = fault is not None and fault is not row.marks[-1]
+    outage = Outage(
+        *start,
+        client=client.client if client else None,
+        observed_until=min(row.end, recording.end),
+        fault_until=None if max(undone, default=inf) == inf else max(undone),
+        wrote_before=False,
+        fault=replace(fault, low_seconds=None, high_seconds=None, measure=None) if fault and is_joined else fault,
+        demotions=demotions_between(recording, row.begin, row.end),
+        is_pinned=client is not None and client.pinned_to is not None,
     )
-    fault_at, fault_source = _first_effect(window, leadership, last)
-    return Outage(
-        fault_at=fault_at,
-        fault_source=fault_source,
-        client=info.client if info else None,
-        last_commit_at=last.finished if last else None,
-        key_gone_at=leadership.key_gone_at,
-        key_taken_at=leadership.key_taken_at,
-        promoted_at=leadership.promotion.at if leadership.promotion else None,
-        first_commit_at=first.finished if first else None,
-        old_leader=leadership.old_leader,
-        new_leader=leadership.new_leader,
-        old_timeline=last.timeline if last else None,
-        new_timeline=_new_timeline(first, leadership.promotion),
-        promoted_source=leadership.promotion.source if leadership.promotion else None,
-        prediction=prediction,
-        observed_until=writes.until,
-        fault_until=window.fault_until,
-        wrote_before=writes.wrote_before,
-        stalls=writes.stalls,
-        fault=fault,
-        program_end=writes.program_end,
-        is_damaged=writes.is_damaged,
-        is_contradicted=writes.is_contradicted,
-        least_gap_seconds=writes.least_gap_seconds,
-        recovery=writes.recovery,
-        pauses=writes.pauses,
-        demotions=demotions_between(recording, window.begin, window.next_begin),
-        is_promoted=_is_promoted(recording, window, leadership, first),
-        failed_attempts=None if failures is None else len(failures),
-        own_limit_seconds=_own_limit(failures or ()),
-        slowdown=writes.slowdown,
-        is_out_of_reach=writes.is_out_of_reach,
-        is_pinned=info is not None and info.pinned_to is not None,
-    )
+    if client:
+        outage = _with_writes(outage, timeline, row, client)
+        failures = None if outage.is_out_of_reach else failures_of(recording, client, row.begin, row.end)
+        if failures is not None:
+            outage = replace(outage, failed_attempts=len(failures), own_limit_seconds=_own_limit(outage, failures))
+    return _with_first_effect(_with_leaders(outage, recording, row), timeline, row)
 
 
 def demotions_between(recording: Recording, begin: float, end: float) -> int | None:
     """Count the times that a primary stopped being one, between two monotonic times; None if that is unknown."""
     if not recording.samples or recording.is_damaged(begin, end):
         return None
-    return sum(begin <= demotion.at < end for demotion in recording.primaries.demotions)
+    return sum(demotion.at < end for demotion in between(recording.primaries.demotions, begin, end))
 
 
 def failures_of(recording: Recording, client: ClientInfo, begin: float, end: float) -> list[Attempt] | None:
@@ -135,125 +103,15 @@ def failures_of(recording: Recording, client: ClientInfo, begin: float, end: flo
     if is_unread or recording.is_damaged(begin, end):
         return None
     attempts = between(recording.failures.get(client.client, []), begin, end, FINISHED)
-    return [attempt for attempt in attempts if attempt.outcome == "failed" or not client.is_program]
+    return [one for one in attempts if one.finished < end and (one.outcome == "failed" or not client.is_program)]
 
 
-def _own_limit(failures: Sequence[Attempt]) -> float | None:
-    """Return the time limit of a client that has abandoned one attempt after another, and has had no other error."""
+def _own_limit(outage: Outage, failures: Sequence[Attempt]) -> float | None:
+    """Return the time limit of a client that abandoned each of several attempts in its wait, without another error."""
+    failures = between(failures, outage.last_commit_at or inf, outage.first_commit_at or inf, FINISHED)
     if len(failures) < 2 or any(attempt.error != NO_ANSWER for attempt in failures):
         return None
     return min(attempt.seconds for attempt in failures)
-
-
-@dataclass(frozen=True, slots=True)
-class _Window:
-    """The part of a recording that belongs to one fault. Times are in monotonic seconds.
-
-    Attributes:
-        fault_at: The time of the fault.
-        source: The source of that time, as in ``Outage.fault_source``.
-        is_exact: False if the fault may have had an effect before ``fault_at``.
-        ordered_at: The earliest time at which it can have had an effect.
-        fault_until: The time at which it was undone; None if it was not.
-        end: The start of the next incident, or the end of the recording.
-        next_begin: The ``begin`` of the next incident, so that what is counted belongs to only one; else infinite.
-        spares_programs: Whether the fault only cuts off the built-in client's network, in which no program runs.
-    """
-
-    fault_at: float
-    source: str
-    is_exact: bool
-    ordered_at: float
-    fault_until: float | None
-    end: float
-    next_begin: float
-    spares_programs: bool
-
-    @property
-    def begin(self) -> float:
-        """The time from which events count."""
-        return self.ordered_at - MARK_DELAY_SECONDS
-
-
-def _window(recording: Recording, fault: Mark | None) -> _Window | None:
-    """Return the window of a marked fault, else of the first unmarked one; None if there was no fault."""
-    at, source = _marked_fault(recording, fault) if fault else _unmarked_fault(recording)
-    if at is None:
-        return None
-    ordered_at = fault.ordered_at if fault and fault.ordered_at is not None else at
-    hiding_stall = recording.stalls.hides(at) if fault is None or fault.origin != "declared" else None
-    if hiding_stall:
-        ordered_at = min(ordered_at, hiding_stall.begin)
-    is_exact = source != "mark" and not hiding_stall
-    following = _next_fault(recording, fault, at)
-    ends = (following.at, following.begun_at - MARK_DELAY_SECONDS) if following else (recording.end, float("inf"))
-    undone_at = _undone_at(recording, fault) if fault else None
-    spares_programs = fault is not None and (fault.cuts_only_client or fault.what == "primary-cut-from-client")
-    return _Window(at, source, is_exact, ordered_at, undone_at, *ends, spares_programs)
-
-
-def _undone_at(recording: Recording, fault: Mark) -> float | None:
-    """Return when a fault was undone. A mark ends with the whole repair, and a node that runs again acts at once."""
-    if fault.until is None:
-        return None
-    changes = between(recording.node_changes, fault.at, fault.until)
-    starts = (change.at for change in changes if change.node in fault.nodes and change.state == "running")
-    return next(starts, fault.until)
-
-
-def _next_fault(recording: Recording, fault: Mark | None, fault_at: float) -> Mark | None:
-    position = bisect_right(recording.faults, fault_at, key=AT)
-    later_marks = recording.faults[position : position + 2]  # the first may be the fault's own
-    return next((mark for mark in later_marks if not (fault and mark.id == fault.id)), None)
-
-
-@dataclass(frozen=True, slots=True)
-class _Leadership:
-    """What happened to the leader key after a fault. ``released_at`` is ``key_gone_at`` if etcd's watch saw it."""
-
-    old_leader: str | None = None
-    new_leader: str | None = None
-    key_gone_at: float | None = None
-    key_taken_at: float | None = None
-    released_at: float | None = None
-    promotion: NodeEvent | None = None
-
-
-def _leadership(recording: Recording, window: _Window) -> _Leadership:
-    old_key = last_holder(recording.keys, window.ordered_at)
-    release, acquisition = _key_changes(between(recording.keys, window.begin, window.end), old_key)
-    if recording.is_damaged(old_key.at if old_key else window.begin, acquisition.at if acquisition else window.end):
-        return _Leadership()
-    old_leader = old_key.holder if old_key else None
-    gone_at = _change_time(recording, release or acquisition)
-    released_at = gone_at if release and release.exact else None
-    if acquisition is None:
-        return _Leadership(old_leader, old_leader, gone_at, None, released_at, None)
-    promotion = _promotion(between(recording.events, gone_at or window.ordered_at, window.end), acquisition.holder)
-    taken_at = _change_time(recording, acquisition)
-    return _Leadership(old_leader, acquisition.holder, gone_at, taken_at, released_at, promotion)
-
-
-def _is_promoted(recording: Recording, window: _Window, leadership: _Leadership, first_commit: Attempt | None) -> bool:
-    """Return whether the member that has acquired the leader key is known to have become a primary."""
-    leader = leadership.new_leader
-    if leadership.promotion is not None or (first_commit is not None and first_commit.node == leader):
-        return True
-    return any(change.member == leader for change in between(recording.primaries.promotions, window.begin, window.end))
-
-
-def _first_effect(window: _Window, leadership: _Leadership, last_commit: Attempt | None) -> tuple[float, str]:
-    """Return the time of the fault and its source. An action takes time, and may have an effect before it completes."""
-    at = window.fault_at if leadership.released_at is None else min(window.fault_at, leadership.released_at)
-    if not window.is_exact and last_commit and window.ordered_at <= last_commit.finished < at:
-        return last_commit.finished, "client"
-    return at, window.source
-
-
-def _new_timeline(first_commit: Attempt | None, promotion: NodeEvent | None) -> int | None:
-    if promotion and first_commit and first_commit.node not in (None, promotion.node):  # after a further failover
-        return promotion.timeline
-    return (first_commit.timeline if first_commit else None) or (promotion.timeline if promotion else None)
 
 
 def _marked_fault(recording: Recording, fault: Mark) -> tuple[float, str]:
@@ -268,56 +126,46 @@ def _marked_fault(recording: Recording, fault: Mark) -> tuple[float, str]:
     return fault.at, "mark"
 
 
-def _unmarked_fault(recording: Recording) -> tuple[float | None, str]:
-    """Return the time and source of an unmarked fault: the cluster's first change, unless a pause ended before it."""
-    at, source = _first_change(recording)
-    pauses = (pause for client in recording.clients for pause in all_pauses(recording, client))
-    outages = [pause for pause in pauses if pause.seconds > BRIEF_SECONDS]
-    first = min(outages, key=lambda pause: pause.before.finished, default=None)
-    if first and (at is None or source == "sample" or (first.after is not None and first.after.finished < at)):
-        return min(first.before.finished, at or float("inf")), "client"
-    return at, source
+def _with_first_effect(outage: Outage, timeline: Timeline, row: Row) -> Outage:
+    """Correct the time of the fault. An action takes time, and may have an effect before it completes."""
+    at, ordered_at = outage.fault_at, timeline.ordered_at(outage.fault, outage.fault_at)
+    is_exact = outage.fault_source != "mark" and ordered_at >= (outage.fault.begun_at if outage.fault else at)
+    releases = (one.release for one in row.failovers if one.release and one.begin >= ordered_at - MARK_DELAY_SECONDS)
+    at = min([at, *filter(None, (_change_time(timeline.recording, key) for key in releases if key.exact))])
+    if not is_exact and outage.last_commit_at is not None and ordered_at <= outage.last_commit_at < at:
+        return replace(outage, fault_at=outage.last_commit_at, fault_source="client")
+    return replace(outage, fault_at=at)
 
 
-def _first_change(recording: Recording) -> tuple[float | None, str]:
-    """Return the time and source of the first node to stop running, else of the first key loss, else of a demotion."""
-    running_nodes: set[str] = set()
-    for change in recording.node_changes:
-        if change.state == "running":
-            running_nodes.add(change.node)
-        elif change.node in running_nodes:
-            return change.at, "lxc"
-    for event in recording.keys:
-        if event.state == "absent" and event.exact:
-            return event.at, "etcd watch"
-    return next(((demotion.at, "sample") for demotion in recording.primaries.demotions), (None, ""))
-
-
-def last_holder(keys: Sequence[KeyEvent], at: float) -> KeyEvent | None:
-    """Find the last holder of the leader key before a fault.
-
-    Releases are ignored, because a release caused by the fault may be slightly older than the fault's mark.
-
-    Args:
-        keys: The changes of the leader key, in time order.
-        at: The time of the fault, in monotonic seconds.
-
-    Returns:
-        The last event in which a member held the key; None if there is none.
-    """
-    earlier_events = (keys[position] for position in reversed(range(bisect_right(keys, at, key=AT))))
-    return next((event for event in earlier_events if event.state == "held"), None)
-
-
-def _key_changes(keys: Iterable[KeyEvent], old_key: KeyEvent | None) -> tuple[KeyEvent | None, KeyEvent | None]:
-    """Return the loss of the leader key and its next acquisition. The old holder counts only after a loss."""
-    release: KeyEvent | None = None
-    for event in keys:
-        if event.state == "absent":
-            release = release or event
-        elif event.state == "held" and (release or old_key is None or event.holder != old_key.holder):
-            return release, event
-    return release, None
+def _with_leaders(outage: Outage, recording: Recording, row: Row) -> Outage:
+    """Add the holders of the leader key, and the times of the failovers in the client's wait, or else of the first."""
+    failovers, old_key = row.failovers, last_holder(recording.keys, row.begin)
+    last = failovers[-1] if failovers else None
+    if recording.is_damaged(old_key.at if old_key else row.begin, min(last.end if last else inf, row.end)):
+        return outage
+    if last is None:
+        key = old_key or last_holder(recording.keys, row.end)
+        return replace(outage, old_leader=key.holder, new_leader=key.holder) if key else outage
+    since, until = outage.last_commit_at or inf, outage.first_commit_at or inf
+    timed = [failover for failover in failovers if since < failover.end and failover.begin < until] or failovers[:1]
+    promotion, holders = timed[-1].promotion, [one.acquisition.holder or "" for one in failovers if one.acquisition]
+    successor = holders[-1] if holders else None
+    first_commit = between(recording.commits.get(outage.client or "", []), until, until, FINISHED)
+    writers = {commit.node for commit in first_commit}
+    sampled = {change.member for change in between(recording.primaries.promotions, row.begin, row.end)}
+    latest = next((one.promotion for one in reversed(failovers) if one.acquisition), None)
+    return replace(
+        outage,
+        key_gone_at=_change_time(recording, timed[0].release or timed[0].acquisition),
+        key_taken_at=_change_time(recording, timed[-1].acquisition),
+        promoted_at=promotion.at if promotion else None,
+        promoted_source=promotion.source if promotion else None,
+        old_leader=failovers[0].old_leader,
+        new_leader=successor if last.acquisition else None,
+        holders=tuple(holders),
+        new_timeline=max(outage.new_timeline or 0, (latest.timeline if latest else None) or 0) or None,
+        is_promoted=latest is not None or successor in writers | sampled,
+    )
 
 
 def _change_time(recording: Recording, event: KeyEvent | None) -> float | None:
@@ -325,91 +173,74 @@ def _change_time(recording: Recording, event: KeyEvent | None) -> float | None:
     return None if event is None or recording.stalls.hides(event.at) else event.at
 
 
-def _promotion(events: Iterable[NodeEvent], leader: str | None) -> NodeEvent | None:
-    """Return the new leader's promotion: from its history file, else its first report as the leader."""
-    promotions = [event for event in events if event.node == leader and event.what in ("promoted", "leads")]
-    return min(promotions, key=lambda event: (event.what != "promoted", event.at), default=None)
-
-
-@dataclass(frozen=True, slots=True)
-class _Writes:
-    """What happened to one client after a fault, until ``until``. The other fields are those of ``Outage``."""
-
-    until: float
-    wrote_before: bool = False
-    gap: Pause | None = None
-    stalls: tuple[Stall, ...] = ()
-    program_end: ProgramEnd | None = None
-    is_damaged: bool = False
-    is_contradicted: bool = False
-    least_gap_seconds: float = LEAST_GAP_SECONDS
-    recovery: Recovery = field(default_factory=Recovery)
-    pauses: tuple[Pause, ...] | None = None
-    slowdown: Slowdown = field(default_factory=Slowdown)
-    is_out_of_reach: bool = False
-
-
-def _writes_and_recovery(recording: Recording, client: ClientInfo, window: _Window, leadership: _Leadership) -> _Writes:
-    """Measure a client against its pace before the recording's first fault, which no earlier incident has slowed."""
-    baseline = baseline_of(recording, client.client, min(window.begin, first_fault_at(recording, window.begin)))
-    client = with_pace(client, baseline)
-    writes = _writes(recording, client, window, leadership)
-    if not writes.wrote_before or writes.is_damaged:
-        return writes
-    if writes.program_end is not None and writes.program_end.is_pattern_slow:
-        return _Writes(writes.until, True, program_end=writes.program_end)
-    if client.is_program and window.spares_programs:
-        return _Writes(writes.until, True, program_end=writes.program_end, is_out_of_reach=True)
-    if client.is_program and impossible_commit(recording, client.client, window.begin, writes.until):
-        return _Writes(writes.until, True, program_end=writes.program_end, is_contradicted=True)
-    end = writes.until if window.fault_until is None else min(writes.until, window.fault_until - MARK_DELAY_SECONDS)
-    exited = writes.program_end
-    has_crashed = exited is not None and bool(exited.status) and exited.at <= end
-    if exited is not None and exited.status == 0:  # it has finished its work
-        end = min(end, exited.at)
-    begin = window.fault_at if writes.gap is None else writes.gap.after.finished if writes.gap.after else end
-    recovery = measure_recovery(recording, client, baseline, begin, end)
-    during = Period(recording, client.client, window.fault_at, end)
+def _with_writes(outage: Outage, timeline: Timeline, row: Row, client: ClientInfo) -> Outage:
+    """Add a client's pauses, and the longest with the stalls in it or, without a pause, its notable stalls."""
+    recording, name = timeline.recording, client.client
+    writes, ended = timeline.writes[name], recording.program_ends.get(name)
+    end = min(outage.observed_until, recording.client_ends.get(name, inf))
+    outage = replace(outage, observed_until=end, program_end=ended if ended and ended.at <= row.end else None)
+    if not writes.commits or writes.commits[0].finished > outage.fault_at:
+        return replace(outage, is_damaged=recording.is_damaged(recording.begin, outage.fault_at))
+    pauses, gap = _pauses(outage, timeline, row, client)
+    since, until = (gap.before.finished, gap.end) if gap else (row.begin, min(end, row.latest_pause_at))
+    is_cut_off = all(mark.cuts_only_client or mark.what == "primary-cut-from-client" for mark in row.marks)
+    outage = replace(outage, wrote_before=True, is_damaged=recording.is_damaged(min(since, row.begin), until))
+    if client.is_program and outage.was_observed:
+        outage = replace(outage, is_out_of_reach=bool(row.marks) and is_cut_off)
+        outage = replace(outage, is_contradicted=bool(impossible_commit(recording, name, row.begin, end)))
+    if not outage.was_observed:
+        return outage
+    stalls = recording.stalls.between(name, since, until, max(until, end))
+    is_counted = not recording.is_damaged(row.begin, max([min(end, row.latest_pause_at), *(one.end for one in pauses)]))
+    outage = replace(
+        outage,
+        stalls=stalls_between(stalls if gap else notable(stalls), since, until),
+        pauses=tuple(pauses) if is_counted else None,
+        least_gap_seconds=writes.least_gap_seconds,
+        has_committed=writes.commits[-1].finished > (row.marks[-1].at if row.marks else outage.fault_at),
+    )
+    outage = _with_pace(outage, timeline, row, gap)
+    if gap is None:
+        return outage
     return replace(
-        writes,
-        slowdown=measure_slowdown(recording, client, baseline, during, writes.pauses or ()),
-        least_gap_seconds=least_gap_seconds(client.rate, client.usual_pause),
-        recovery=replace(recovery, is_complete=False) if has_crashed else recovery,
+        outage,
+        last_commit_at=gap.before.finished,
+        first_commit_at=gap.end if gap.after else None,
+        old_timeline=gap.before.timeline,
+        new_timeline=gap.after.timeline if gap.after else None,
+        observed_until=end if gap.after else gap.end,
+        is_inherited=gap not in pauses,
     )
 
 
-def _writes(recording: Recording, client: ClientInfo, window: _Window, leadership: _Leadership) -> _Writes:
-    """Find the client's pauses, and the longest with the stalls in it or, without a pause, its notable stalls."""
-    begin, end = window.begin, min(window.end, recording.client_ends.get(client.client, window.end))
-    program_end = recording.program_ends.get(client.client)
-    if program_end is not None and program_end.at > window.end:
-        program_end = None
-    all_commits = recording.commits.get(client.client, [])
-    if not all_commits or all_commits[0].finished > window.fault_at:
-        return _Writes(end, program_end=program_end, is_damaged=recording.is_damaged(recording.begin, window.fault_at))
-    # With the last commit before the window and the first one after it.
-    first, last = bisect_left(all_commits, begin, key=FINISHED), bisect_right(all_commits, end, key=FINISHED)
-    commits = all_commits[max(first - 1, 0) : last + 1]
-    latest_begin = float("inf") if window.fault_until is None else window.fault_until + AFTERMATH_SECONDS
-    stalls = recording.stalls.between(client.client, commits[0].at, max(commits[-1].finished, end), end)
-    exited = program_end if program_end is not None and program_end.status is not None else None
-    pauses = find_pauses(commits, client, begin, commits[-1].finished if exited else end, latest_begin, stalls)
+def _pauses(outage: Outage, timeline: Timeline, row: Row, client: ClientInfo) -> tuple[list[Pause], Pause | None]:
+    """Return a client's pauses in a row and the longest; without an outage there, the one that it was already in."""
+    writes, pauses = timeline.writes[client.client], row.pauses.get(client.client, [])
     gap = max(pauses, key=attrgetter("seconds"), default=None)
-    if exited and not _outlived_fault(exited, commits[-1], gap, leadership):
-        pauses.append(gap := pause_after(commits[-1], None, end, stalls))
-    if gap is None:
-        since, until, stalls = begin, min(end, latest_begin), tuple(notable(stalls))
-    else:
-        since, until = gap.before.finished, gap.after.finished if gap.after else end
-    if recording.is_damaged(min(since, begin), until):
-        return _Writes(end, True, program_end=program_end, is_damaged=True)
-    ends = [pause.after.finished if pause.after else end for pause in pauses]
-    counted = None if recording.is_damaged(begin, max([min(end, latest_begin), *ends])) else tuple(pauses)
-    return _Writes(end, True, gap, stalls_between(stalls, since, until), program_end, pauses=counted)
+    if (ended := outage.program_end) is None or ended.status is None:
+        inherited = timeline.pause_at(client, row.begin + MARK_DELAY_SECONDS)
+        return pauses, inherited if inherited and (gap is None or not timeline.is_outage(gap)) else gap
+    # A program that exited had resumed if it wrote to the new leader or, without one, went on to finish its work.
+    closed, last_at = [pause for pause in pauses if pause.after], writes.commits[-1].finished
+    taken_at = next((failover.acquisition.at for failover in row.failovers if failover.acquisition), None)
+    if last_at > taken_at if taken_at is not None else closed and ended.status == 0:
+        return closed, max(closed, key=attrgetter("seconds"), default=None)
+    end, due_at = max(outage.observed_until, last_at), last_at + writes.least_gap_seconds
+    gap = writes.pause_after(len(writes.commits) - 1, end, due_at)
+    is_own = closed != pauses or row is timeline.rows[0] or row.begin <= min(ended.at, due_at)
+    return [*closed, gap] if is_own else closed, gap
 
 
-def _outlived_fault(end: ProgramEnd, last_commit: Attempt, gap: Pause | None, leadership: _Leadership) -> bool:
-    """Return whether a program that exited had resumed first: on the new leader or, without one, to finish its work."""
-    if leadership.key_taken_at is not None:
-        return last_commit.finished > leadership.key_taken_at
-    return gap is not None and end.status == 0
+def _with_pace(outage: Outage, timeline: Timeline, row: Row, gap: Pause | None) -> Outage:
+    """Add a client's rates and latencies, from the row's first fault to the last undo."""
+    recording, writes, ended = timeline.recording, timeline.writes[outage.client or ""], outage.program_end
+    begin = _marked_fault(recording, row.marks[0])[0] if row.marks else outage.fault_at
+    end = min(outage.observed_until, (outage.fault_until or inf) - MARK_DELAY_SECONDS)
+    has_crashed = ended is not None and bool(ended.status) and ended.at <= end
+    if ended is not None and ended.status == 0:  # it has finished its work
+        end = min(end, ended.at)
+    resumed_at = outage.fault_at if gap is None else gap.end if gap.after else end
+    during = Period(recording, writes.client.client, begin, end)
+    pace = measure_pace(recording, writes, during, resumed_at, [*(outage.pauses or ()), *filter(None, [gap])])
+    pace = replace(pace, slow_stretch=slow_stretch(recording, writes, row.begin, row.end))
+    return replace(outage, pace=replace(pace, recovered=False) if has_crashed else pace)

@@ -1,14 +1,24 @@
-"""Finds the pauses between a client's commits, and learns which ones are ordinary for a user's program."""
+"""Finds the pauses and the slow stretches between a client's commits, and learns a program's ordinary pace."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from heapq import nlargest
 from itertools import pairwise
+from operator import attrgetter
 from statistics import median
+from typing import NamedTuple
 
-from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, MARK_DELAY_SECONDS, Pause, are_close, wait_bounds
+from labhelpers.recording.analysis.times import (
+    BRIEF_SECONDS,
+    LEAST_GAP_SECONDS,
+    MARK_DELAY_SECONDS,
+    Pause,
+    are_close,
+    wait_bounds,
+)
 from labhelpers.recording.records import Attempt, ClientInfo
 from labhelpers.recording.stalls import Stall, running_seconds, stalls_between
 from labhelpers.recording.storage import FINISHED, Recording, between
@@ -20,86 +30,124 @@ MIN_USUAL_PAUSES = 2
 WARM_UP_SECONDS = 2.0
 """The time after a client's first commit in which a pool still connects its workers."""
 LONGEST_BASELINE_SECONDS = 60.0
+LEAST_RATE_SECONDS = 4.0
+SLOW_SHARE = 2 / 3
+"""A gap of this share of the shortest pause is longer than the client's pace explains."""
+OUTSTANDING_FACTOR, NEIGHBOURS = 4.0, 3
+"""A gap stands out if it is so many times as long as the gaps around it, of which so many count on each side."""
+SLOWEST_COMMIT_SECONDS = 10.0
 
 
 def least_gap_seconds(rate: float | None, usual_pause: float | None = None) -> float:
-    """Return the shortest pause between commits that counts as an outage, in seconds.
-
-    Args:
-        rate: The client's commits a second; None if it commits as fast as possible.
-        usual_pause: The seconds for which a program pauses by itself.
-    """
+    """Return the seconds of a client's shortest pause, given its commits a second and a program's usual pause."""
     return max(LEAST_GAP_SECONDS, MIN_MISSED_COMMITS / rate if rate else 0.0, MIN_USUAL_PAUSES * (usual_pause or 0.0))
 
 
-def pauses_between(moments: Sequence[float], least: float, stalls: Sequence[Stall]) -> Iterator[tuple[int, float]]:
-    """Yield the position of each moment that is followed by a pause, and the pause's seconds.
+def seconds_for_rate(client: ClientInfo) -> float:
+    """Return the shortest period that gives a client's rate. It spans several commits, or several batches."""
+    return max(LEAST_RATE_SECONDS, 2 * least_gap_seconds(client.rate, client.usual_pause))
+
+
+class Gap(NamedTuple):
+    """A time without a commit: a pause from ``due_at`` on, unless it is one of a run of slow commits."""
+
+    begin: float
+    end: float
+    due_at: float
+    is_slow: bool
+
+
+def find_gaps(
+    intervals: Iterable[tuple[float, float]], least: float, stalls: Sequence[Stall], failures: Sequence[float]
+) -> Iterator[Gap]:
+    """Tell pauses from slow commits. A pause stands out from the gaps around it, or an attempt has failed in it.
 
     Args:
-        moments: The times of a client's commits in ascending order, and any start or end of the period examined.
+        intervals: The times between a client's commits. These and the following are in time order.
         least: The shortest pause that counts, in seconds.
-        stalls: The client's own stalls, which are subtracted from each pause.
+        stalls: The client's own stalls, which are subtracted.
+        failures: The times at which its attempts failed.
     """
-    for position, (begin, end) in enumerate(pairwise(moments)):
-        if end - begin >= least and (seconds := running_seconds(stalls, begin, end)) >= least:
-            yield position, seconds
+    runs: list[list[tuple[float, float, float]]] = []
+    slow = SLOW_SHARE * least
+    for begin, end in intervals:
+        if end - begin >= slow and (seconds := running_seconds(_touching(stalls, begin, end), begin, end)) >= slow:
+            if not runs or begin - runs[-1][-1][1] >= least:
+                runs.append([])
+            runs[-1].append((begin, end, seconds))
+    for run in runs:
+        lengths = [seconds for _, _, seconds in run] if run[-1][1] - run[0][0] >= BRIEF_SECONDS else []
+        for position, (begin, end, seconds) in enumerate(run):
+            earlier = lengths[max(position - NEIGHBOURS, 0) : position]
+            later = lengths[position + 1 : position + 1 + NEIGHBOURS]
+            is_slow = seconds <= _tolerance([*earlier, *later]) and not between(failures, begin, end, float)
+            if is_slow or seconds >= least:
+                yield Gap(begin, end, min(begin + max(least, _tolerance(earlier)), end), is_slow)
 
 
-def find_pauses(
-    commits: Sequence[Attempt],
-    client: ClientInfo,
-    begin: float,
-    end: float,
-    latest_begin: float = float("inf"),
-    stalls: Sequence[Stall] = (),
-) -> list[Pause]:
-    """Find a client's pauses in a period, in time order. Times are monotonic seconds.
+def _tolerance(neighbours: Iterable[float]) -> float:
+    """Return the longest gap that does not stand out from these. One of them may be an accident."""
+    second = nlargest(2, [0.0, 0.0, *(seconds for seconds in neighbours if seconds <= SLOWEST_COMMIT_SECONDS)])[1]
+    return min(OUTSTANDING_FACTOR * second, SLOWEST_COMMIT_SECONDS)
+
+
+def _touching(stalls: Sequence[Stall], begin: float, end: float) -> Sequence[Stall]:
+    first = bisect_left(stalls, begin, key=attrgetter("end"))
+    return stalls[first : bisect_right(stalls, end, key=attrgetter("begin"))]
+
+
+class Writes:
+    """All that happened to one client, whatever the cause. Times are monotonic seconds.
 
     Args:
-        commits: Its acknowledged attempts, sorted by the time at which they finished.
-        client: The client, whose pace determines the shortest pause that counts.
-        begin: A pause must end after this time.
-        end: A pause must start before this time.
-        latest_begin: A pause must not start after this time.
-        stalls: The client's own stalls, which are subtracted from each pause.
+        calm_until: The start of the first fault; None if there is none, or it is not yet known.
+
+    Attributes:
+        client: The client, with its measured pace if it is a program.
+        baseline: The period that every figure "before" describes.
+        pauses: Its pauses, in time order. One that spans a damage may be none.
+        known_pauses: The same; None if it has no commits, or some may be missing.
+        slow_stretches: The start and the end of each run of slow commits.
     """
-    least = least_gap_seconds(client.rate, client.usual_pause)
-    moments = [*(commit.finished for commit in commits), end]
-    return [
-        pause_after(commits[position], commits[position + 1] if position + 1 < len(commits) else None, end, stalls)
-        for position, _ in pauses_between(moments, least, stalls)
-        if moments[position + 1] > begin and moments[position] <= min(end - least, latest_begin)
-    ]
 
+    def __init__(self, recording: Recording, client: ClientInfo, calm_until: float | None) -> None:
+        name, ended = client.client, recording.program_ends.get(client.client)
+        self.commits = recording.commits.get(name, [])
+        self.end = min(recording.client_ends.get(name, recording.end), ended.at if ended else recording.end)
+        self.stalls = recording.stalls.of(name, self.end)
+        until = min(self.end, recording.begin + LONGEST_BASELINE_SECONDS) if calm_until is None else calm_until
+        self.baseline = baseline_of(recording, name, until - MARK_DELAY_SECONDS)
+        has_pace = calm_until is None and client.rate is not None  # it was measured at the program's start
+        self.client = client if has_pace else with_pace(client, self.baseline)
+        self.least_gap_seconds = least_gap_seconds(self.client.rate, self.client.usual_pause)
+        if not client.is_program and self.baseline.seconds < seconds_for_rate(client):  # it needs no warm-up
+            self.baseline = Period(recording, name, recording.begin, until)
+        self.latency_ms = latency_ms(self.commits if calm_until is None else self.baseline.commits)
+        self.pauses: list[Pause] = []
+        self.slow_stretches: list[tuple[float, float]] = []
+        failures = [attempt.finished for attempt in recording.failures.get(name, ())]
+        moments = [*(commit.finished for commit in self.commits), self.end]
+        for gap in find_gaps(pairwise(moments), self.least_gap_seconds, self.stalls, failures):
+            if gap.begin > self.end - self.least_gap_seconds:  # the client was being stopped
+                break
+            if not gap.is_slow:
+                position = bisect_right(self.commits, gap.begin, key=FINISHED) - 1
+                self.pauses.append(self.pause_after(position, gap.end, gap.due_at))
+            elif self.slow_stretches and gap.begin - self.slow_stretches[-1][1] < self.least_gap_seconds:
+                self.slow_stretches[-1] = self.slow_stretches[-1][0], gap.end
+            else:
+                self.slow_stretches.append((gap.begin, gap.end))
+        is_known = self.commits and not recording.damage and not (ended and ended.is_pattern_slow)
+        self.known_pauses = self.pauses if is_known else None
 
-def pause_after(before: Attempt, after: Attempt | None, end: float, stalls: Sequence[Stall]) -> Pause:
-    """Measure a pause. A response that was read after a stall may have arrived at its start, so it starts there."""
-    if stalls_in_attempt := stalls_between(stalls, before.at, before.finished):
-        before = replace(before, finished=stalls_in_attempt[0].begin)
-    until = after.finished if after else end
-    least, most = wait_bounds(before.finished, until, stalls_between(stalls, before.finished, until))
-    return Pause(before, after, most if are_close(least, most) else least)
-
-
-def all_pauses(recording: Recording, client: ClientInfo) -> list[Pause]:
-    """Find a client's pauses in a whole recording, whatever their cause. Damage may hide commits, and is no pause."""
-    name, ended = client.client, recording.program_ends.get(client.client)
-    end = min(recording.client_ends.get(name, recording.end), ended.at if ended else recording.end)
-    if recording.faults or client.rate is None:  # otherwise it has the pace that was measured at its start
-        calm_until = first_fault_at(recording, min(end, recording.begin + LONGEST_BASELINE_SECONDS))
-        client = with_pace(client, baseline_of(recording, name, calm_until))
-    commits, stalls = recording.commits.get(name, []), recording.stalls.of(name, end)
-    return [
-        pause
-        for pause in find_pauses(commits, client, recording.begin, end, stalls=stalls)
-        if not recording.is_damaged(pause.before.finished, pause.after.finished if pause.after else end)
-    ]
-
-
-def first_fault_at(recording: Recording, default: float) -> float:
-    """Return the time up to which no incident of a recording has had an effect, in monotonic seconds."""
-    starts = (fault.begun_at - MARK_DELAY_SECONDS for fault in recording.faults if fault.at >= recording.begin)
-    return next(starts, default)
+    def pause_after(self, position: int, end: float, due_at: float) -> Pause:
+        """Measure a pause. A response read after a stall may have arrived at its start, so the pause starts there."""
+        before, *after = self.commits[position : position + 2]
+        stalls = _touching(self.stalls, before.at, end)
+        if stalls_in_attempt := stalls_between(stalls, before.at, before.finished):
+            before = replace(before, finished=stalls_in_attempt[0].begin)
+        least, most = wait_bounds(before.finished, end, stalls_between(stalls, before.finished, end))
+        return Pause(before, after[0] if after else None, end, due_at, most if are_close(least, most) else least)
 
 
 class Period:
@@ -116,15 +164,21 @@ class Period:
         self.stalls = recording.stalls.between(client, self.begin, end, end)
         self.seconds = running_seconds(self.stalls, self.begin, end)
 
-    @property
-    def latency_ms(self) -> float | None:
-        """The median duration of the commits; None if none is known."""
-        latencies = [latency for commit in self.commits if (latency := commit.latency_ms) is not None]
-        return median(latencies) if latencies else None
+    def gaps(self, least: float) -> Iterator[tuple[int, float]]:
+        """Yield the position of each commit that is followed by so many seconds without one, and these seconds."""
+        for position, (begin, end) in enumerate(pairwise([*self.times, self.end])):
+            if end - begin >= least and (seconds := running_seconds(self.stalls, begin, end)) >= least:
+                yield position, seconds
 
     def longest_silence(self, times: Sequence[float]) -> float:
         """Return the longest part of the period without one of these times, in seconds."""
         return max(later - earlier for earlier, later in pairwise([self.begin, *times, self.end]))
+
+
+def latency_ms(commits: Iterable[Attempt]) -> float | None:
+    """Return the median duration of commits; None if none is known."""
+    latencies = [latency for commit in commits if (latency := commit.latency_ms) is not None]
+    return median(latencies) if latencies else None
 
 
 def baseline_of(recording: Recording, client: str, until: float) -> Period:
@@ -138,6 +192,6 @@ def with_pace(client: ClientInfo, baseline: Period) -> ClientInfo:
     """Add a program's measured rate and usual pause. That is its second longest, because one may be an accident."""
     if not client.is_program or len(baseline.times) < 2 or baseline.seconds <= 0:
         return client
-    pauses = pauses_between(baseline.times, LEAST_GAP_SECONDS / MIN_USUAL_PAUSES, baseline.stalls)
-    usual_pause = nlargest(2, [0.0, 0.0, *(seconds for _, seconds in pauses)])[1]
+    gaps = (gap for gap in baseline.gaps(LEAST_GAP_SECONDS / MIN_USUAL_PAUSES) if gap[0] + 1 < len(baseline.times))
+    usual_pause = nlargest(2, [0.0, 0.0, *(seconds for _, seconds in gaps)])[1]
     return replace(client, rate=len(baseline.times) / baseline.seconds, usual_pause=usual_pause)

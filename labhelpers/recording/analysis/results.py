@@ -7,68 +7,51 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from math import inf
 from operator import itemgetter
 
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.contradictions import impossible_commit
-from labhelpers.recording.analysis.outage import demotions_between, failures_of, last_holder, measure_outage
-from labhelpers.recording.analysis.pauses import Period, all_pauses
+from labhelpers.recording.analysis.outage import demotions_between, failures_of, outage_in
+from labhelpers.recording.analysis.pauses import Writes
 from labhelpers.recording.analysis.split_brain import SAMPLED_SECONDS, SplitBrain, member_lanes, writers_of
-from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS, Pause
+from labhelpers.recording.analysis.timeline import Row, Timeline, last_holder, lasts
+from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
 from labhelpers.recording.analysis.wording import Outage
-from labhelpers.recording.records import PROGRAM, ROUND_TRIP, SWITCHOVER, Attempt, ClientInfo, Mark, ProgramEnd
+from labhelpers.recording.records import PROGRAM, ROUND_TRIP, Attempt, ClientInfo, Mark, ProgramEnd
 from labhelpers.recording.storage import AT, Recording
 
 
 @dataclass(frozen=True, slots=True)
 class ClientResult:
-    """What one incident did to one client.
+    """What one incident did to one client. The figures are named like their columns in ``results``.
 
     Attributes:
-        client: The client.
-        outage: Its outage; None if there was no fault.
-        lost: The number of its acknowledged commits that this incident lost.
-        latency_ms: The median duration of its commits since the incident before.
-        program_end: The end of a program, if it came before the next incident.
-        pauses: Its pauses; those of the whole recording if there was no fault.
-        failed_attempts: The number of its attempts that failed.
-        names_nodes: Whether its commits tell which node acknowledged them; None if it never committed.
+        outage: Its outage; None if there was no fault. The figures then are those of the whole recording.
+        writes: What happened to it in the whole recording.
+        program_end: The end of a program, if it came before the next row.
     """
 
     client: ClientInfo
     outage: Outage | None
-    lost: int | None
-    latency_ms: float | None
+    lost_commits: int | None
+    writes: Writes
     program_end: ProgramEnd | None
-    pauses: tuple[Pause, ...] | None
+    outages: int | None
+    downtime_seconds: float | None
     failed_attempts: int | None
-    names_nodes: bool | None
-
-    @property
-    def outages(self) -> int | None:
-        """The number of its pauses."""
-        if self.outage is not None:
-            return self.outage.outages
-        return None if self.pauses is None else len(self.pauses)
-
-    @property
-    def downtime_seconds(self) -> float | None:
-        """The total of its pauses."""
-        if self.outage is not None:
-            return self.outage.downtime_seconds
-        return None if self.pauses is None else sum(pause.seconds for pause in self.pauses)
 
 
 @dataclass(frozen=True, slots=True)
 class IncidentResult:
-    """The result of one set of simultaneous faults.
+    """The result of one row: an incident, and those that joined it.
 
     Attributes:
-        faults: Their marks, the latest one last. Empty for an unmarked fault, and for a recording without any.
-        outage: The outage of the recording's main client after the latest of them; None if there was no fault.
+        row: Its period and its marks.
+        outage: The outage of the recording's main client; None if there was no fault.
         clients: The result of each client.
         split_brain_seconds: The time in which two nodes both acknowledged commits.
         two_primaries_seconds: The time in which two nodes were primaries, which includes that.
@@ -76,7 +59,7 @@ class IncidentResult:
         strengths: The strengths of the faults by their names, and the round trip of any distance.
     """
 
-    faults: tuple[Mark, ...]
+    row: Row
     outage: Outage | None
     clients: tuple[ClientResult, ...]
     split_brain_seconds: float | None
@@ -85,7 +68,7 @@ class IncidentResult:
     strengths: Mapping[str, float | None]
 
     @property
-    def lost(self) -> int | None:
+    def lost_commits(self) -> int | None:
         """The known lost commits of all clients."""
         return total_lost(self.clients)
 
@@ -107,59 +90,47 @@ class IncidentResult:
 
 def total_lost(clients: Iterable[ClientResult]) -> int | None:
     """Add up the lost commits of those clients that were audited; None if none was."""
-    counts = [client.lost for client in clients if client.lost is not None]
+    counts = [client.lost_commits for client in clients if client.lost_commits is not None]
     return sum(counts) if counts else None
 
 
 def results_of(recording: Recording, accounts: Sequence[Account] = ()) -> list[IncidentResult]:
-    """Measure every incident of a recording, in time linear in its size.
-
-    Args:
-        accounts: The commit audits. The losses of a client without one are unknown.
-
-    Returns:
-        The incidents in time order. A recording without a marked incident has one result too.
-    """
-    accounts = credible(recording, accounts)
-    stages = list(stages_of(recording))
-    starts = [faults[-1].begun_at - MARK_DELAY_SECONDS if faults else recording.begin for faults in stages]
+    """Measure every row of a recording, in time linear in its size. A client without an audit has unknown losses."""
+    accounts, timeline = credible(recording, accounts), Timeline(recording)
+    starts = [row.begin if row.marks else recording.begin for row in timeline.rows]
     blame = _Blame(recording, accounts, starts)
     losses = {account.client: blame.losses(account) for account in accounts}
     writers = writers_of(recording.attempts)
     acknowledged = blame.seconds_of(writers.split_brains(lanes=()))
     primaries = blame.seconds_of(writers.split_brains(member_lanes(recording)))
 
-    names_nodes = {name: any(commit.node for commit in commits) for name, commits in recording.commits.items()}
-
-    results, calm_since = [], recording.begin
-    for number, faults in enumerate(stages):
-        fault = faults[-1] if faults else None
-        main_outage = measure_outage(recording, fault)
-        calm = calm_since, main_outage.fault_at if main_outage else recording.end
-        clients = []
+    results, since = [], recording.begin
+    for number, row in enumerate(timeline.rows):
+        main_outage, clients = outage_in(timeline, row, recording.main_client), []
         for client in recording.clients:
-            is_main = client is recording.main_client
-            outage = main_outage if is_main else measure_outage(recording, fault, client=client.client)
+            outage = main_outage if client is recording.main_client else outage_in(timeline, row, client)
             lost = losses[client.client][number] if client.client in losses else None
-            latency = Period(recording, client.client, *calm).latency_ms
-            found = (outage.program_end, outage.pauses, outage.failed_attempts) if outage else _calm(recording, client)
-            clients.append(ClientResult(client, outage, lost, latency, *found, names_nodes.get(client.client)))
-        until = main_outage.observed_until if main_outage else recording.end
-        is_damaged = recording.is_damaged(starts[number] if number else recording.begin, until)
+            clients.append(_client_result(timeline, client, outage, lost))
+        until = min(row.end, main_outage.observed_until if main_outage else recording.end)
+        is_damaged = recording.is_damaged(row.begin if number else recording.begin, until)
         writing, leading = (None, None) if is_damaged else (acknowledged[number], primaries[number])
-        demotions = main_outage.demotions if main_outage else demotions_between(recording, *calm)
-        strengths = _strengths(recording, faults, max(calm_since, recording.begin), until)
-        results.append(IncidentResult(faults, main_outage, tuple(clients), writing, leading, demotions, strengths))
-        calm_since = calm[1]
+        demotions = demotions_between(recording, row.begin, row.end)
+        strengths = _strengths(recording, row.faults, since, until)
+        results.append(IncidentResult(row, main_outage, tuple(clients), writing, leading, demotions, strengths))
+        since = max(main_outage.fault_at, since) if main_outage else since
     return results
 
 
-def _calm(recording: Recording, client: ClientInfo) -> tuple[ProgramEnd | None, tuple[Pause, ...] | None, int | None]:
-    """Return a client's end, its pauses and the number of its failures, in a recording without a fault."""
-    end = recording.program_ends.get(client.client)
-    is_known = client.client in recording.commits and not recording.damage and not (end and end.is_pattern_slow)
-    failures = failures_of(recording, client, recording.begin, recording.end)
-    return end, tuple(all_pauses(recording, client)) if is_known else None, None if failures is None else len(failures)
+def _client_result(timeline: Timeline, client: ClientInfo, outage: Outage | None, lost: int | None) -> ClientResult:
+    """Take a client's figures from its outage or, in a recording without a fault, from all its records."""
+    recording, writes = timeline.recording, timeline.writes[client.client]
+    if outage is not None:
+        counts = outage.outages, outage.downtime_seconds, outage.failed_attempts
+        return ClientResult(client, outage, lost, writes, outage.program_end, *counts)
+    pauses, failures = writes.known_pauses, failures_of(recording, client, recording.begin, inf)
+    count, total = (None, None) if pauses is None else (len(pauses), sum(pause.seconds for pause in pauses))
+    failed = None if failures is None else len(failures)
+    return ClientResult(client, None, lost, writes, recording.program_ends.get(client.client), count, total, failed)
 
 
 def _strengths(recording: Recording, faults: Sequence[Mark], since: float, until: float) -> dict[str, float | None]:
@@ -172,21 +143,9 @@ def _strengths(recording: Recording, faults: Sequence[Mark], since: float, until
         until = min(until, faults[-1].until or until)
     distances = [mark for mark in recording.marks if ROUND_TRIP in mark.strength]
     changes = (at for mark in distances for at in (mark.at, mark.until) if at is not None)
-    in_force = (mark.strength[ROUND_TRIP] for mark in distances if mark.at <= since and _lasts(mark, since))
+    in_force = (mark.strength[ROUND_TRIP] for mark in distances if mark.at <= since and lasts(mark, since))
     has_changed = any(since < at < until - MARK_DELAY_SECONDS for at in changes)
     return strengths | {ROUND_TRIP: None if has_changed else next(in_force, 0.0)}
-
-
-def pauses_of_client(
-    recording: Recording, results: Sequence[IncidentResult], client: ClientInfo
-) -> tuple[list[Pause], list[Pause]] | None:
-    """Return a client's pauses in the incidents, each once, and those outside all of them; None if any are unknown."""
-    rows = [row for result in results for row in result.clients if row.client.client == client.client]
-    if any(row.pauses is None for row in rows):
-        return None
-    inside = {pause.before.finished: pause for row in rows for pause in row.pauses or ()}
-    outside = [pause for pause in all_pauses(recording, client) if pause.before.finished not in inside]
-    return list(inside.values()), outside
 
 
 def credible(recording: Recording, accounts: Sequence[Account]) -> list[Account]:
@@ -198,40 +157,13 @@ def credible(recording: Recording, accounts: Sequence[Account]) -> list[Account]
 
 def result_of(results: Sequence[IncidentResult], outage: Outage | None) -> IncidentResult:
     """Return the incident to which an outage belongs; the last one if the outage has no mark."""
-    at = outage.fault.at if outage and outage.fault else float("inf")
-    return next((result for result in results if result.faults and result.faults[-1].at >= at), results[-1])
+    identity = outage.fault.id if outage and outage.fault else None
+    return next((result for result in results if identity in {mark.id for mark in result.row.marks}), results[-1])
 
 
 def lost_elsewhere(results: Sequence[IncidentResult], result: IncidentResult) -> int:
     """Return the number of commits, of any client, that are known to be lost by the incidents other than this one."""
-    return sum(other.lost or 0 for other in results if other is not result)
-
-
-def stages_of(recording: Recording) -> Iterator[tuple[Mark, ...]]:
-    """Yield, for each new fault, the faults that are then in force; one empty tuple if none is marked.
-
-    Faults older than the recording are preconditions. The same fault on several nodes is one stage.
-    """
-    if not recording.faults:
-        yield ()
-    lasting: list[Mark] = []
-    for fault, following in pairwise([*recording.faults, None]):
-        assert fault is not None
-        lasting = [*(mark for mark in lasting if _lasts(mark, fault.at)), fault]
-        if following is None or (fault.at >= recording.begin and not _is_continued(recording, fault, following)):
-            yield tuple(lasting)
-
-
-def _lasts(fault: Mark, at: float) -> bool:
-    """Return whether a fault is still in force. Nobody undoes a switchover."""
-    return fault.what != SWITCHOVER and (fault.until is None or fault.until > at)
-
-
-def _is_continued(recording: Recording, fault: Mark, following: Mark) -> bool:
-    """Return whether the same fault reached further nodes, before it was undone or had caused a failover."""
-    keys = (last_holder(recording.keys, mark.begun_at) for mark in (fault, following))
-    holders = {key.holder if key else None for key in keys}
-    return fault.what == following.what and _lasts(fault, following.at) and len(holders) == 1
+    return sum(other.lost_commits or 0 for other in results if other is not result)
 
 
 class _Blame:
@@ -239,9 +171,7 @@ class _Blame:
 
     A failover keeps a prefix of the WAL. So it has lost an earlier commit only if no commit in between has survived.
     Any other lost commit was acknowledged by a former leader, and belongs to the failover that had replaced it.
-
-    Args:
-        starts: The start of each incident, in monotonic seconds.
+    The incidents are given by their ``starts``, in monotonic seconds.
     """
 
     def __init__(self, recording: Recording, accounts: Sequence[Account], starts: Sequence[float]) -> None:

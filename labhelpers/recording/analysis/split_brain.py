@@ -37,11 +37,7 @@ class SplitBrain:
 
 
 class Writers:
-    """The periods in which each node acknowledged commits, to any client.
-
-    Args:
-        limit: The number of latest periods to keep for each node; None keeps all.
-    """
+    """The periods in which each node acknowledged commits, to any client; with ``limit``, only so many of each."""
 
     def __init__(self, limit: int | None = None) -> None:
         self._limit = limit

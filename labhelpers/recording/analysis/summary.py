@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import groupby
 from typing import TYPE_CHECKING, Protocol
 
-from labhelpers.common.i18n import LazyText, plural, tr
+from labhelpers.common.i18n import LazyText, number, plural, tr
 from labhelpers.common.i18n import seconds as format_seconds
 from labhelpers.incidents.catalogue import CATALOGUE, title_of
-from labhelpers.recording.analysis.results import (
-    IncidentResult,
-    credible,
-    lost_elsewhere,
-    pauses_of_client,
-    result_of,
-    results_of,
-)
-from labhelpers.recording.analysis.times import BRIEF_SECONDS
-from labhelpers.recording.analysis.wording import Outage, exit_sentence, first_few, lost_elsewhere_sentences
+from labhelpers.recording.analysis.outage import demotions_between, failures_of
+from labhelpers.recording.analysis.recovery import slow_stretch
+from labhelpers.recording.analysis.results import IncidentResult, credible, lost_elsewhere, result_of, results_of
+from labhelpers.recording.analysis.wording import Outage, exit_sentence, first_few, slow_sentence
 from labhelpers.recording.records import SWITCHOVER, Mark, client_label
 
 if TYPE_CHECKING:
@@ -36,13 +31,7 @@ ROLES = {
 
 
 class EndedSession(Protocol):
-    """The part of a stopped ``Session`` that its summaries read.
-
-    Attributes:
-        lab: The recorded lab.
-        name: The recording's name.
-        accounts: The commit audit of each client; empty if the commits were not counted.
-    """
+    """The part of a stopped ``Session`` that its summaries read. Without an audit, ``accounts`` is empty."""
 
     lab: Lab
     name: str
@@ -64,7 +53,10 @@ def summary_sentences(session: EndedSession) -> list[str]:
     sentences = [outage.sentence()] if outage else []
     if outage and outage.was_observed and (client := measured_client(recording)):
         sentences.append(tr("Measured with the client {client}.", client=client))
-    if latest.faults and latest.faults[-1].what != SWITCHOVER and (nodes := nodes_words(latest.faults[-1])):
+    leaders = [name for name, _ in groupby(key.holder or "" for key in recording.keys if key.state == "held")]
+    if leaders[1:] and not (outage and outage.leaders == leaders and outage.leadership() in sentences[0]):
+        sentences.append(tr("The leader key passed in this order: {leaders}.", leaders=" → ".join(leaders)))
+    if nodes := nodes_words(mark for mark in latest.row.marks if mark.what != SWITCHOVER):
         sentences.append(tr("The incident hit {nodes}.", nodes=nodes))
     for program in latest.programs:
         if program.outage is not None:
@@ -74,9 +66,10 @@ def summary_sentences(session: EndedSession) -> list[str]:
     for other in latest.clients:
         if other.outage and not other.client.is_program and other.client is not recording.main_client:
             sentences += other.outage.recovery_sentences()
-    sentences += _other_pauses(recording, results)
+    sentences += [*_other_pauses(results), *_before_incidents(recording, results[0])]
     sentences += [account.sentence() for account in credible(recording, session.accounts)]
-    sentences += lost_elsewhere_sentences(lost_elsewhere(results, latest))
+    if lost := lost_elsewhere(results, latest):
+        sentences.append(tr("Earlier incidents account for {count} of these losses.", count=number(lost)))
     if no_commit_sentence := without_commit(recording):
         sentences.append(no_commit_sentence)
     elif not sentences:
@@ -87,28 +80,54 @@ def summary_sentences(session: EndedSession) -> list[str]:
     return sentences
 
 
-def _other_pauses(recording: Recording, results: Sequence[IncidentResult]) -> Iterator[str]:
-    """Name each client's pauses that belong to no incident, except for hiccups."""
-    for client in recording.clients:
-        _, outside = pauses_of_client(recording, results, client) or ((), ())
-        if durations := [format_seconds(pause.seconds) for pause in outside if pause.seconds > BRIEF_SECONDS]:
+def _other_pauses(results: Sequence[IncidentResult]) -> Iterator[str]:
+    """Name each client's pauses that are in no row."""
+    for rows in zip(*(result.clients for result in results), strict=True):
+        if any(row.outage is None or row.outage.is_contradicted for row in rows):
+            continue
+        inside = {pause.before.finished for row in rows if row.outage for pause in row.outage.pauses or ()}
+        outside = (one for one in rows[0].writes.known_pauses or () if one.before.finished not in inside)
+        if durations := [format_seconds(pause.seconds) for pause in outside]:
             yield plural(
                 "Client {client} had {count} pause outside any incident: {durations}.",
                 "Client {client} had {count} pauses outside any incident: {durations}.",
                 len(durations),
-                client=client_label(client.client),
+                client=client_label(rows[0].client.client),
                 durations=first_few(durations),
             )
 
 
-def nodes_words(fault: Mark) -> str:
-    """Name the nodes of an incident with their roles, such as ``pg-1 (leader), e1 e2 (etcd follower)``."""
+def _before_incidents(recording: Recording, first: IncidentResult) -> Iterator[str]:
+    """Name the demotions, failed attempts and slow stretches before the first row, which no row has."""
+    until = first.row.begin
+    # A client that waits at a replica is refused by design.
+    clients = [row.client for row in first.clients if row.outage and row.outage.wrote_before]
+    demotions = demotions_between(recording, recording.begin, until) or 0
+    failures = sum(len(failures_of(recording, client, recording.begin, until) or ()) for client in clients)
+    counts = [plural("{count} demotion", "{count} demotions", demotions)] if demotions else []
+    counts += [plural("{count} failed attempt", "{count} failed attempts", failures)] if failures else []
+    if counts:
+        yield tr("Before the first incident: {events}.", events=", ".join(counts))
+    for row in first.clients:
+        if stretch := slow_stretch(recording, row.writes, recording.begin, until if first.outage else recording.end):
+            sentence = slow_sentence(row.client.client, stretch)
+            yield tr("Before the first incident: {events}.", events=sentence[:-1]) if first.outage else sentence
+
+
+def nodes_words(faults: Iterable[Mark]) -> str:
+    """Name the nodes of incidents with their roles, such as ``pg-1 (leader), e1 e2 (etcd follower)``."""
     by_role: dict[str | None, list[str]] = {}
-    for node, role in fault.roles_by_node.items():
+    for node, role in first_roles(faults).items():
         by_role.setdefault(role, []).append(node)
     return ", ".join(
         " ".join(nodes) + (f" ({ROLES[role]})" if role in ROLES else "") for role, nodes in by_role.items()
     )
+
+
+def first_roles(faults: Iterable[Mark]) -> dict[str, str | None]:
+    """Return the nodes of incidents, each with its role before the first that hit it."""
+    roles = [fault.roles_by_node for fault in faults]
+    return {node: next(one[node] for one in roles if node in one) for nodes in roles for node in nodes}
 
 
 def measured_client(recording: Recording) -> str | None:
@@ -117,11 +136,7 @@ def measured_client(recording: Recording) -> str | None:
 
 
 def without_commit(recording: Recording) -> str | None:
-    """Explain that no outage can be measured because the clients committed nothing.
-
-    Returns:
-        A sentence with the last error; None if there was an acknowledged commit or no client.
-    """
+    """Say that the clients committed nothing, with the last error; None if one did, or there is no client."""
     if not recording.clients or recording.commits:
         return None
     last_error = next((attempt.error for attempt in reversed(recording.attempts) if attempt.error), None)
@@ -130,23 +145,12 @@ def without_commit(recording: Recording) -> str | None:
 
 
 def title_of_fault(fault: Mark) -> str:
-    """Return the title of a marked incident.
-
-    Returns:
-        The title from the catalogue, or else the mark's label, or else its kind.
-    """
+    """Return the title of a marked incident: from the catalogue, or else the mark's label, or else its kind."""
     return known_title(fault.what) or fault.label or fault.what
 
 
 def known_title(kind: str) -> str | None:
-    """Look up the title of an incident or of a switchover.
-
-    Args:
-        kind: An id of the catalogue, or ``SWITCHOVER``.
-
-    Returns:
-        The translated title; None for any other kind.
-    """
+    """Return the translated title of an id of the catalogue, or of ``SWITCHOVER``; None for any other kind."""
     if kind == SWITCHOVER:
         return tr("Switchover")
     return title_of(kind) if kind in CATALOGUE else None

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Literal
+from itertools import groupby
+from typing import Literal, NamedTuple
 
 from labhelpers.common.i18n import tr
 from labhelpers.recording.records import Attempt, Mark, ProgramEnd
@@ -45,31 +46,47 @@ class Pause:
     Attributes:
         before: Its last commit before.
         after: Its first commit after; None if it is still waiting.
+        end: The time of that commit, or else the end of the observation.
+        due_at: The time from which the wait was longer than the client's commits at that time explain.
         seconds: The duration so far; the lower bound if the client itself was stalled for much of it.
     """
 
     before: Attempt
     after: Attempt | None
+    end: float
+    due_at: float
     seconds: float
 
 
+class SlowStretch(NamedTuple):
+    """A client's runs of slow commits together: their duration, their commits a second, and their median latency."""
+
+    seconds: float
+    rate: float
+    latency_ms: float | None
+
+
 @dataclass(frozen=True, slots=True)
-class Slowdown:
-    """How a client fared from a fault to its undo. Rates are commits a second, latencies are medians; None is unknown.
+class Pace:
+    """A client's rates and latencies around an incident, named like their columns in ``results``. None is unknown.
 
     Attributes:
-        rate_before: Its rate before the first incident. For a built-in client, a few commits suffice.
-        rate_during: Its rate under the incident, with its pauses.
-        latency_before_ms: Its latency before the first incident.
-        latency_during_ms: Its latency under the incident.
-        has_collapsed: Whether its rate was below half, even outside its longest outage.
+        has_collapsed: Whether its rate under the incident was below half, even outside its longest outage.
+        recovered: Whether it is back to three quarters of its rate, with all its workers.
+        idle_workers: The workers that committed before, and no longer do.
+        has_workers: Whether its commits name workers. Otherwise only its rate was judged.
     """
 
     rate_before: float | None = None
     rate_during: float | None = None
-    latency_before_ms: float | None = None
+    rate_after: float | None = None
+    latency_ms: float | None = None
     latency_during_ms: float | None = None
+    slow_stretch: SlowStretch | None = None
     has_collapsed: bool = False
+    recovered: bool | None = None
+    idle_workers: tuple[str, ...] = ()
+    has_workers: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,30 +119,11 @@ class Phase:
 
 
 @dataclass(frozen=True, slots=True)
-class Recovery:
-    """How a client that commits again compares with itself before the first incident. None means unknown.
-
-    Attributes:
-        rate_before: Its commits a second before.
-        rate_after: Its commits a second after the outage.
-        is_complete: Whether it is back to three quarters of its rate, with all its workers.
-        idle_workers: The workers that committed before, and no longer do.
-        has_workers: Whether its commits name workers. Otherwise only its rate was judged.
-    """
-
-    rate_before: float | None = None
-    rate_after: float | None = None
-    is_complete: bool | None = None
-    idle_workers: tuple[str, ...] = ()
-    has_workers: bool = False
-
-
-@dataclass(frozen=True, slots=True)
 class OutageTimes:
-    """The events after one fault. Times are monotonic seconds; None means not observed, or not yet.
+    """The events of one row of ``results``. Times are monotonic seconds; None means not observed, or not yet.
 
     Attributes:
-        fault_at: The time of the fault.
+        fault_at: The time of the fault; of several, the last one before the outage.
         fault_source: The origin of ``fault_at``: ``mark``, ``lxc``, ``etcd watch``, ``sample`` or ``client``.
         client: The name of the client whose wait was measured.
         last_commit_at: The time of the client's last acknowledged commit before its wait.
@@ -134,46 +132,48 @@ class OutageTimes:
         promoted_at: The time of the new leader's promotion.
         first_commit_at: The time of the client's first acknowledged commit after its wait.
         old_leader: The holder of the leader key before the fault.
-        new_leader: The member that then acquired the leader key, or else the old leader.
+        new_leader: Its holder at the end of the row's period; None if nobody held it.
         old_timeline: The timeline of the last commit before the wait.
         new_timeline: The timeline of the first commit after the wait, or else of the promotion.
         promoted_source: The origin of ``promoted_at``, such as ``history file``.
         prediction: The prediction with which the outage is compared.
         observed_until: The start of the next incident, or the end of the client or of the recording.
-        fault_until: The time when the fault was undone.
+        fault_until: The time when the last of the row's faults was undone.
         wrote_before: Whether the client committed before the fault. Otherwise the start of its outage is unknown.
         stalls: The client's own stalls during its wait or, if it did not wait, after the fault.
-        fault: The fault's mark; None if it has none.
+        fault: The fault's mark, if any. It has no predicted range if further faults joined it.
         program_end: The end of a user's program, if the client is one and it ended before the next incident.
         is_damaged: Whether records are missing, without which the client's times are unknown.
         is_contradicted: Whether a program reported commits while no node was a primary, so that its times are unknown.
         least_gap_seconds: The shortest pause of this client that counts as an outage.
-        recovery: The client's rates and workers, before the fault and after its wait.
+        pace: The client's rates, latencies and workers.
         pauses: All pauses of the client, of which the times above describe the longest; None if they are unknown.
         demotions: The number of times that a primary stopped being one; None if that is unknown.
-        is_promoted: Whether ``new_leader`` was seen as a primary after it acquired the leader key.
+        is_promoted: Whether the last member that acquired the leader key was then seen as a primary.
         failed_attempts: The number of the client's attempts that failed; None for a program without ``failed``.
         own_limit_seconds: The client's own time limit, if nothing else made its attempts fail.
-        slowdown: The client's rate and latency under the incident.
         is_out_of_reach: Whether the client is a program that this incident cannot affect, so that nothing was tested.
         is_pinned: Whether the client connects to only one node.
+        holders: The members that acquired the leader key, in order.
+        is_inherited: Whether the wait began in an earlier row, in which alone it counts.
+        has_committed: Whether the client has committed since the last of the row's faults.
     """
 
     fault_at: float
     fault_source: str
     client: str | None
-    last_commit_at: float | None
-    key_gone_at: float | None
-    key_taken_at: float | None
-    promoted_at: float | None
-    first_commit_at: float | None
-    old_leader: str | None
-    new_leader: str | None
-    old_timeline: int | None
-    new_timeline: int | None
-    promoted_source: str | None
-    prediction: Prediction | None
-    observed_until: float
+    last_commit_at: float | None = None
+    key_gone_at: float | None = None
+    key_taken_at: float | None = None
+    promoted_at: float | None = None
+    first_commit_at: float | None = None
+    old_leader: str | None = None
+    new_leader: str | None = None
+    old_timeline: int | None = None
+    new_timeline: int | None = None
+    promoted_source: str | None = None
+    prediction: Prediction | None = None
+    observed_until: float = 0.0
     fault_until: float | None = None
     wrote_before: bool = True
     stalls: tuple[Stall, ...] = ()
@@ -182,15 +182,17 @@ class OutageTimes:
     is_damaged: bool = False
     is_contradicted: bool = False
     least_gap_seconds: float = LEAST_GAP_SECONDS
-    recovery: Recovery = field(default_factory=Recovery)
+    pace: Pace = field(default_factory=Pace)
     pauses: tuple[Pause, ...] | None = None
     demotions: int | None = None
     is_promoted: bool = True
     failed_attempts: int | None = None
     own_limit_seconds: float | None = None
-    slowdown: Slowdown = field(default_factory=Slowdown)
     is_out_of_reach: bool = False
     is_pinned: bool = False
+    holders: tuple[str, ...] = ()
+    is_inherited: bool = False
+    has_committed: bool = True
 
     @property
     def was_observed(self) -> bool:
@@ -219,6 +221,13 @@ class OutageTimes:
         return not self.interrupted or self.first_commit_at is not None
 
     @property
+    def resumed(self) -> bool | None:
+        """True if the client has committed since its outage and the last fault; None if it is too early to tell."""
+        if self.is_over and not self.has_committed:
+            return False if self.is_waiting_again else None
+        return self.is_over
+
+    @property
     def is_hiccup(self) -> bool:
         """True if the client's longest pause lasted less than two seconds, and no member changed its role."""
         is_brief = self.interrupted and self.is_over and self.bounds[1] < BRIEF_SECONDS
@@ -234,7 +243,7 @@ class OutageTimes:
     def _follows_outage(self) -> bool:
         """True if the longest pause is not the first outage, so that its time since the fault says nothing."""
         earlier = (pause for pause in self.pauses or () if pause.before.finished < (self.last_commit_at or 0.0))
-        return any(pause.seconds >= BRIEF_SECONDS for pause in earlier)
+        return self.is_inherited or any(one.seconds >= BRIEF_SECONDS and one.end > self.fault_at for one in earlier)
 
     @property
     def outages(self) -> int | None:
@@ -247,16 +256,6 @@ class OutageTimes:
         if self.pauses is None or not self.is_measured or (not self.is_over and self.exit_status is not None):
             return None
         return sum(pause.seconds for pause in self.pauses)
-
-    @property
-    def rate_during(self) -> float | None:
-        """The client's commits a second from the fault to its undo; None if that time was too short."""
-        return self.slowdown.rate_during
-
-    @property
-    def latency_during_ms(self) -> float | None:
-        """The median duration of the client's commits from the fault to its undo; None without any."""
-        return self.slowdown.latency_during_ms
 
     @property
     def resumed_after_undo(self) -> bool:
@@ -277,7 +276,7 @@ class OutageTimes:
         """True if the client is back to its rate, with all its workers; None if it was not observed long enough."""
         if not self.is_over:
             return False if self.is_measured else None
-        return False if self.is_waiting_again else self.recovery.is_complete
+        return False if self.is_waiting_again else self.pace.recovered
 
     @property
     def exit_status(self) -> int | None:
@@ -308,9 +307,15 @@ class OutageTimes:
         return are_close(*self.bounds)
 
     @property
+    def outage_seconds(self) -> float | None:
+        """The client's wait: 0 if it noticed nothing; None if it still waits, was not measured, or is inherited."""
+        return None if self.is_inherited else 0.0 if self.undisturbed else self.client_seconds
+
+    @property
     def waited_seconds(self) -> float | None:
-        """The client's wait: 0 if it noticed nothing; None if it is still waiting or was not measured."""
-        return 0.0 if self.undisturbed else self.client_seconds
+        """The least that the client waited: also if it hangs, but not if it exited."""
+        has_given_up = not self.is_over and self.exit_status is not None
+        return None if has_given_up or self.is_inherited or not self.was_observed else self.bounds[0]
 
     @property
     def seconds(self) -> float | None:
@@ -323,9 +328,14 @@ class OutageTimes:
         return self.first_commit_at - self.fault_at
 
     @property
+    def leaders(self) -> list[str | None]:
+        """The old leader, and then each other member that the leader key passed to."""
+        return [name for name, _ in groupby([self.old_leader, *filter(None, [*self.holders, self.new_leader])])]
+
+    @property
     def failed_over(self) -> bool:
         """True if another member has acquired the leader key."""
-        return self.new_leader is not None and self.new_leader != self.old_leader
+        return len(self.leaders) > 1
 
     @property
     def took_over(self) -> bool:
@@ -366,7 +376,7 @@ class OutageTimes:
             return not self.failed_over or self._repaired_before_failover
         if not self.failed_over:
             return None if self.interrupted and not self.is_over else False
-        return not prediction.leaders or self.new_leader in prediction.leaders
+        return not prediction.leaders or self.leaders[1] in prediction.leaders
 
     @property
     def _repaired_before_failover(self) -> bool:
@@ -406,7 +416,10 @@ class OutageTimes:
 
     @property
     def phases(self) -> tuple[Phase, ...]:
-        """The consecutive phases of the outage; empty for a hiccup, after an earlier outage, or if not measured."""
+        """The consecutive phases of the outage; empty for a hiccup, after an earlier outage, or if not measured.
+
+        Apart from ``writes go on``, they add up to the wait. What happened before or after it is no phase.
+        """
         if self.last_commit_at is None or self.is_hiccup or self._follows_outage or not self.is_measured:
             return ()
         stamps: list[tuple[PhaseName, float | None, str]] = [
@@ -415,11 +428,14 @@ class OutageTimes:
             ("promote", self.promoted_at, self.promoted_source or ""),
             ("reconnect" if self.key_taken_at or self.promoted_at else "wait", self.first_commit_at, "client"),
         ]
-        ends = [(name, at, source) for name, at, source in stamps if at is not None]
-        if ends and self.writing_seconds and ends[0][1] > self.last_commit_at:
+        is_early = self.fault_at - self.last_commit_at > LEAST_GAP_SECONDS
+        begin = self.last_commit_at if is_early else self.fault_at
+        since = self.last_commit_at if self.writing_seconds else float("-inf")
+        until = self.observed_until if self.first_commit_at is None else self.first_commit_at
+        ends = [(name, min(at, until), source) for name, at, source in stamps if at is not None and at > since]
+        if ends and self.writing_seconds:
             ends.insert(0, ("writes go on", self.last_commit_at, "client"))
         phases: list[Phase] = []
-        begin = self.fault_at
         for name, at, source in ends:
             end = max(at, begin)
             phases.append(Phase(name, begin - self.fault_at, end - begin, source))

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 
 from labhelpers.common.i18n import LazyText, decimal, plural, tr
 from labhelpers.common.i18n import seconds as format_seconds
 from labhelpers.recording.analysis.recovery import is_markedly_slower
-from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, OutageTimes
+from labhelpers.recording.analysis.times import LEAST_GAP_SECONDS, OutageTimes, SlowStretch
 from labhelpers.recording.records import PROGRAM, ProgramEnd, client_label
 from labhelpers.simulation.prediction import Prediction
 
@@ -55,8 +56,8 @@ class Outage(OutageTimes):
             return " ".join([tr("Writes had not resumed after {since}.", since=waited), *self._caveats()])
         if not self.is_over:
             sentences = [tr("The client was still waiting after {waited}.", waited=waited), self._stall_sentence()]
-            return " ".join([f"{self._leadership()}.", *sentences] if self.failed_over else sentences)
-        text = self._leadership() + tr("; ") + tr("clients waited {waited}", waited=waited)
+            return " ".join([f"{self.leadership()}.", *sentences] if self.failed_over else sentences)
+        text = self.leadership() + tr("; ") + tr("clients waited {waited}", waited=waited)
         waiting = [phase for phase in self.phases if phase.name != "writes go on"]
         parts = ", ".join(f"{phase.title} {format_seconds(phase.seconds)}" for phase in self.phases)
         if sum(phase.seconds for phase in self.phases) > self.bounds[1] + SUM_TOLERANCE_SECONDS:
@@ -66,17 +67,23 @@ class Outage(OutageTimes):
         stall_sentences = [] if self.is_measured else [self._stall_sentence()]
         return " ".join([f"{text}.", *stall_sentences, *self._verdicts()])
 
-    def _leadership(self) -> str:
+    def leadership(self) -> str:
         """Say what became of the leader, in a sentence without its full stop."""
-        old, new = self.old_leader or tr("the leader"), self.new_leader
-        if self.took_over:
-            successor = f"{new} (timeline {self.new_timeline})" if self.new_timeline else new
-            text = tr("{new_leader} took over from {old_leader}", new_leader=successor, old_leader=self.old_leader)
-            return tr("{took_over} after the incident had ended", took_over=text) if self.took_over_after_undo else text
-        if self.failed_over:
-            return tr("{holder} took the leader key, but was not promoted", holder=new)
-        if self.key_gone_at is not None and self.key_taken_at is not None:
-            return tr("{leader} lost the leader key and acquired it again", leader=new)
+        old, changes = self.old_leader or tr("the leader"), list(pairwise(self.leaders))
+        if changes:
+            former, new = changes.pop()
+            text = tr("{holder} took the leader key, but was not promoted", holder=new)
+            if self.took_over:
+                successor = f"{new} (timeline {self.new_timeline})" if self.new_timeline else new
+                text = tr("{new_leader} took over from {old_leader}", new_leader=successor, old_leader=former)
+            if self.took_over_after_undo:
+                text = tr("{took_over} after the incident had ended", took_over=text)
+            earlier = [tr("{new} got the leader key after {old}", old=one, new=other) for one, other in changes]
+            return tr("; ").join([*earlier, text])
+        if self.key_gone_at is not None and self.new_leader is None:
+            return tr("{leader} lost the leader key", leader=old)
+        if self.key_gone_at is not None:
+            return tr("{leader} lost the leader key and acquired it again", leader=old)
         if not self.demotions:
             return tr("{leader} remained the leader", leader=old)
         has_crashed = self.fault is not None and self.fault.what == "postgres-crash"
@@ -138,29 +145,32 @@ class Outage(OutageTimes):
     def recovery_sentences(self) -> list[str]:
         """Say, with the figures, if a client was slow under the incident, has not recovered, or is waiting again."""
         sentences = self._slowness()
-        recovery, client = self.recovery, client_label(self.client or "")
-        is_only_slow = sentences and (self.is_hiccup or not self.interrupted) and not recovery.idle_workers
-        if recovery.is_complete is False and not is_only_slow and (text := self._rates()):
-            if idle := recovery.idle_workers:
+        pace, client = self.pace, client_label(self.client or "")
+        is_only_slow = sentences and (self.is_hiccup or not self.interrupted) and not pace.idle_workers
+        if pace.recovered is False and not is_only_slow and (text := self._rates()):
+            if idle := pace.idle_workers:
                 text += tr("; ") + tr("no commit from {workers}", workers=first_few(idle))
-            sentences = [tr("Client {client} did not recover: {rates}.", client=client, rates=text)]
+            sentences = sentences if pace.slow_stretch else []
+            sentences.append(tr("Client {client} did not recover: {rates}.", client=client, rates=text))
         if self.is_waiting_again and not self.is_pinned:  # a former leader refuses its own client for good
             sentences.append(tr("Client {client} was waiting again at the end.", client=client))
         return sentences
 
     def _rates(self) -> str | None:
-        after, before = self.recovery.rate_after, self.recovery.rate_before
+        after, before = self.pace.rate_after, self.pace.rate_before
         if after is None or before is None:
             return None
         return tr("{after} commits a second, {before} before", after=decimal(after), before=decimal(before))
 
     def _slowness(self) -> list[str]:
-        slowdown = self.slowdown
-        if slowdown.has_collapsed and slowdown.rate_during is not None and slowdown.rate_before is not None:
-            during, before = decimal(slowdown.rate_during), decimal(slowdown.rate_before)
+        pace = self.pace
+        if pace.slow_stretch:
+            return [slow_sentence(self.client or "", pace.slow_stretch, pace.rate_before, pace.latency_ms)]
+        if pace.has_collapsed and pace.rate_during is not None and pace.rate_before is not None:
+            during, before = decimal(pace.rate_during), decimal(pace.rate_before)
             text = tr("its rate fell from {before} to {during} commits a second", before=before, during=during)
             return [self._about_client(text)]
-        before_ms, during_ms = slowdown.latency_before_ms, slowdown.latency_during_ms
+        before_ms, during_ms = pace.latency_ms, pace.latency_during_ms
         if (self.is_hiccup or not self.interrupted) and is_markedly_slower(before_ms, during_ms):
             during, before = decimal(during_ms or 0.0), decimal(before_ms or 0.0)
             text = tr("its commits took {during} ms instead of {before} ms", before=before, during=during)
@@ -171,7 +181,7 @@ class Outage(OutageTimes):
         """Name what the figures of a program cannot show."""
         least = format_seconds(self.least_gap_seconds)
         sentences = [tr("At its pace, a pause below {least} cannot be seen.", least=least)] if self.was_observed else []
-        if self.recovered and not self.recovery.has_workers:
+        if self.recovered and not self.pace.has_workers:
             sentences.append(tr("It recovered, judged by its rate alone: {rates}.", rates=self._rates()))
         return sentences
 
@@ -246,6 +256,17 @@ class Outage(OutageTimes):
 def hiccup_sentence(waited: str) -> str:
     """Describe a pause that is too brief to say that writes stopped."""
     return tr("Writes paused briefly, for {waited}.", waited=waited)
+
+
+def slow_sentence(client: str, stretch: SlowStretch, rate: float | None = None, latency_ms: float | None = None) -> str:
+    """Tell a slow stretch by its rate and its latency, beside those of the baseline if they are known."""
+    text = tr("slow for {duration}", duration=format_seconds(stretch.seconds))
+    figures = [(tr("{rate} commits a second", rate=decimal(stretch.rate)), rate)]
+    if stretch.latency_ms is not None:
+        figures.append((tr("{latency} ms each", latency=decimal(stretch.latency_ms)), latency_ms))
+    for words, before in figures:
+        text += ", " + (tr("{figure} instead of {before}", figure=words, before=decimal(before)) if before else words)
+    return tr("Client {client}: {audit}.", client=client_label(client), audit=text)
 
 
 def first_few(items: Sequence[str]) -> str:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.recording.analysis.invariants import dual_acknowledgement
+from labhelpers.recording.analysis.timeline import Row
 from labhelpers.recording.records import Attempt, Mark
 from labhelpers.recording.storage import FINISHED, Recording, between
 
@@ -13,11 +14,12 @@ RECENT_COMMIT_SECONDS = 2.0
 """A node that acknowledged a commit within this time counts as writable. The slowest client makes five a second."""
 
 
-def first_repair(recording: Recording, faults: Sequence[Mark], latest: float) -> float:
-    """Return when one of these faults was undone or its node ran again; at the latest when the clients stopped.
+def first_repair(recording: Recording, row: Row) -> float:
+    """Return when a lasting fault was undone or its node ran again; at the latest the end of the row or of a client.
 
     Faults older than the recording are preconditions, and their repair does not count.
     """
+    faults, latest = row.lasting, min(row.end, recording.end)
     ends = [latest, *recording.client_ends.values()]
     if faults:
         new_faults = [fault for fault in faults if fault.at >= recording.begin] or faults[-1:]

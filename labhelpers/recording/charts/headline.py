@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from labhelpers.common.i18n import in_seconds, number, plural, seconds, tr
 from labhelpers.recording.analysis.episodes import episode_starts
-from labhelpers.recording.analysis.outage import AFTERMATH_SECONDS
 from labhelpers.recording.analysis.results import ClientResult, IncidentResult, lost_elsewhere, result_of
 from labhelpers.recording.analysis.split_brain import WRITABLE
+from labhelpers.recording.analysis.timeline import AFTERMATH_SECONDS
 from labhelpers.recording.analysis.times import BRIEF_SECONDS, LEAST_GAP_SECONDS, MARK_DELAY_SECONDS
 from labhelpers.recording.analysis.wording import Outage, hiccup_sentence, lost_elsewhere_sentences
 from labhelpers.recording.charts.data import ChartData
@@ -85,7 +85,7 @@ def final_headline(
     since, fault = _latest_fault(chart_data) if outage is None else _fault_of(outage)
     result = result_of(results, outage) if results else None
     is_last = result is None or result is results[-1]
-    until = outage.observed_until if outage and not is_last else float("inf")
+    until = result.row.end if result else float("inf")
     if outage is not None and outage.is_damaged:
         findings = [outage.sentence()]
     else:
@@ -101,6 +101,7 @@ def final_headline(
         findings += _other_clients(result, outage)
         findings += [text for other in result.clients if other.outage for text in other.outage.recovery_sentences()]
         findings += _losses(chart_data, result, results)
+        details += _other_pauses(results, outage)
     return Headline(tuple(findings) or (tr("Nothing was recorded."),), tuple(details))
 
 
@@ -117,10 +118,21 @@ def _other_clients(result: IncidentResult, described: Outage | None) -> Iterator
             yield other.outage.client_sentence()
 
 
+def _other_pauses(results: Sequence[IncidentResult], outage: Outage | None) -> Iterator[str]:
+    """Count the red bars in the main client's strip that the described incident does not explain."""
+    if outage is None or outage.pauses is None:
+        return
+    pauses = next(row.writes.pauses for row in results[0].clients if row.client.client == outage.client)
+    if (count := len(pauses) - len(outage.pauses) - outage.is_inherited) > 0:
+        yield plural(
+            "{count} other pause lies outside this incident.", "{count} other pauses lie outside this incident.", count
+        )
+
+
 def _losses(chart_data: ChartData, result: IncidentResult, results: Sequence[IncidentResult]) -> Iterator[str]:
     """Give the commits that an incident lost, and say if the purple in the lanes also comes from others."""
-    lost, lost_by_others = result.lost, lost_elsewhere(results, result)
-    if result.programs and (lost or any(client.lost is None for client in result.clients)):
+    lost, lost_by_others = result.lost_commits, lost_elsewhere(results, result)
+    if result.programs and (lost or any(client.lost_commits is None for client in result.clients)):
         yield tr("Lost commits: {counts}.", counts=", ".join(map(_client_loss, result.clients)))
     elif lost:
         yield plural(
@@ -135,16 +147,16 @@ def _losses(chart_data: ChartData, result: IncidentResult, results: Sequence[Inc
 
 
 def _client_loss(result: ClientResult) -> str:
-    return f"{client_label(result.client.client)} {'?' if result.lost is None else number(result.lost)}"
+    return f"{client_label(result.client.client)} {'?' if result.lost_commits is None else number(result.lost_commits)}"
 
 
 def _final_leader(chart_data: ChartData, outage: Outage | None, since: float, until: float) -> str | None:
     """Say who led in the end. A member was "still the leader" only if neither its lane nor the key's says otherwise."""
     if outage is not None and outage.took_over_after_undo:
-        return tr("{leader} took over after the incident had ended.", leader=outage.new_leader)
+        return tr("{leader} took over after the incident had ended.", leader=outage.leaders[-1])
     if outage is not None and outage.failed_over:
-        return _took_key(outage.new_leader, is_promoted=outage.took_over)
-    if outage is not None and outage.new_leader is None:
+        return _took_key(outage.leaders[-1], is_promoted=outage.took_over)
+    if outage is not None and not any(outage.leaders):
         return None
     keys = list(chart_data.key.stretches.between(float("-inf"), until))
     if (takeover := _takeover(chart_data, since, until)) or not keys:
@@ -188,8 +200,15 @@ def _with_client(
 def _latest_fault(chart_data: ChartData) -> tuple[float, Mark | None]:
     """Return the time from which the headline reports, and the incident of that time if there is one."""
     start = max(episode_starts(chart_data), default=chart_data.begin or 0.0)
-    marks = [mark for mark in chart_data.shown_marks() if mark.is_incident and mark.at >= start]
-    return (marks[-1].begun_at, marks[-1]) if marks else (start, None)
+    marks = [mark for mark in chart_data.shown_marks() if mark.is_incident]
+    if not marks or marks[-1].at < start:
+        return start, None
+    for pause in chart_data.pauses:
+        # An incident in an outage has joined an earlier one, and nobody has simulated the two together.
+        earlier = [mark for mark in marks if mark.begun_at < pause.begin + WAITING_SECONDS]
+        if earlier and earlier != marks and marks[-1].begun_at < pause.end and pause.seconds >= BRIEF_SECONDS:
+            return earlier[-1].begun_at, replace(earlier[-1], low_seconds=None, high_seconds=None, measure=None)
+    return marks[-1].begun_at, marks[-1]
 
 
 def _takeover(chart_data: ChartData, since: float, until: float = float("inf")) -> str | None:

@@ -22,6 +22,8 @@ PROMOTION_SECONDS = 60.0
 """A member that becomes the primary this soon after it took the leader key was promoted because of that."""
 FOLLOWING_SECONDS = 15.0
 """A healthy replica is on the new timeline this soon after a promotion, and has a lag again."""
+HANDOVER_SECONDS = 3.0
+"""A primary that stops this close to an incident on its node, or to a change of leader, does so because of that."""
 TOGETHER_SECONDS = 1.0
 """Freezes, thaws or repairs within this time count as simultaneous, as after one command."""
 
@@ -100,7 +102,12 @@ def markers_of(chart_data: ChartData, zero: float | None = None) -> list[Marker]
         if zero is not None and (cause := _cause(marks, marker.at)) and not chart_data.seen_late(marker.at):
             marker = _with_time(marker, cause, zero)
         markers.append(marker)
-    markers += [*_unknown_lags(chart_data), *_duplicates(chart_data), *_stalls(chart_data)]
+    markers += [
+        *_demotions(chart_data, marks),
+        *_unknown_lags(chart_data),
+        *_duplicates(chart_data),
+        *_stalls(chart_data),
+    ]
     return sorted(set(markers))
 
 
@@ -188,6 +195,23 @@ def _leader_changes(chart_data: ChartData) -> Iterator[Marker]:
             yield Marker(at, tr("{holder} took the leader key", holder=holder))
         else:
             yield Marker(promoted_at, tr("{holder} promoted", holder=holder))
+
+
+def _demotions(chart_data: ChartData, marks: Sequence[Mark]) -> Iterator[Marker]:
+    """Mark a primary that stepped down by itself. An incident on its node, or a successor, has a marker already."""
+    for lane in chart_data.lanes.values():
+        seen = (stretch for stretch in lane.stretches if stretch.what != "unreachable" and stretch.note != "unknown")
+        for before, stretch in pairwise(seen):
+            if before.what != "leader" or stretch.what not in ("replica", "promoting", "starting", "down"):
+                continue
+            at = stretch.begin
+            holders = [holder for time, holder in chart_data.key.changes if time < at + HANDOVER_SECONDS]
+            is_hit = any(
+                lane.member in mark.nodes and mark.begun_at <= at < mark.at + HANDOVER_SECONDS for mark in marks
+            )
+            was_replaced = holders[-1:] not in ([], [lane.member])
+            if not is_hit and not was_replaced:
+                yield Marker(at, tr("{member} demoted", member=lane.member))
 
 
 def _unknown_lags(chart_data: ChartData) -> Iterator[Marker]:

@@ -40,7 +40,8 @@ def phases_figure(outage: Outage) -> Figure:
     prediction = outage.prediction if outage.prediction and outage.prediction.has_interval else None
     phases = [phase for phase in outage.phases if phase.seconds > 0]
     total = sum(phase.seconds for phase in phases)
-    axis = TimeAxis(0, max(total, prediction.high_seconds if prediction else 0.0, 0.5) * 1.04, 0)
+    begin = phases[0].begin_seconds if phases else 0.0  # negative if the wait began before the incident
+    axis = TimeAxis(begin, max(begin + total, prediction.high_seconds if prediction else 0.0, 0.5) * 1.04, 0)
     rows = [f"{phase.title}{tr(':')} {seconds(phase.seconds)}" for phase in phases]
     shapes = [_bar(row, phase, axis) for row, phase in enumerate(phases)]
     details = [tr("Detect: the leader key expires after its ttl.") for phase in phases if phase.name == "detect"]
@@ -53,7 +54,7 @@ def phases_figure(outage: Outage) -> Figure:
     left = round(max(map(text_width, rows), default=0)) + 2 * PADDING
     frame = Frame.wrapped(Headline((_title(outage, total),), tuple(details)), legend, NARROWEST_PIXELS)
     ticks = axis.ticks(NARROWEST_PIXELS - left - RIGHT_MARGIN)
-    time_axis = horizontal_axis(0, axis.end, ticks, tr("seconds since the incident"))
+    time_axis = horizontal_axis(begin, axis.end, ticks, tr("seconds since the incident"))
     layout = frame.layout(left, PADDING, ROW_PIXELS * max(len(rows), 1), []) | {
         "template": "none",
         "shapes": shapes,

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import deque
+from collections.abc import Container, Sequence
 from dataclasses import replace
+from itertools import batched
+from operator import attrgetter
 
 from labhelpers.recording.analysis.lanes import LIMIT, Stretch
-from labhelpers.recording.analysis.pauses import least_gap_seconds, pauses_between
+from labhelpers.recording.analysis.pauses import NEIGHBOURS, SLOW_SHARE, find_gaps, least_gap_seconds
 from labhelpers.recording.analysis.wording import exit_words
 from labhelpers.recording.charts.latency import LatencyCurve
 from labhelpers.recording.records import Attempt, ClientInfo, ProgramEnd
@@ -31,6 +34,7 @@ class ClientStrip:
         self.latency = LatencyCurve()
         self._began_at: float | None = None
         self._commits: list[Stretch] = []
+        self._failures: deque[float] = deque(maxlen=LIMIT)  # one for each gap
         self.describe(info)
 
     def describe(self, info: ClientInfo) -> None:
@@ -51,20 +55,32 @@ class ClientStrip:
         if self._began_at is None:
             self._began_at = attempt.finished if is_acknowledged else attempt.at
         if not is_acknowledged:
+            if not self._failures or (self._commits and self._failures[-1] < self._commits[-1].end):
+                self._failures.append(attempt.finished)
             return
         self.latency.add(attempt)
         state = "lost" if is_lost else "writing"
         self._append(Stretch(attempt.finished, attempt.finished, state, note=attempt.node or ""))
 
     def _append(self, stretch: Stretch) -> None:
-        if self._commits and stretch.begin - (last := self._commits[-1]).end < self._least_gap_seconds:
-            is_same = (last.what, last.note) == (stretch.what, stretch.note)
-            last.end = max(last.end, stretch.end if is_same else stretch.begin)
-            if is_same:
-                return
-        self._commits.append(stretch)
-        if len(self._commits) > LIMIT:
+        _extend(self._commits, stretch, SLOW_SHARE * self._least_gap_seconds)
+        if len(self._commits) > LIMIT:  # the latest gaps may still turn out to be slow commits
+            self._commits[:-NEIGHBOURS] = self._joined(self._commits[:-NEIGHBOURS], self._pauses((), stretch.end))
+        while len(self._commits) > LIMIT:
             self._began_at = self._commits.pop(0).end
+
+    def _pauses(self, stalls: Sequence[Stall], end: float) -> dict[float, float]:
+        """Return the end of each pause by its start. Slow commits are none."""
+        moments = [self._began_at or end, *(at for part in self._commits for at in (part.begin, part.end)), end]
+        gaps = find_gaps(batched(moments, 2, strict=True), self._least_gap_seconds, stalls, list(self._failures))
+        return {gap.begin: gap.end for gap in gaps if not gap.is_slow}
+
+    @staticmethod
+    def _joined(commits: Sequence[Stretch], pauses: Container[float]) -> list[Stretch]:
+        joined: list[Stretch] = []
+        for stretch in commits:
+            _extend(joined, replace(stretch), 0.0 if joined and joined[-1].end in pauses else float("inf"))
+        return joined
 
     def stretches(self, stalls: Sequence[Stall], now: float) -> list[Stretch]:
         """Divide the client's time into stretches. Time in which the client itself did not run is left out.
@@ -78,21 +94,30 @@ class ClientStrip:
         """
         if self._began_at is None:
             return []
-        stretches: list[Stretch] = []
-        since, end = self._began_at, now if self.ended_at is None else self.ended_at
-        for commits in self._commits:
-            stretches += [*_pauses(stalls, since, commits.begin, self._least_gap_seconds), commits]
-            since = commits.end
+        end = now if self.ended_at is None else self.ended_at
+        exited = []
         if self.exit is not None and self.exit.status is not None:
-            exited = Stretch(self.exit.at, max(end, self.exit.at), "exited", note=exit_words(self.exit.status))
-            return [*stretches, *_pauses(stalls, since, self.exit.at, self._least_gap_seconds), exited]
-        for pause in _pauses(stalls, since, end, max(self._least_gap_seconds, WAITING_SECONDS)):
-            stretches.append(replace(pause, what="waiting") if pause.end == end else pause)
-        return stretches
+            exited = [Stretch(self.exit.at, max(end, self.exit.at), "exited", note=exit_words(self.exit.status))]
+            end = self.exit.at
+        pauses = self._pauses(stalls, end)
+        stretches = self._joined(self._commits, pauses)
+        last_at, stalls = stretches[-1].end if stretches else self._began_at, notable(stalls)
+        for begin, until in pauses.items():
+            is_open = begin == last_at and not exited
+            least = max(self._least_gap_seconds, WAITING_SECONDS if is_open else 0.0)
+            for since, part_end in parts_outside(stalls, begin, until):
+                if part_end - since >= least:
+                    stretches.append(
+                        Stretch(since, part_end, "waiting" if is_open and part_end == end else "interrupted")
+                    )
+        return [*sorted(stretches, key=attrgetter("begin", "end")), *exited]
 
 
-def _pauses(stalls: Sequence[Stall], begin: float, end: float, least_seconds: float) -> list[Stretch]:
-    if not any(pauses_between((begin, end), least_seconds, stalls)):
-        return []
-    parts = parts_outside(notable(stalls), begin, end)
-    return [Stretch(since, until, "interrupted") for since, until in parts if until - since >= least_seconds]
+def _extend(stretches: list[Stretch], stretch: Stretch, within_seconds: float) -> None:
+    """Append a stretch of commits, and close a shorter gap than ``within_seconds`` before it."""
+    if stretches and stretch.begin - (last := stretches[-1]).end < within_seconds:
+        is_same = (last.what, last.note) == (stretch.what, stretch.note)
+        last.end = max(last.end, stretch.end if is_same else stretch.begin)
+        if is_same:
+            return
+    stretches.append(stretch)

@@ -268,14 +268,14 @@ def test_outage_that_began_before_the_recording_is_not_measured(pause: int) -> N
     for prediction in (predict("none"), predict("failover"), predict("two-leaders")):
         outage = measure_outage(recording, prediction=prediction)
         assert outage is not None and not outage.undisturbed
-        assert (outage.waited_seconds, outage.measured_seconds, outage.phases) == (None, None, ())
+        assert (outage.outage_seconds, outage.measured_seconds, outage.phases) == (None, None, ())
         assert outage.sentence() == "No client had written before the fault, so the outage was not measured."
 
 
 @pytest.mark.usefixtures("english")
 def test_recording_without_a_client_measures_no_outage() -> None:
     outage = measure_outage(Recording([scenes.header(), Mark(Z + 5, "m", "primary-frozen", ("pg-1",))]))
-    assert outage is not None and outage.waited_seconds is None
+    assert outage is not None and outage.outage_seconds is None
     assert "noticed nothing" not in outage.sentence()
 
 

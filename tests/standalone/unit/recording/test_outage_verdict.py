@@ -9,8 +9,9 @@ import pytest
 
 from labhelpers.common.errors import UsageError
 from labhelpers.incidents.prediction import Prediction
-from labhelpers.recording.analysis.outage import last_holder, measure_outage
-from labhelpers.recording.analysis.pauses import find_pauses, least_gap_seconds
+from labhelpers.recording.analysis.outage import measure_outage
+from labhelpers.recording.analysis.pauses import least_gap_seconds
+from labhelpers.recording.analysis.timeline import last_holder
 from labhelpers.recording.analysis.times import Phase
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.records import (
@@ -58,7 +59,7 @@ EXPECT_NOTHING = Prediction("none")
 
 
 @pytest.mark.parametrize(
-    ("outage", "bounds", "waited_seconds", "text"),
+    ("outage", "bounds", "seconds", "text"),
     [
         pytest.param(FAILOVER, (31, 31), 31, "31.0 s", id="over"),
         pytest.param(UNDISTURBED, (0, 0), 0, None, id="undisturbed"),
@@ -83,10 +84,10 @@ EXPECT_NOTHING = Prediction("none")
     ],
 )
 def test_outage_has_an_exact_duration_only_if_the_test_client_was_running(
-    outage: Outage, bounds: tuple[float, float], waited_seconds: float | None, text: str | None
+    outage: Outage, bounds: tuple[float, float], seconds: float | None, text: str | None
 ) -> None:
-    assert (outage.bounds, outage.waited_seconds, outage.waited_words) == (bounds, waited_seconds, text)
-    assert outage.seconds == (waited_seconds or None)
+    assert (outage.bounds, outage.outage_seconds, outage.waited_words) == (bounds, seconds, text)
+    assert outage.seconds == (seconds or None)
 
 
 def test_each_phase_begins_where_the_previous_one_ends() -> None:
@@ -235,18 +236,19 @@ def test_outage_is_at_least_three_missed_commits(rate: float | None, seconds: fl
 @pytest.mark.parametrize(
     ("times", "gap_begin"),
     [
-        pytest.param((10, 12, 14, 16, 18), None, id="two seconds are the client's pace"),
-        pytest.param((10, 12, 15, 17, 19), 12, id="three seconds are an outage"),
+        pytest.param((10, 11, 13, 14, 15, 17, 18, 19), None, id="one missed commit"),
+        pytest.param((10, 11, 12, 15, 16, 17, 18, 19), 12, id="three seconds are an outage"),
         pytest.param((10, 13, 19), 13, id="the longest"),
-        pytest.param((10, 14, 18), 10, id="the first of equals"),
-        pytest.param((0, 10, 13, 15, 17, 19), 10, id="not one that ended with the fault"),
-        pytest.param((10, 12, 14, 16, 17), 17, id="still waiting at the end"),
-        pytest.param((10, 12, 14, 16, 18, 40), None, id="not one that belongs to the next fault"),
+        pytest.param((10, 14, 18, 19), 10, id="the first of equals"),
+        pytest.param((0, 10, 13, 14, 15, 16, 17, 18, 19), 10, id="not one that ended with the fault"),
+        pytest.param(tuple(range(10, 17)), 16, id="still waiting at the end"),
+        pytest.param((*range(10, 19), 40), None, id="not one that belongs to the next fault"),
     ],
 )
 def test_outage_is_the_longest_gap_after_the_fault(times: tuple[float, ...], gap_begin: float | None) -> None:
-    gap = max(find_pauses(commits(*times), CLIENT, begin=10, end=20), key=lambda pause: pause.seconds, default=None)
-    assert (gap.before.finished if gap else None) == gap_begin
+    faults = replace(FAULT, at=10.5), Mark(20, "next", "partition")
+    end = ClientEnd(max(20, times[-1]), "app")
+    assert outage_of(CLIENT, *faults, *commits(*times), end, fault=faults[0]).last_commit_at == gap_begin
 
 
 def test_failover_is_assembled_from_the_client_the_watch_and_the_history_file() -> None:
@@ -261,7 +263,7 @@ def test_failover_is_assembled_from_the_client_the_watch_and_the_history_file() 
         NodeEvent(37.5, "pg-2", "leads", 4, "patroni api"),
         NodeEvent(38, "pg-2", "promoted", 4, "history file"),
     )
-    counted = {"pauses": outage.pauses, "failed_attempts": 0, "slowdown": outage.slowdown}
+    counted = {"pauses": outage.pauses, "failed_attempts": 0, "pace": outage.pace, "holders": ("pg-2",)}
     assert outage == replace(FAILOVER, fault_until=45, fault=replace(FAULT, until=45), least_gap_seconds=3, **counted)
 
 
@@ -278,7 +280,7 @@ def test_promotion_is_the_new_leaders_first_after_the_key_expired() -> None:
     [
         pytest.param([KeyEvent(20, "held", "pg-1")], None, None, "pg-1", id="renewed"),
         pytest.param([KeyEvent(20, "unknown")], None, None, "pg-1", id="etcd has no majority"),
-        pytest.param([KeyEvent(20, "absent")], 20, None, "pg-1", id="expired"),
+        pytest.param([KeyEvent(20, "absent")], 20, None, None, id="expired"),
         pytest.param([KeyEvent(20, "absent"), KeyEvent(22, "held", "pg-1")], 20, 22, "pg-1", id="taken again"),
         pytest.param([KeyEvent(22, "held", "pg-2")], 22, 22, "pg-2", id="expiry not observed"),
         pytest.param([KeyEvent(2, "absent"), KeyEvent(3, "held", "pg-3")], None, None, "pg-3", id="before the fault"),
@@ -362,7 +364,7 @@ def test_client_that_was_stopped_is_not_waiting() -> None:
 def test_outage_ends_at_the_next_incident_and_not_at_a_label() -> None:
     label, incident = Mark(15, "label", "note", is_incident=False), Mark(30, "next", "partition")
     outage = outage_of(FAULT, label, incident, KeyEvent(31, "held", "pg-2"), fault=FAULT)
-    assert (outage.observed_until, outage.failed_over) == (30, False)
+    assert (outage.observed_until, outage.failed_over) == (29.7, False)
     assert outage_of(FAULT, label).fault_at == 10
 
 

@@ -58,7 +58,7 @@ def test_printed_log_with_noise_workers_and_batches_gives_the_known_figures(numb
     assert result.rate_before == pytest.approx(len(names) * rate, rel=0.02)
     assert result.rate_after == pytest.approx((len(names) - len(hung)) * rate / slowdown, rel=0.03)
     assert result.recovered == (not hung and slowdown == 1) and result.resumed and not result.resumed_after_undo
-    assert session.outage().recovery.idle_workers == tuple(sorted(hung))
+    assert session.outage().pace.idle_workers == tuple(sorted(hung))
 
 
 @pytest.mark.parametrize(("every", "recovered"), [(0.13, True), (0.137, False)])
@@ -187,5 +187,5 @@ def test_exit_counts_only_until_the_undo(
 
 def test_baseline_of_a_later_incident_is_the_time_before_the_first() -> None:
     second = Mark(Z + 105, "m2", "replica-frozen", ("pg-3",))
-    recovery = service({None: BEFORE + ticks(RESUMED, END, 0.5)}, second).outage().recovery
-    assert (round(recovery.rate_before), round(recovery.rate_after), recovery.is_complete) == (10, 2, False)
+    recovery = service({None: BEFORE + ticks(RESUMED, END, 0.5)}, second).outage().pace
+    assert (round(recovery.rate_before), round(recovery.rate_after), recovery.recovered) == (10, 2, False)

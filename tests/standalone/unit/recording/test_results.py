@@ -109,7 +109,7 @@ def test_report_and_summary_name_the_losses_of_earlier_incidents() -> None:
     session: Any = Series().failover("primary-power-cut", OUTAGES, lost=5).harmless().session()
     finding: Any = outage_finding(session)
     assert finding["lost"] == 0 and finding["sentence"].endswith("Other incidents lost 15 commits.")
-    assert "Other incidents lost 15 commits." in summary_sentences(session)
+    assert summary_sentences(session)[-1] == "Earlier incidents account for 15 of these losses."
 
 
 def test_recording_without_an_incident_has_a_row_whose_outage_is_unknown() -> None:

@@ -88,7 +88,7 @@ def test_suspended_recording_gives_only_bounds_for_the_outage() -> None:
     )
     outage = measured(recording)
     assert outage.bounds == pytest.approx((3.5, 93.5), abs=0.1)
-    assert (outage.client_seconds, outage.waited_seconds, outage.measured_seconds) == (None, None, None)
+    assert (outage.client_seconds, outage.outage_seconds, outage.measured_seconds) == (None, None, None)
     assert (outage.key_gone_at, outage.key_taken_at, outage.promoted_at) == (None, None, Z + 41)
     assert outage.phases == ()
     assert outage.sentence() == (
@@ -137,7 +137,7 @@ def test_write_gap_that_a_stalled_test_client_explains_is_only_an_upper_bound() 
     recording = recorded(*commits("pg-1", 0, 20), *commits("pg-1", 50, 60), *ran(CLIENT, (0, 20), (50, 60)))
     outage = measured(recording)
     assert not outage.interrupted and not outage.undisturbed
-    assert outage.waited_seconds is None
+    assert outage.outage_seconds is None
     assert "clients waited at most 30.0 s, if at all" in outage.sentence()
 
 

@@ -195,9 +195,10 @@ def test_hiccup_long_after_the_fault_is_not_when_writes_stopped() -> None:
 
 
 def test_collapsed_rate_is_told_although_the_recording_began_a_moment_before() -> None:
-    summary = views(Scene().write(1).mark().write(20, every=0.25).session()).summary
+    summary = views(Scene().write(1).mark().write(20, every=0.25, latency=0.24).session()).summary
     assert summary.startswith(
-        "Writes did not stop. Client multi-host: its rate fell from 10.0 to 4.0 commits a second."
+        "Writes did not stop. Client multi-host: slow for 19.8 s, 4.0 commits a second instead of 10.0, "
+        "240.0 ms each instead of 4.0."
     )
 
 
