@@ -205,12 +205,12 @@ def _demotions(chart_data: ChartData, marks: Sequence[Mark]) -> Iterator[Marker]
             if before.what != "leader" or stretch.what not in ("replica", "promoting", "starting", "down"):
                 continue
             at = stretch.begin
-            holders = [holder for time, holder in chart_data.key.changes if time < at + HANDOVER_SECONDS]
+            keys = chart_data.key.stretches.between(float("-inf"), at + HANDOVER_SECONDS)
+            holders = [key.note for key in keys if key.what == "held"]
             is_hit = any(
                 lane.member in mark.nodes and mark.begun_at <= at < mark.at + HANDOVER_SECONDS for mark in marks
             )
-            was_replaced = holders[-1:] not in ([], [lane.member])
-            if not is_hit and not was_replaced:
+            if holders[-1:] == [lane.member] and not is_hit:
                 yield Marker(at, tr("{member} demoted", member=lane.member))
 
 

@@ -163,9 +163,9 @@ def test_interval_between_commits_is_not_an_outage() -> None:
 
 def test_outage_sums_all_pauses_until_the_repair() -> None:
     commits = [attempt(at) for at in (1.0, 1.05, 4.05, 4.1, 9.1, 9.15, 20.0)]
-    refusals = [attempt(at, "refused") for at in (2.0, 3.0, 6.0)]
+    refusals = [attempt(at, "refused") for at in (2.0, 3.0, 6.0, 11.0)]
     assert sum(pauses([*refusals, *commits], 9.2).values()) == pytest.approx(8.0)
-    assert sum(pauses(commits, 9.2 + 5).values()) == pytest.approx(8.0 + 5.05)
+    assert sum(pauses([*refusals, *commits], 9.2 + 5).values()) == pytest.approx(8.0 + 5.05)
 
 
 def test_outage_counts_from_the_first_attempt_if_no_write_succeeded() -> None:

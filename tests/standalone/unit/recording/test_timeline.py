@@ -202,5 +202,5 @@ def test_headline_accounts_for_every_red_bar_and_the_chart_marks_a_demotion() ->
     scene = Scene().write(FAULT).mark(until=Z + 30).write(9).pause(6, is_demoted=True).write(20).pause(1).write(3)
     assert "1 other pause lies outside this incident." in views(scene.session()).headline
     records = [replace(record, role="replica") if record.kind == "member" and Z + 40 < record.at < Z + 50 else record
-               for record in scenes.two_leaders() if record.kind in ("header", "member")]  # fmt: skip
+               for record in scenes.two_leaders() if record.kind in ("header", "member", "key")]  # fmt: skip
     assert "pg-2 demoted" in [marker.text for marker in markers_of(chart_data_of(records))]
