@@ -120,8 +120,8 @@ class Writes:
         has_pace = calm_until is None and client.rate is not None  # it was measured at the program's start
         self.client = client if has_pace else with_pace(client, self.baseline)
         self.least_gap_seconds = least_gap_seconds(self.client.rate, self.client.usual_pause)
-        if not client.is_program and self.baseline.seconds < seconds_for_rate(client):  # it needs no warm-up
-            self.baseline = Period(recording, name, recording.begin, until)
+        if self.commits and not client.is_program and self.baseline.seconds < seconds_for_rate(client):  # no warm-up
+            self.baseline = Period(recording, name, self.commits[0].finished, until)
         self.latency_ms = latency_ms(self.commits if calm_until is None else self.baseline.commits)
         self.pauses: list[Pause] = []
         self.slow_stretches: list[tuple[float, float]] = []

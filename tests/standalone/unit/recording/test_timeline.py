@@ -193,8 +193,8 @@ def test_slow_stretch_without_an_incident_is_told() -> None:
     assert seen.row.incident is pd.NA and seen.row.outages == 0
 
 
-def test_rate_before_is_that_of_the_sentence_also_after_a_short_start() -> None:
-    seen = views(Scene().write(1).mark().write(20, every=0.25).session())
+def test_rate_before_is_that_of_the_sentence_also_after_a_late_and_short_start() -> None:
+    seen = views(Scene(now=Z + 5).write(1).mark().write(20, every=0.25).session())
     assert seen.row.rate_before == 10 and "instead of 10.0" in seen.summary
 
 
