@@ -1,7 +1,7 @@
 """What users have stored opens in every later release, and a later release's files are refused and left alone.
 
-Commit a1ef8488 wrote the files of ``format_1``; only a password and a path were replaced. Never write them again: a new
-format gets a folder of its own.
+Commit a1ef8488 wrote the files of ``format_1``; only a password and a path were replaced. The recordings
+``r-COMMIT`` are from later commits. Never write them again: a new format gets a folder of its own.
 """
 
 from __future__ import annotations
@@ -72,6 +72,13 @@ def test_recording_has_its_outage_and_its_lost_commits(stored):
     assert {"26.6 s", "pg-1 → pg-2", "11"} <= set(experiment.compare(session).iloc[0])
     lines = (stored / f"{RECORDING}.jsonl").read_text().splitlines()
     assert len(session.recording.attempts) == sum(json.loads(line)["record"] == "attempt" for line in lines)
+
+
+@pytest.mark.parametrize(("commit", "expected"), [("fd0af3dd", [4.794, 6, "pg-2"]), ("f59d6545", [2.295, 4, "pg-1"])])
+def test_later_recording_has_the_figures_that_its_release_gave(stored, commit, expected):
+    [row] = experiment.results(experiment.recall(open_lab(LAB), f"r-{commit}")).itertuples()
+    assert [row.outage_seconds, row.failed_attempts, row.new_leader] == expected
+    assert (row.demotions, row.lost_commits, row.rate_before) == (1, 0, pytest.approx(20, rel=0.1))
 
 
 def test_progress_log_has_every_entry(stored, capsys):
