@@ -55,6 +55,8 @@ TEXTS = {
     "restarted": LazyText(
         "The kernel has restarted, which ends any experiment and discards its results. You can continue here."
     ),
+    "experimentLost": LazyText("The kernel has restarted, which ended the experiment that this section needs."),
+    "repeat": LazyText("Run the experiment again"),
     "incidentOver": LazyText("The incident has already been undone. The outputs above show the lab as it was."),
     "continue": LazyText("Continue"),
     "startAgain": LazyText("Start the chapter again"),

@@ -8,8 +8,8 @@ import pytest
 from playwright.sync_api import Browser, Locator, expect
 
 from labhelpers.incidents import CATALOGUE
-from tests.support.jupyterlab import JupyterLab, open_notebook, page_of
-from tests.support.small_chapter import NAME, SETUP, code, install_chapter, task
+from tests.support.jupyterlab import JupyterLab, open_notebook, page_of, save
+from tests.support.small_chapter import NAME, SETUP, code, install_chapter, notes, task
 from tests.support.trainee import Trainee
 
 PATH = f"en/{NAME}.ipynb"
@@ -113,3 +113,42 @@ def test_first_page_does_not_call_a_chapter_with_a_skipped_task_done(trainee: Tr
     with trainee.page.expect_request(lambda request: '"is_end":true' in (request.post_data or "")) as place:
         trainee.finish(trainee.task(1), "Skip")
     assert (place.value.post_data_json or {})["has_skipped"]
+
+
+def test_task_offers_to_repeat_the_experiment_that_a_restart_has_ended(
+    trainee: Trainee, jupyterlab: JupyterLab
+) -> None:
+    folder = install_chapter(
+        jupyterlab,
+        code(f"{SETUP}\nfrom unittest.mock import Mock; experiment = Mock()"),
+        code("note('prepared')", "hide-input, experiment", "Prepare"),
+        code("%%predict count\nquestion: How many?\nanswers:\n  - only one: 1\n  - a pair: 2", "predict"),
+        code("experiment.start(); note('started')", "hide-input", "Begin"),
+        task("first").replace("[hide-input]", "[hide-input, needs-experiment]"),
+        task("second"),
+    ).parent
+    (folder / "notes").unlink(missing_ok=True)
+    offer = trainee.page.get_by_role("button", name="Run the experiment again")
+    open_notebook(trainee.page, jupyterlab, PATH)
+    trainee.press("Prepare")
+    trainee.predict("a pair")
+    trainee.restart_kernel()
+    trainee.press("Begin")  # no experiment had begun, so none was lost
+    trainee.task(1)
+    expect(offer).to_have_count(0)
+
+    trainee.restart_kernel()
+    expect(trainee.task(1)).not_to_contain_text("You can continue here")
+    expect(offer).to_be_visible()
+    save(trainee.page)
+    trainee.page.reload()
+    trainee.task(1)
+    offer.click()
+    trainee.press("Begin")  # the prediction is not asked again
+    trainee.task(1)
+    expect(offer).to_have_count(0)
+    assert notes(folder) == "setup prepared setup started setup prepared started"
+
+    trainee.give_up(trainee.task(1))
+    trainee.restart_kernel()
+    expect(trainee.task(2)).to_contain_text("You can continue here")

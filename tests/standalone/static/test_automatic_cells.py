@@ -35,3 +35,13 @@ def test_each_card_is_followed_by_its_exercise_and_its_solution(path: Path) -> N
     cards = [index for index, names in enumerate(tags) if "task" in names]
     assert all("exercise" in tags[index + 1] for index in cards)
     assert [index for index, names in enumerate(tags) if "solution" in names] == [index + 2 for index in cards]
+
+
+def test_task_that_needs_an_experiment_has_a_step_above_that_repeats_it(path: Path) -> None:
+    since_first_step = ""
+    for cell in cells_of(path):
+        tags = cell["metadata"].get("tags", ())
+        if "experiment" in tags or since_first_step:
+            since_first_step = ("" if "experiment" in tags else since_first_step) + "".join(cell["source"])
+        if "needs-experiment" in tags:
+            assert "task" in tags and re.search(r"\.(start|inject)\(", since_first_step), cell["source"]

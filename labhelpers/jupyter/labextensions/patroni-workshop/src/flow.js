@@ -157,6 +157,16 @@ export class Flow extends EventTarget {
     });
   }
 
+  /** Go back to the first step of an experiment that has ended with its kernel. Predictions keep their answers. */
+  repeatExperiment() {
+    return this.enqueue(() => {
+      const { experiment, current, isExperimentLost } = this.steps;
+      if (!isExperimentLost) return false;
+      this.reopen([...experiment.filter(cell => !hasTag(cell, "predict")), current]);
+      return isUnedited(experiment[0]) && this.run(experiment[0]);
+    });
+  }
+
   /**
    * Within a job, run a step or a solution. Return whether the notebook can go on.
    * @param {Cell} cell
@@ -315,6 +325,7 @@ export class Flow extends EventTarget {
       this.#unconfirmed.clear();
       steps.replace({});
     } else if (!kernelSteps) {
+      steps.loseExperiment();
       const nextOfTrainee = steps.all.find(cell => !steps.isFinished(cell) && needsTrainee(cell));
       this.resumedAt = steps.isAtEnd ? null : (this.held ?? nextOfTrainee);
       for (const cell of steps.all.filter(step => steps.isFinished(step))) {

@@ -293,16 +293,27 @@ export class FlowView {
   #incidentRow(cell) {
     const { steps, needlessUndo, resumedAt, failed } = this.#flow;
     const isAffected = needlessUndo && cell === steps.current && [needlessUndo, resumedAt, failed].includes(cell);
-    return isAffected ? [{ text: this.#texts.incidentOver }] : [];
+    return isAffected && !steps.isExperimentLost ? [{ text: this.#texts.incidentOver }] : [];
   }
 
   /** @param {Cell} cell */
   #resumeRow(cell) {
-    const { steps, resumedAt } = this.#flow;
+    const { steps, resumedAt, running } = this.#flow;
     const startAgain = { text: this.#texts.startAgain, style: "workshop-link", onClick: this.#startAgain };
+    if (cell === steps.current && steps.isExperimentLost) {
+      const repeat = { text: this.#texts.repeat, style: "workshop-primary", onClick: () => this.#repeatExperiment() };
+      return running ? [] : [{ text: this.#texts.experimentLost }, repeat, startAgain];
+    }
     if (cell === resumedAt && !steps.isFinished(cell)) return [{ text: this.#texts.restarted }, startAgain];
     if (!hasTag(cell, "setup") || cell !== steps.all[0] || !steps.isBegun) return [];
     return steps.current ? [this.#goToStepLink(), startAgain] : [startAgain];
+  }
+
+  #repeatExperiment() {
+    const [first] = this.#flow.steps.experiment;
+    void this.#flow.repeatExperiment().then(() => this.follow(first));
+    this.#select(this.#notebook.widgets.indexOf(first));
+    first.node.scrollIntoView({ block: "center" });
   }
 
   /** @param {string} state */

@@ -39,6 +39,8 @@ const INCIDENT_CALL = /(?<=\b(?:panel|incidents)\.)(?:inject(?![^)]*postgres-cra
  * @param {Cell} cell
  */
 const incidentCalls = cell => originalOf(cell).source.match(INCIDENT_CALL);
+/** @param {Cell} cell */
+const startsExperiment = cell => /\.(?:start|inject)\(/.test(originalOf(cell).source);
 
 /**
  * Return the well-formed endings in a notebook's metadata, which may be anything.
@@ -48,7 +50,10 @@ const incidentCalls = cell => originalOf(cell).source.match(INCIDENT_CALL);
 function readEndings(saved) {
   const entries = Object.entries(saved ?? {}).filter(([, ending]) => ACTIONS.includes(ending?.action));
   return Object.fromEntries(
-    entries.map(([id, { action, answer }]) => [id, Number.isInteger(answer) ? { action, answer } : { action }]),
+    entries.map(([id, { action, answer, isLost }]) => [
+      id,
+      { action, ...(Number.isInteger(answer) && { answer }), ...(isLost === true && { isLost }) },
+    ]),
   );
 }
 
@@ -90,6 +95,26 @@ export class Steps {
     if (index < 1 || this.finished[steps[index - 1].model.id].action === "skip") return undefined;
     const isPending = incidentCalls(steps[index - 1]).at(-1) === "inject" && incidentCalls(steps[index])[0] !== "inject";
     return isPending ? steps[index] : undefined;
+  }
+
+  /** The finished steps of the experiment that a task from the current step on needs; none if there is no such task. */
+  get experiment() {
+    const { all, current } = this;
+    const index = current ? all.indexOf(current) : all.length;
+    const next = all.slice(index).find(cell => hasTag(cell, "experiment") || hasTag(cell, "needs-experiment"));
+    const first = all.slice(0, index).findLastIndex(cell => hasTag(cell, "experiment"));
+    return next && hasTag(next, "needs-experiment") && first >= 0 ? all.slice(first, index) : [];
+  }
+
+  /** Whether that experiment has ended with its kernel. */
+  get isExperimentLost() {
+    return this.experiment.some(cell => this.finished[cell.model.id].isLost);
+  }
+
+  /** Note that the kernel is gone, in the file too: a page that is reloaded later finds only the new kernel. */
+  loseExperiment() {
+    const start = this.experiment.find(cell => startsExperiment(cell) && this.finished[cell.model.id].action === "run");
+    if (start) this.finish(start, { ...this.finished[start.model.id], isLost: true });
   }
 
   /** Whether an update has changed the steps below the finished ones, and none has been finished since. */

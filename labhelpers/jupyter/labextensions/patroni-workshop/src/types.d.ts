@@ -31,8 +31,9 @@ type ImportShared = <Name extends keyof SharedPackages>(name: Name) => Promise<S
 /** `TEXTS` of labhelpers/jupyter/flow.py, in one language. */
 type Texts = Record<string, string>;
 
-/** How a step ended: an `Action` of labhelpers/jupyter/flow.py, and the index of a prediction's answer. */
-type Ending = { action: "run" | "continue" | "solve" | "skip"; answer?: number };
+/** How a step ended: an `Action` of labhelpers/jupyter/flow.py, and the index of a prediction's answer.
+ * `isLost`: the step began an experiment, which has ended with its kernel. */
+type Ending = { action: "run" | "continue" | "solve" | "skip"; answer?: number; isLost?: boolean };
 
 /** A cell in nbformat's JSON, with its text in one string. */
 type CellJson = { id: string; cell_type: string; source: string; metadata: Record<string, any>; attachments?: any };
