@@ -6,7 +6,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from labhelpers.cli.decorators import workshop_command
-from labhelpers.cli.options import complete_nodes, json_option, lab_option, warn_if_unfinished
+from labhelpers.cli.options import NUMBER, complete_nodes, json_option, lab_option, warn_if_unfinished
 from labhelpers.cli.printing import print_table, warn
 from labhelpers.common import schemas
 from labhelpers.common.i18n import tr
@@ -42,14 +42,15 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
 @lab_option
 @click.option(
     "--minutes",
+    type=NUMBER,
     default=5.0,
     show_default=True,
     help=tr("Minutes after which the incident is undone automatically; 120 at most."),
 )
-@click.option("--round-trip-ms", type=float, help=tr("For distance: the round trip between two sites."))
-@click.option("--loss-percent", type=float, help=tr("For packet-loss: the share of packets lost in each direction."))
-@click.option("--fsync-ms", type=float, help=tr("For slow-disk: the time added to each fsync."))
-@click.option("--cpu-percent", type=float, help=tr("For cpu-starved: the share of one core that is left."))
+@click.option("--round-trip-ms", type=NUMBER, help=tr("For distance: the round trip between two sites."))
+@click.option("--loss-percent", type=NUMBER, help=tr("For packet-loss: the share of packets lost in each direction."))
+@click.option("--fsync-ms", type=NUMBER, help=tr("For slow-disk: the time added to each fsync."))
+@click.option("--cpu-percent", type=NUMBER, help=tr("For cpu-starved: the share of one core that is left."))
 @click.argument(
     "incident", required=False, shell_complete=complete_incidents, help=tr("The incident's name, as in the list.")
 )
@@ -73,7 +74,8 @@ def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...
     kind = incidents.kind_of(incident)
     groups_of(load_topology(lab), nodes)
     checked_minutes(minutes)
-    strength = kind.checked_strength({name: value for name, value in options.items() if value is not None})
+    given = {name: value for name, value in options.items() if value is not None}
+    strength = kind.checked_strength(given, lambda name: "--" + name.replace("_", "-"))
     opened_lab = open_lab(lab)
     warn_if_unfinished(lab)
     _print_progress(str(kind.title))

@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from labhelpers.common.i18n import LANGUAGES, tr
+from labhelpers.common.i18n import LANGUAGES, parse_number, tr
 from labhelpers.common.paths import LabPaths, validate_lab_name
 from labhelpers.common.suggested_commands import default_lab, selecting
 from labhelpers.lab.edition import DEFAULT_EDITION, EDITION_VARIABLE, NEXT_EDITION, find_edition
@@ -17,6 +17,21 @@ from labhelpers.lab.edition import DEFAULT_EDITION, EDITION_VARIABLE, NEXT_EDITI
 FILE = click.Path(dir_okay=False, path_type=Path)
 DIRECTORY = click.Path(file_okay=False, path_type=Path)
 EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+
+
+class _Number(click.ParamType):
+    """Like ``click.FLOAT``, with a decimal comma too."""
+
+    name = "number"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
+        try:
+            return parse_number(str(value))
+        except ValueError as error:
+            self.fail(f"{error}.", param, ctx)
+
+
+NUMBER = _Number()
 
 
 def _resolve_lab(ctx: click.Context, param: click.Parameter, value: str | None) -> str:

@@ -71,8 +71,9 @@ def did_you_mean(word: str, candidates: Iterable[str]) -> str:
     Returns:
         A sentence with a leading space, such as " Did you mean 'heal'?"; empty if no candidate is similar.
     """
-    nearest = difflib.get_close_matches(word, list(candidates), n=1)
-    return tr(" Did you mean {nearest!r}?", nearest=nearest[0]) if nearest else ""
+    by_lower_case = {candidate.lower(): candidate for candidate in candidates}
+    nearest = difflib.get_close_matches(word.lower(), by_lower_case, n=1)
+    return tr(" Did you mean {nearest!r}?", nearest=by_lower_case[nearest[0]]) if nearest else ""
 
 
 class LabError(Exception):

@@ -10,6 +10,7 @@ from __future__ import annotations
 import gettext
 import math
 import os
+import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -156,6 +157,27 @@ def decimal(value: float, digits: int = 1, of: Language | None = None) -> str:
         For example ``31.8``; in French ``31,8``.
     """
     return _with_comma(f"{value:.{digits}f}", of)
+
+
+def short_decimal(value: float) -> str:
+    """Format a number with no more decimal places than it needs, such as ``20`` or ``0.2``; in French ``0,2``."""
+    return _with_comma(f"{value:g}")
+
+
+def parse_number(text: str) -> float:
+    """Read a number that a user has typed. In every language, a decimal comma is a decimal point.
+
+    Raises:
+        ValueError: It is no number, or its comma may separate thousands. The message is a translated clause.
+    """
+    try:
+        value = float(text.replace(",", "."))
+    except ValueError:
+        raise ValueError(tr("{text!r} is not a number", text=text) if text.strip() else tr("it is empty")) from None
+    if re.fullmatch(r"\+?[1-9]\d{0,2},\d{3}", text.strip()):
+        whole = text.strip().replace(",", "")
+        raise ValueError(tr("{text!r} could mean {whole} or {fraction:g}", text=text, whole=whole, fraction=value))
+    return value
 
 
 def _with_comma(text: str, of: Language | None = None) -> str:

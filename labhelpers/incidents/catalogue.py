@@ -86,11 +86,12 @@ class IncidentSpec:
         """The number that says how severe the incident is; None if it has none."""
         return self.lab_only.strength if self.lab_only else None
 
-    def checked_strength(self, given: Mapping[str, object]) -> dict[str, float]:
+    def checked_strength(self, given: Mapping[str, object], spell: Callable[[str], str] = str) -> dict[str, float]:
         """Validate the strength that a user has given.
 
         Args:
             given: The value by its name, or nothing for the default.
+            spell: Turns a strength's name into what the user types for it, for a message.
 
         Returns:
             The value by its name; empty for an incident without a strength.
@@ -101,10 +102,12 @@ class IncidentSpec:
         own = self.strength
         for name in given:
             if own is None:
-                raise UsageError(tr("{kind} has no strength, so it takes no {name}.", kind=self.id, name=name))
+                raise UsageError(tr("{kind} has no strength, so it takes no {name}.", kind=self.id, name=spell(name)))
             if name != own.name:
-                raise UsageError(tr("{kind} takes {own}, not {name}.", kind=self.id, own=own.name, name=name))
-        return {own.name: own.checked(given.get(own.name, own.default))} if own else {}
+                raise UsageError(
+                    tr("{kind} takes {own}, not {name}.", kind=self.id, own=spell(own.name), name=spell(name))
+                )
+        return {own.name: own.checked(given.get(own.name, own.default), spell(own.name))} if own else {}
 
     @property
     def freezes(self) -> bool:

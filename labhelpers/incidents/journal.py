@@ -32,6 +32,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents.actions import POWEROFF_SECONDS, REACH_SECONDS, Action
 from labhelpers.incidents.errors import JournalUnwritableError
 from labhelpers.incidents.prediction import Prediction, SimQuery, predict
+from labhelpers.incidents.strength import BY_NAME
 from labhelpers.lab.cluster import Cluster
 from labhelpers.simulation import Fault
 
@@ -121,7 +122,7 @@ class Incident:
     @property
     def summary(self) -> str:
         """The affected nodes and the strength, as text for a message."""
-        return ", ".join([self.where, *(f"{name}={value:g}" for name, value in self.strength.items())])
+        return ", ".join([self.where, *(BY_NAME[name].words(value) for name, value in self.strength.items())])
 
     @property
     def remaining_seconds(self) -> float:

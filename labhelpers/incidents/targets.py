@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from labhelpers.common.errors import UsageError
+from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.common.i18n import LazyText, state_text, time_of_day, tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents.catalogue import LabTarget, title_of
@@ -34,14 +34,25 @@ def groups_of(topology: Topology, groups: Sequence[str | Group]) -> tuple[Group,
         The nodes of each group, in node order. ``SYNC_STANDBY`` is left for ``choose``, which knows the roles.
 
     Raises:
-        UnknownNodeError: A name is neither a node nor a role.
+        UsageError: A name is missing, or is neither a node nor a role.
     """
 
     def expanded(names: Sequence[str]) -> Group:
-        nodes = topology.expand(name for name in names if name != SYNC_STANDBY)
+        try:
+            nodes = topology.expand(name for name in names if name != SYNC_STANDBY)
+        except UnknownNodeError as error:
+            raise UnknownNodeError(error.name, [*error.known, SYNC_STANDBY]) from None
         return (*nodes, SYNC_STANDBY) if SYNC_STANDBY in names else tuple(nodes)
 
-    return tuple(expanded(group.split(",") if isinstance(group, str) else group) for group in groups)
+    return tuple(expanded(_names_in(group)) for group in groups)
+
+
+def _names_in(group: str | Group) -> Sequence[str]:
+    names = [name.strip() for name in group.split(",")] if isinstance(group, str) else group
+    if not names or "" in names:
+        message = LazyText("A node's name is missing in {group!r}. Write a group without spaces, such as pg-1,e1.")
+        raise UsageError(message.translate(group=group))
+    return names
 
 
 def choose(

@@ -16,7 +16,7 @@ LONGEST_LINE = 400
 """Characters. The card's field joins pasted lines, so a longer answer is taken for several lines."""
 TABLE_RULE = re.compile(r"-{3,}\+|\+-{3,}|─{3,}")
 ADDRESS = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?!\.?\d)")
-QUANTITY = re.compile(r"(?<![\w./-])(?<!\d[:,])(?P<number>\d+(?:\.\d+)?) ?(?P<unit>[^\W\d]*)(?![\w/-]|[.:,]\d)")
+QUANTITY = re.compile(r"(?<![\w./-])(?<!\d[:,])(?P<number>\d+(?:\.\d+|,\d\d?)?) ?(?P<unit>[^\W\d]*)(?![\w/-]|[.:,]\d)")
 """A number with the word after it, unless it is part of a name, an address, a date, a time or an LSN."""
 UNITS = {
     **dict.fromkeys(("ms", "millisecond", "milliseconds", "milliseconde", "millisecondes"), 0.001),
@@ -81,7 +81,7 @@ def match_answer(answer: str, right_answers: Sequence[str], addresses: Mapping[s
     elif ADDRESS.fullmatch(example):
         values, missing = ADDRESS.findall(text), tr("the answer is an IP address, and yours contains none")
     elif example.isdecimal():
-        quantities = QUANTITY.findall(text)
+        quantities = [(number.replace(",", "."), unit) for number, unit in QUANTITY.findall(text)]
         values = [f"{float(number) * UNITS[unit]:.15g}" if unit in UNITS else number for number, unit in quantities]
         missing = tr("the answer is a number, and yours contains none")
         if len(values) == 1 and values[0] not in right_values and quantities[0][1] in UNITS:

@@ -19,7 +19,7 @@ from IPython.core.magic import no_var_expand
 from IPython.core.magic_arguments import magic_arguments
 
 from labhelpers.common.errors import UsageError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import parse_number, tr
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -97,7 +97,7 @@ def duration(text: str) -> float:
         argparse.ArgumentTypeError: The value is not a number in that range.
     """
     try:
-        value = float(text)
+        value = parse_number(text)
     except ValueError:
         value = -1.0
     if not 0 <= value <= LONGEST_SECONDS:

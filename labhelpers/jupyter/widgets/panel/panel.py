@@ -98,9 +98,12 @@ class Panel:
         """Inject the incident, by default with the strength in its field, or undo it if it is running."""
         if incident_id:
             return self._submit(kind, lambda: self._undo(incident_id))
+        return self._submit(kind, lambda: self._inject(kind, nodes, strength))
+
+    def _inject(self, kind: str, nodes: Sequence[str], strength: dict[str, float]) -> Incident:
         if not strength and (own := incidents.kind_of(kind).strength):
-            strength = {own.name: self.view.fields[kind].value}
-        return self._submit(kind, lambda: incidents.inject(self.lab, kind, *nodes, owned=True, **strength))
+            strength = {own.name: own.from_field(self.view.fields[kind].value)}
+        return incidents.inject(self.lab, kind, *nodes, owned=True, **strength)
 
     def _heal_clicked(self) -> Future[HealReport] | None:
         return self._submit("heal", self._heal)

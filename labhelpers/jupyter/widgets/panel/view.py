@@ -13,7 +13,7 @@ from typing import Any
 
 import ipywidgets as w
 
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import short_decimal, tr
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.strength import Strength
 from labhelpers.jupyter.widgets.display import markup
@@ -118,7 +118,7 @@ class PanelView:
                 if field := self.fields.get(button.key):
                     field.disabled = button.runs
                     if button.strength is not None:
-                        field.value = button.strength
+                        field.value = short_decimal(button.strength)
             self._row.children = tuple(self._pairs.get(key, widget) for key, widget in self.buttons.items())
             _set_class(self._heal, "workshop-busy", "heal" in busy)
             self.show_message(message)
@@ -168,9 +168,9 @@ class PanelView:
             _close_tree(widget)
 
 
-def _new_field(strength: Strength) -> w.FloatText:
-    """Return a field without bounds, which would silently change a value: the incident refuses it with the reason."""
-    return w.FloatText(strength.default, description=str(strength.label), continuous_update=True)
+def _new_field(strength: Strength) -> w.Text:
+    """Return a field for text. One for numbers drops a decimal comma, and keeps its last value when it is emptied."""
+    return w.Text(short_decimal(strength.default), description=str(strength.label), continuous_update=True)
 
 
 def _close_tree(widget: w.Widget) -> None:

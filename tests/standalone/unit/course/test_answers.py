@@ -26,6 +26,7 @@ TABLE = "+ Cluster: 17-main ---+---+\n| pg-2 | 10.0.3.202 | Leader | running | 4
         ("ttl: 30", "30"),
         ("30s", "30"),
         ("0.5 min", "30"),
+        ("0,5 min", "30"),
         ("1 MB", "1048576"),
         ("1 048 576 octets", "1048576"),
         ("HTTP/1.1 503 Service Unavailable", "503"),

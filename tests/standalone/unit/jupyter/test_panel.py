@@ -323,7 +323,28 @@ def test_field_shows_the_strength_of_its_running_incident(engine: Engine, driver
     field = view.fields["slow-disk"]
     entry = engine.inject("slow-disk", strength={"fsync_ms": 250})
     view.show(state_of(engine), "", busy=set())
-    assert (field.value, field.disabled) == (250, True)
+    assert (field.value, field.disabled) == ("250", True)
     engine.undo(entry.id)
     view.show(state_of(engine), "", busy=set())
-    assert (field.value, field.disabled) == (250, False)
+    assert (field.value, field.disabled) == ("250", False)
+
+
+@pytest.mark.parametrize(
+    ("typed", "result"),
+    [
+        ("2,5", "pg-1, 2.5 % lost"),
+        (" 2.5 ", "pg-1, 2.5 % lost"),
+        ("", "“Packets lost (%)”: it is empty. Type a number from 0 to 100."),
+        ("2,5,1", "“Packets lost (%)”: '2,5,1' is not a number."),
+        ("1,000", "“Packets lost (%)”: '1,000' could mean 1000 or 1."),
+        ("101", "“Packets lost (%)” must be a number from 0 to 100, not 101."),
+        ("0,001", "“Packets lost (%)” must be 0 or at least 0.01"),
+    ],
+)
+def test_field_injects_what_was_typed_or_nothing(panel: Panel, engine: Engine, monkeypatch, typed, result) -> None:
+    monkeypatch.setattr("labhelpers.incidents._refuse_while_busy", lambda _: None)
+    panel.refresh()
+    panel.view.fields["packet-loss"].value = typed
+    error = panel._button_clicked("packet-loss").exception(10)
+    assert [entry.summary for entry in engine.active()] == ([] if error else [result])
+    assert not error or panel._message.startswith(result)
