@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from labhelpers.common.i18n import seconds, tr
+from labhelpers.common.i18n import seconds, short_decimal, tr
 from labhelpers.common.patroni.settings import Settings
 from labhelpers.incidents.catalogue import STRENGTHS
+from labhelpers.incidents.strength import BY_NAME
 from labhelpers.recording.analysis.results import IncidentResult, results_of, total_lost
 from labhelpers.recording.analysis.summary import nodes_words, title_of_fault
 from labhelpers.recording.analysis.timeline import Timeline
@@ -64,6 +65,7 @@ def compare(*sessions: Recorded) -> TextTable:
     if not any(session.accounts for session in sessions):
         left_out.append(tr("commits lost"))
     table = table.drop(columns=["kinds", "roles", "program", *left_out])
+    table = table.rename(columns={name: str(strength.label) for name, strength in BY_NAME.items()})
     return TextTable(table[[column for column in table.columns if any(table[column] != NOTHING)]])
 
 
@@ -105,7 +107,7 @@ def _rows(session: Recorded) -> Iterator[dict[str, Any]]:
             tr("recording"): session.name,
             **settings,
             **dict.fromkeys(STRENGTHS, NOTHING),
-            **{name: UNKNOWN if value is None else f"{value:g}" for name, value in incident.strengths.items()},
+            **{name: UNKNOWN if value is None else short_decimal(value) for name, value in incident.strengths.items()},
             "client": client_label(main.client) if (main := recording.main_client) else NOTHING,
             tr("who writes"): _writers(recording, first_repair(recording, incident.row)),
             **_durations(outage),

@@ -12,7 +12,7 @@ from dataclasses import replace
 from itertools import takewhile
 from typing import Any
 
-from labhelpers.common.i18n import LANGUAGES, LazyText
+from labhelpers.common.i18n import LANGUAGES, Language, speaking, tr
 from labhelpers.incidents.catalogue import BY_HAND, CATALOGUE, DISTANCE
 from labhelpers.incidents.journal import Incident
 from labhelpers.incidents.lab_state import LabState
@@ -150,7 +150,7 @@ class Marks:
 
 def _mark_of(entry: Incident, recording: Recording) -> Mark:
     """Build the mark of an entry in the journal. A distance that is older than the recording is no fault."""
-    mark = Mark(entry.since_monotonic, entry.id, entry.kind, entry.nodes, *labels_of(entry.kind, entry.summary))
+    mark = Mark(entry.since_monotonic, entry.id, entry.kind, entry.nodes, *labels_of(entry.kind, entry))
     return replace(
         mark,
         is_incident=entry.kind != DISTANCE or mark.at >= recording.begin,
@@ -203,8 +203,8 @@ def question_by_hand(before: LabState, mark: Mark, leader: str | None) -> SimQue
     return spec.question(before, mark.nodes)
 
 
-def labels_of(kind: str, where: str) -> tuple[str, str]:
-    """Build the label of a mark from its nodes and its title in the catalogue.
+def labels_of(kind: str, where: str | Incident) -> tuple[str, str]:
+    """Build the label of a mark from its nodes, or its incident's nodes and strength, and its title.
 
     Returns:
         The English and the French label. Both are empty for an unknown kind, and for a freeze, for which the figure has
@@ -213,8 +213,10 @@ def labels_of(kind: str, where: str) -> tuple[str, str]:
     spec = CATALOGUE.get(kind)
     if spec is None or spec.freezes:
         return "", ""
-    label = LazyText("{nodes}: {title}")
-    english, french = (
-        label.translate(language, nodes=where, title=spec.title.translate(language)) for language in LANGUAGES
-    )
+
+    def label(language: Language) -> str:
+        with speaking(language):
+            return tr("{nodes}: {title}", nodes=where if isinstance(where, str) else where.summary, title=spec.title)
+
+    english, french = map(label, LANGUAGES)
     return english, french

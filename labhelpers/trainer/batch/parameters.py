@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from labhelpers.common.errors import UsageError, did_you_mean
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import parse_number, tr
 from labhelpers.course.authoring.parameters import parameters_of
 from labhelpers.course.authoring.source import Chapter
-from labhelpers.incidents.catalogue import CATALOGUE
+from labhelpers.incidents.catalogue import CATALOGUE, STRENGTHS
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.recording.parameters import Lease, ordinary_client
 
@@ -93,6 +94,9 @@ def parse_parameters(pairs: Iterable[tuple[str, str]]) -> tuple[dict[str, Any], 
     by_identity: dict[str, dict[str, Any]] = {}
     for name, text in pairs:
         value = _parse_value(text)
+        if isinstance(value, str) and name in ("pace", *STRENGTHS):
+            with suppress(ValueError):  # require_in_range refuses a text
+                value = parse_number(text)
         by_identity.setdefault(name, {}).setdefault(identity(value), value)
     given = {name: list(values.values()) for name, values in by_identity.items()}
     fixed = {name: values[0] for name, values in given.items() if len(values) == 1}

@@ -14,6 +14,7 @@ import pandas as pd
 import pytest
 
 from labhelpers import charts, experiment
+from labhelpers.common.i18n import speaking
 from labhelpers.common.patroni.settings import Settings
 from labhelpers.course.execution.results import RunRecord
 from labhelpers.recording.analysis.audit import Account
@@ -289,3 +290,10 @@ def test_incident_that_cannot_reach_a_program_tests_nothing() -> None:
     seen = views(session)
     assert seen.row[["outage_seconds", "outages", "recovered"]].isna().all() and seen.report.holds is None
     assert "cannot reach a program" in seen.summary and "did not stop" not in seen.headline
+
+
+def test_comparison_has_the_strength_under_its_fields_label() -> None:
+    runs = [Scene().write(FAULT).mark("packet-loss", strength={"loss_percent": loss}).write(9) for loss in (2.5, 10)]
+    with speaking("fr"):
+        table = experiment.compare(*(run.session() for run in runs))
+    assert table["Paquets perdus (%)"].tolist() == ["2,5", "10"]
