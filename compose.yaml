@@ -15,6 +15,7 @@ services:
       WORKSHOP_LANGUAGE: ${WORKSHOP_LANGUAGE:-${LANG:-}}
       WORKSHOP_CHAPTERS: ${CHAPTERS:+/notebooks/${CHAPTERS:-}} # a folder inside NOTEBOOKS
       WORKSHOP_POSTGRES: ${WORKSHOP_POSTGRES:-}
+      WORKSHOP_SLOWNESS: ${WORKSHOP_SLOWNESS:-}
       WORKSHOP_APT_OPTIONS: ${WORKSHOP_APT_OPTIONS:-}
     privileged: true
     network_mode: bridge # whose name servers the nodes can reach, too

@@ -16,6 +16,7 @@ from labhelpers.common import schemas
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import log_file
 from labhelpers.common.paths import BUNDLED_STATE, STATE
+from labhelpers.common.pressure import read_pressure
 from labhelpers.common.suggested_commands import MAIN, command_hint, container_command, program
 from labhelpers.lab.nodes.host import RootNeedsPasswordError, as_root, require_root_without_terminal
 from labhelpers.lab.playbook.files import host_packages, kernel_features, preflight
@@ -26,6 +27,9 @@ MEMORY_MB_NEEDED = 2000
 
 WIDEST_COLUMN = 60
 """A longer finding, such as a node's error, does not move the other rows' remedies off the screen."""
+
+MODULES = Path("/lib/modules", platform.release(), "modules.dep")
+PRESSURE_FILES = (Path("/sys/fs/cgroup/cpu.pressure"), Path("/sys/fs/cgroup/unified/cpu.pressure"))
 
 TRY_NODE = kernel_features.TRY.with_name("try-node.sh")
 TRIAL_SECONDS = 150
@@ -45,6 +49,10 @@ class MachineFact:
     subject: str
     found: str
     remedy: str | None = None
+
+
+class Limitation(MachineFact):
+    """Something that this machine lacks, which no command adds and which the lab can do without."""
 
 
 def _memory_mb() -> int:
@@ -124,7 +132,16 @@ def kernel_facts(output: str) -> Iterator[MachineFact]:
         remedy = feature.remedy
         if remedy and "modprobe" in remedy and BUNDLED_STATE.exists():
             remedy += "  # " + tr("on the host, not in the container")
-        yield MachineFact(tr("kernel"), finding, remedy)
+        elif remedy and "modprobe" in remedy and not _has_module(remedy.split()[-1]):
+            remedy = "# " + tr("the running kernel has no such module: reboot after an upgrade, or use Debian's kernel")
+        yield MachineFact(tr("kernel"), finding, remedy) if remedy else Limitation(tr("kernel"), finding)
+    if not any(map(read_pressure, PRESSURE_FILES)):
+        finding = tr("counts no pressure, so time limits do not grow on a busy machine; there, set WORKSHOP_SLOWNESS=4")
+        yield Limitation(tr("kernel"), finding)
+
+
+def _has_module(name: str) -> bool:
+    return MODULES.exists() and f"/{name}.ko" in MODULES.read_text(encoding="ascii")
 
 
 def trial_node(image: Path) -> MachineFact:
@@ -160,10 +177,9 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     yield root
     if root.remedy is None:
         lacks = list(kernel_facts(try_kernel()))
-        if missing or any(fact.remedy for fact in lacks):  # without a package, some features are not tried
-            yield from lacks
-        else:
-            yield MachineFact(tr("kernel"), "; ".join([tr("has all required features"), *(f.found for f in lacks)]))
+        if not missing and not any(fact.remedy for fact in lacks):  # without a package, some features are not tried
+            yield MachineFact(tr("kernel"), tr("has all required features"))
+        yield from lacks
     if root.remedy is None and "nftables" not in missing:
         yield firewall(lab, as_root(preflight.LIST_RULES, check=False).stdout)
     free_mb = preflight.megabytes_free(STATE)
@@ -197,7 +213,7 @@ def _print(facts: list[MachineFact]) -> None:
     subject_width = max(len(fact.subject) for fact in facts)
     finding_width = min(max(len(fact.found) for fact in facts), WIDEST_COLUMN)
     for fact in facts:
-        mark = "→" if fact.remedy else "✓"
+        mark = "→" if fact.remedy else "!" if isinstance(fact, Limitation) else "✓"
         print(f"{mark} {fact.subject:{subject_width}}  {fact.found:{finding_width}}  {fact.remedy or ''}".rstrip())
 
 

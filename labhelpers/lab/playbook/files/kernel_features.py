@@ -20,7 +20,8 @@ class Feature:
 
     Attributes:
         title: Its name in messages.
-        remedy: The command that may enable it; None if there is none, and no chapter needs the feature.
+        remedy: The command that may enable it; None if there is none. The kernel loads the modules of tc and nftables
+            by itself if it has them, and Yama stops root only at a level that can't be lowered.
         incidents: The incidents that need it; empty if the whole lab does.
     """
 
@@ -43,11 +44,11 @@ FEATURES = {
         ("primary-cut-from-etcd", "primary-cut-from-replicas", "primary-cut-from-client", "partition",
          "one-way-partition", "packet-loss"),
     ),
-    "slow-link": Feature("tc tbf", "sudo modprobe sch_tbf", ("replica-slow-link",)),
+    "slow-link": Feature("tc tbf", None, ("replica-slow-link",)),
     "tap": Feature("tun", "sudo modprobe tun", ("distance",)),
-    "divert": Feature("nftables fwd, egress", "sudo modprobe nft_fwd_netdev", ("distance",)),
-    "random": Feature("nftables numgen", "sudo modprobe nft_numgen", ("packet-loss",)),
-    "ptrace": Feature("ptrace", "sudo sysctl kernel.yama.ptrace_scope=2", ("slow-disk",)),
+    "divert": Feature("nftables fwd, egress", None, ("distance",)),
+    "random": Feature("nftables numgen", None, ("packet-loss",)),
+    "ptrace": Feature("ptrace", None, ("slow-disk",)),
     "cpu": Feature("cgroup cpu", None, ("cpu-starved",)),
 }  # fmt: skip
 """The features, by the names that ``try-kernel.sh`` prints."""

@@ -12,10 +12,15 @@ fatal_console_error() {
     END { print first }' "$console" 2>/dev/null | grep -a .
 }
 
+# LXC goes on without the controllers of a cgroup.
+lxc_error() {
+  grep -ahs ' ERROR ' "$log" | grep -avm 1 'Could not enable .* controllers' | sed -E 's/^.* ERROR +[^ ]+ - [^ ]+ - //' | grep .
+}
+
 first_error() {
   grep -hs . "$refusal" ||
     fatal_console_error ||
-    { grep -ahsm 1 ' ERROR ' "$log" | sed -E 's/^.* ERROR +[^ ]+ - [^ ]+ - //' | grep .; } ||
+    lxc_error ||
     echo "it stopped, and neither $console nor $log names an error"
 }
 

@@ -25,7 +25,7 @@ from labhelpers.lab.nodes import host
 from labhelpers.lab.nodes.host import SUDO_REFUSED, RootNeedsPasswordError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lab.playbook.files import kernel_features, preflight
-from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, room
+from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, print_facts, room
 from labhelpers.lifecycle.playbook import _reason, no_progress, play
 
 
@@ -68,16 +68,48 @@ def test_doctor_reports_insufficient_disk_space() -> None:
     assert disk.remedy is not None and "1900" in disk.remedy
 
 
-def test_doctor_lists_the_incidents_that_need_a_missing_kernel_feature() -> None:
-    slow, overlay = kernel_facts("slow-link\tRTNETLINK answers: No such file\noverlay\tunknown filesystem type\n")
-    assert "replica-slow-link" in slow.found and slow.remedy == "sudo modprobe sch_tbf"
+@pytest.fixture
+def kernel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The files of a kernel that counts pressure, and has the module ``overlay``, outside the container."""
+    (tmp_path / "modules.dep").write_text("kernel/fs/overlayfs/overlay.ko.xz:\n")
+    (tmp_path / "cpu.pressure").write_text("some avg10=0.00 avg60=0.00 avg300=0.00 total=0\n")
+    monkeypatch.setattr("labhelpers.lifecycle.doctor.MODULES", tmp_path / "modules.dep")
+    monkeypatch.setattr("labhelpers.lifecycle.doctor.PRESSURE_FILES", [tmp_path / "cpu.pressure"])
+    monkeypatch.setattr("labhelpers.lifecycle.doctor.BUNDLED_STATE", tmp_path / "container")
+    return tmp_path
+
+
+def test_doctor_offers_to_load_only_a_module_that_exists(kernel: Path) -> None:
+    cuts, overlay = kernel_facts("cuts\tModule br_netfilter not found\noverlay\tunknown filesystem type\n")
+    assert "one-way-partition" in cuts.found and "modprobe" not in cuts.remedy
     assert "no lab runs" in overlay.found and overlay.remedy == "sudo modprobe overlay"
 
 
-def test_in_the_container_a_module_is_loaded_on_the_host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("labhelpers.lifecycle.doctor.BUNDLED_STATE", tmp_path)
+def test_in_the_container_a_module_is_loaded_on_the_host(kernel: Path) -> None:
+    (kernel / "container").mkdir()
     [fact] = kernel_facts("cuts\tmodprobe: command not found\n")
     assert fact.remedy == "sudo modprobe br_netfilter  # on the host, not in the container"
+
+
+def test_what_no_command_adds_gets_no_remedy_and_no_tick(kernel: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (kernel / "cpu.pressure").unlink()
+    facts = list(kernel_facts("divert\tNo such file or directory\nptrace\tOperation not permitted\n"))
+    assert print_facts("main", facts, as_json=False) == 0
+    lines = capsys.readouterr().out.splitlines()
+    for line, word in zip(lines, ("distance", "slow-disk", "WORKSHOP_SLOWNESS"), strict=True):
+        assert line.startswith("! kernel") and word in line and "sudo" not in line
+
+
+def test_controllers_that_lxc_goes_on_without_are_not_why_a_node_stopped(tmp_path: Path) -> None:
+    (tmp_path / "log").mkdir()
+    (tmp_path / "log/e1.log").write_text(
+        "lxc-start e1 20270109154500.1 ERROR    cgfsng - ../src/lxc/cgroups/cgfsng.c:__cgfsng_delegate_controllers:3618"
+        ' - Device or resource busy - Could not enable "+cpuset +cpu +io" controllers in the unified cgroup 9\n'
+        "lxc-start e1 20270109154500.2 ERROR    network - ../src/lxc/network.c:netdev_configure_server_veth:711"
+        " - Failed to attach to the bridge\n"
+    )
+    output = subprocess.check_output([kernel_features.TRY.with_name("why-stopped.sh"), tmp_path, "e1"], text=True)
+    assert output.strip() == "Failed to attach to the bridge"
 
 
 def test_kernel_features_match_the_probe_and_name_existing_incidents() -> None:
