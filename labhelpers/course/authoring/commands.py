@@ -3,7 +3,8 @@
 * A ``%%solution`` cell is hidden, so the task's "Solution" section gets a terminal block with its commands.
   ``{terminal}`` blocks above the cell replace that block.
 * ``{terminal}`` blocks above any other code cell go into a folded "In a terminal" section at the end of the last text.
-  If the text already ends in such a section, they are added to it.
+  If the text already ends in such a section, they are added to it. After a solution, or a visible cell without
+  blocks, the section is a cell of its own, so that the commands keep their order.
 * ``{terminal}`` blocks between two texts are shown where they stand. The text after them continues the same notebook
   cell, unless it begins a section (``#``, ``##``) or has options of its own.
 * ``${{ same_block }}`` in a French text repeats the fenced block at that position in the English one.
@@ -20,7 +21,7 @@ from typing import Any, Literal
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.course.authoring.errors import InvalidSourcesError, SourceError
 from labhelpers.course.authoring.template import SAME_BLOCK
-from labhelpers.course.authoring.terminal import Block, derived_block, written_block
+from labhelpers.course.authoring.terminal import LEXERS, Block, derived_block, written_block
 from labhelpers.lab.nodes.topology import Topology
 
 IN_A_TERMINAL = LazyText("In a terminal")
@@ -135,9 +136,11 @@ class _Cells:
         self.folded: list[Block] = []
         self.continued: set[Language] = set()
         self.continued_at = 0
+        self.is_after_command = False
 
     def add_prose(self, cell: SourceCell, written: Sequence[Written]) -> None:
         self._end_run(written)
+        self.is_after_command = False
         language = cell.metadata.get("lang")
         if written and language == "en" and len(cell.metadata) == 1 and not SECTION.match(cell.text):
             self.continued, self.continued_at = set(LANGUAGES), cell.line
@@ -160,12 +163,19 @@ class _Cells:
             except ValueError as error:
                 raise _error(self.path, cell.line, f"{error}; write one above this cell") from None
         if blocks and is_solution and not (self.cells and self.cells[-1].text.startswith(SOLUTION)):
-            for language in LANGUAGES:
-                self.add_prose(SourceCell("markdown", f"{SOLUTION}\n{END}", {"lang": language}, cell.line), ())
+            self._add_fold(dict.fromkeys(LANGUAGES, SOLUTION), cell.line)
+        elif blocks and not is_solution and self.is_after_command:
+            self._add_fold({language: _terminal_opening(language) for language in LANGUAGES}, cell.line)
         if blocks and not self.last_text:
             raise _error(self.path, cell.line, "commands need a text above them, which gets their terminal blocks")
         self.folded += blocks
         self.cells.append(cell)
+        is_visible_command = cell.text.startswith(tuple(LEXERS)) and "tags" not in cell.metadata
+        self.is_after_command |= is_solution or (is_visible_command and not self.folded)
+
+    def _add_fold(self, openings: dict[Language, str], line: int) -> None:
+        for language, opening in openings.items():
+            self.add_prose(SourceCell("markdown", f"{opening}\n{END}", {"lang": language}, line), ())
 
     def finish(self, written: Sequence[Written]) -> list[SourceCell]:
         self._check_continuation()
@@ -190,7 +200,7 @@ class _Cells:
     def _fold(self, language: Language) -> None:
         index = self.last_text[language]
         text = self.cells[index].text
-        opening = f"<details><summary>{IN_A_TERMINAL.translate(language)}</summary>"
+        opening = _terminal_opening(language)
         if text.endswith(END) and text[text.rfind("<details") :].startswith((opening, SOLUTION)):
             self.cells[index] = replace(self.cells[index], text=text.removesuffix(END).rstrip())
         else:
@@ -203,6 +213,10 @@ class _Cells:
         cell = self.cells[self.last_text[language]]
         separator = "\n" if text.startswith(END) else "\n\n"
         self.cells[self.last_text[language]] = replace(cell, text=f"{cell.text}{separator}{text}")
+
+
+def _terminal_opening(language: Language) -> str:
+    return f"<details><summary>{IN_A_TERMINAL.translate(language)}</summary>"
 
 
 def with_same_blocks(path: Path, cells: Sequence[SourceCell]) -> Iterator[SourceCell]:

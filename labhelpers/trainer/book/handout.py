@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import speaking, tr
@@ -21,6 +22,8 @@ ONLY_ON_SCREEN = ".place, .folded, .if-right, .if-wrong, .chart:not(.plain) :is(
 CLOSING_QUESTION = re.compile(r"\d+\. ")
 STATUS_CHARACTERS = 60
 """In the course, an output of at most this length, without its command, only says that a hidden step has ended."""
+NEAR_CHARACTERS = 1000
+"""With more prose between them, and its commands, a reader no longer sees an outcome together with its question."""
 CHAPTER_LINK = re.compile(r"(?:(?P<number>\d\d)_\w+\.html)?(?:#(?P<anchor>.+))?")
 
 
@@ -66,8 +69,7 @@ def _repetitions(soup: BeautifulSoup, translation: Translation) -> Iterator[Tag]
             yield from task.select(".in-terminal")
     for fold in soup.select(".prose:has(+ .code) > details:last-child"):
         code = fold.parent and fold.parent.find_next_sibling(True)
-        is_terminal_form = fold.summary and fold.summary.get_text() == tr("In a terminal")
-        if is_terminal_form and code and code.select_one(":scope > .listing:not(.python)"):
+        if _is_terminal_form(fold) and code and code.select_one(":scope > .listing:not(.python)"):
             yield fold
     yield from (echo for echo in soup.select(".listing + .outputs > .html > pre") if echo.get_text().startswith("$ "))
     files = {
@@ -78,6 +80,10 @@ def _repetitions(soup: BeautifulSoup, translation: Translation) -> Iterator[Tag]
     for cell in soup.select("section.code"):
         if cell["id"] in files:
             yield from cell.select(".listing + .outputs")
+
+
+def _is_terminal_form(tag: Tag) -> bool:
+    return tag.summary is not None and tag.summary.get_text() == tr("In a terminal")
 
 
 def _unfold_outputs(soup: BeautifulSoup) -> None:
@@ -103,7 +109,7 @@ def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
             prediction_count += 1
             title.string = heading = tr("Prediction {number}", number=prediction_count)
             question = _tag(soup, "p", place.select("legend")[0].get_text())
-            moved = [*_spoilers(place), *_reveals(place)]
+            moved = _spoilers(place)
             parts = [question, *place.select(".result"), *moved]
             if moved:
                 place.append(_tag(soup, "p", tr("What happened is at the end of the chapter."), "measured"))
@@ -122,29 +128,45 @@ def _take_answers(soup: BeautifulSoup) -> Iterator[Tag]:
 
 
 def _spoilers(prediction: Tag) -> list[Tag]:
-    """Return what would answer a prediction at a glance, because its outcome follows without any text between.
+    """Return what would answer a prediction, in order: the experiment's outputs, its explanation, and marked cells."""
+    marked, experiment = list(_marked_cells(prediction)), _experiment(prediction)
+    outputs = [part for cell in marked + experiment for part in cell.select(":scope:not(.solution) > .outputs")]
+    texts = [part for cell in marked for part in cell.select(":scope.prose > *") if not _is_terminal_form(part)]
+    if experiment and not texts and (following := experiment[-1].find_next_sibling(True)):
+        texts = _explanation(following)
+    moved = set(map(id, outputs + texts))
+    return [tag for tag in prediction.find_all_next(True) if id(tag) in moved]
 
-    These are the outputs up to the outcome, and the paragraph that explains them.
-    """
-    outputs: list[Tag] = []
-    has_outcome = False
-    for cell in prediction.find_next_siblings(True):
-        if cell.css.match(".code:not(.reveals)"):
-            outputs += cell.select(":scope > .outputs")
-            has_outcome = has_outcome or bool(cell.select(".outcome"))
-        elif not cell.css.match(".code") and cell.select(":scope > :not(details)"):
-            return [*outputs, *_explanation(cell)] if has_outcome else []
-    return outputs if has_outcome else []
+
+def _experiment(prediction: Tag) -> list[Tag]:
+    """Return the cells from a prediction up to the text after its outcome; none if that is far from the question."""
+    cells, characters = [], 0
+    for cell in prediction.find_all_next("section", class_="cell"):
+        cells.append(cell)
+        if cell.find(class_="outcome", attrs={"data-question": str(prediction["data-question"])}):
+            return [*cells, *takewhile(_has_no_text, cell.find_next_siblings(True))]
+        characters += sum(len(paragraph.get_text()) for paragraph in cell.select(":scope.prose > p"))
+        if characters > NEAR_CHARACTERS:
+            break
+    return []
+
+
+def _has_no_text(cell: Tag) -> bool:
+    return cell.css.match(".code") or not cell.select(":scope > :not(details)")
 
 
 def _explanation(cell: Tag) -> list[Tag]:
-    """Return the paragraph with which a text begins, and the figure above it. A question leads on, and stays."""
+    """Return the paragraph with which a text begins, and the figure above it.
+
+    A question leads on, and stays. So does a single sentence above a command.
+    """
     parts = cell.select(":scope > p:first-child, :scope > .workshop-figure:first-child + p")
-    is_question = bool(parts) and parts[-1].get_text().endswith("?")
-    return parts if cell.css.match(".prose:not(.reveals)") and not is_question else []
+    text = parts[-1].get_text() if parts else ""
+    introduces_command = ". " not in text and len(cell.select(":scope:has(+ .code) > p")) == 1
+    return parts if cell.css.match(".prose") and not text.endswith("?") and not introduces_command else []
 
 
-def _reveals(prediction: Tag) -> Iterator[Tag]:
+def _marked_cells(prediction: Tag) -> Iterator[Tag]:
     """Yield the cells with the tag ``answer`` between a prediction and the next one."""
     for cell in prediction.find_all_next("section", class_=["prediction", "reveals"]):
         if "prediction" in cell.get_attribute_list("class"):

@@ -46,6 +46,13 @@ def blocks(*parts: str, language: Language = "en") -> list[tuple[str, str]]:
     return re.findall(r"([^\n]*)\n\n```bash\n(.*?)\n```", "\n".join(texts(parse(prose(), *parts), language)), re.S)
 
 
+@pytest.mark.parametrize("command", [solution("%%on pg-1\nfirst"), code("%%on pg-1\nfirst")])
+def test_block_after_a_command_is_shown_after_it_and_outside_a_solution(command: str) -> None:
+    *_, before, fold, _ = texts(parse(prose(), command, terminal("host", "workshop heal"), code("x", "hide-input")))
+    assert before.endswith("first")
+    assert fold.startswith("<details><summary>In a terminal") and "workshop heal" in fold
+
+
 def test_variables_are_filled_in_and_other_braces_stay() -> None:
     source = code("a = '${{ patroni_unit }} ${{ data_dir }} {{ address }} ${#list} {x}'")
     assert texts(parse(source)) == ["a = 'patroni@17-main /var/lib/postgresql/17/main {{ address }} ${#list} {x}'"]
