@@ -20,17 +20,22 @@ CELL_LINES = 6
 """A column is wide enough for its longest text to take about this many lines."""
 WIDEST_SPAN = 1000
 """Browsers have the same limit."""
+ROW_NUMBER = re.compile(r"\d*|\.\.\.")
+"""A cell of pandas' default index: its empty heading, a number, or the mark of omitted rows."""
 
 
 def split_columns(table: Tag, width_ems: float) -> list[Tag]:
-    """Return copies of a table that share out its columns. Each repeats the index, or else the first column.
+    """Return copies of a table that share out its columns. Each repeats the columns that name the rows.
 
-    A cell that spans rows is repeated in each of them, so that a copy can continue after any row.
+    These are the index, and the first column of data if the index only numbers the rows. A cell that spans rows is
+    repeated in each of them, so that a copy can continue after any row.
     """
     grid = _grid(table)
     columns = [[cell for cell in column if cell] for column in zip_longest(*grid)]
     widths = [max(map(_width, column)) for column in columns]
-    index_size = sum(1 for _ in takewhile(lambda column: column[-1].name == "th", columns)) or 1
+    index_size = sum(1 for _ in takewhile(lambda column: column[-1].name == "th", columns))
+    if all(ROW_NUMBER.fullmatch(cell.get_text(strip=True)) for column in columns[:index_size] for cell in column):
+        index_size = min(index_size + 1, len(columns))
     repeated = [number for number in range(index_size) if sum(widths[: number + 1]) < width_ems / 3]
     parts = [[*repeated]]
     for number in range(len(repeated), len(columns)):

@@ -41,7 +41,7 @@ LOG_LINE = re.compile(r"\b(INFO|WARNING|ERROR|CRITICAL|LOG|DETAIL|FATAL|PANIC):"
 
 
 def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) -> str | None:
-    """Return a cell's last chart, else its last table or picture, else its command and text; None if nothing is left.
+    """Return a cell's last chart, else its tables, else its last picture, else its command and text; or None.
 
     Args:
         height: The pixels that the slide's own text leaves.
@@ -52,7 +52,6 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     outputs = [output for output in reversed(cell["outputs"]) if not is_status(output)]
     forms = [output.get("data") or {"text/plain": output.get("text", "")} for output in outputs]
     charts = (_chart(form[PLOTLY_MIME], form.get("text/plain", ""), height) for form in forms if has_picture(form))
-    tables = (_table(form.get("text/html", "")) for form in forms)
     pictures = (
         Markup('<p class="workshop-figure"><img alt="" src="data:{};base64,{}"></p>').format(mime, form[mime])
         for form in forms
@@ -64,7 +63,7 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     texts = [form.get("text/plain", "") for form in reversed(forms)] or [""]
     html = (
         next(charts, None)
-        or next((table for table in tables if table and not commands), None)
+        or (None if commands else _tables([form.get("text/html", "") for form in reversed(forms)]))
         or next(pictures, None)
         or _terminal(commands, texts, height, options)
     )
@@ -76,16 +75,15 @@ def exhibit(cell: Mapping[str, Any], height: int, options: Mapping[str, str]) ->
     return re.sub(r"(?i)<(?=aside)|(?<=data)-", lambda match: f"&#{ord(match[0])};", without_navigation(str(soup)))
 
 
-def _table(html: str) -> str | None:
-    """Return an output's table in parts of the slide's width. ``deck.js`` continues them on further slides."""
+def _tables(outputs: Sequence[str]) -> str | None:
+    """Return the tables of these HTML outputs in parts of the slide's width. ``deck.js`` continues them on others."""
     from bs4 import BeautifulSoup
 
-    soup = BeautifulSoup(html, "html.parser")
-    if soup.table is None:
-        return None
-    highlights = soup.select("style:has(+ table[id^='T_'])")  # of pandas' ``style``
-    parts = split_columns(soup.table, PAGE_WIDTH / TABLE_FONT_PIXELS)
-    return f'<div class="table">{"".join(map(str, [*highlights, *parts]))}</div>'
+    soups = [BeautifulSoup(html, "html.parser") for html in outputs]
+    highlights = [style for soup in soups for style in soup.select("style:has(+ table[id^='T_'])")]  # of pandas
+    tables = (table for soup in soups for table in soup.select("table") if not table.find_parent("table"))
+    parts = [part for table in tables for part in split_columns(table, PAGE_WIDTH / TABLE_FONT_PIXELS)]
+    return f'<div class="table">{"".join(map(str, [*highlights, *parts]))}</div>' if parts else None
 
 
 def _chart(figure: Mapping[str, Any], summary: str, height: int) -> str:

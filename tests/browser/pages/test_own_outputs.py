@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -31,7 +32,7 @@ table
 ## Who waited
 ```{code-cell} ipython3
 :tags: [hide-input]
-px.bar(table, x="waited", y="client")
+px.bar(table, x="waited", y="client", color=["a client with a pool of connections", "a client without"])
 ```
 ```{code-cell} ipython3
 px.scatter(x=range(1500), y=range(1500), labels={"x": "attempt"})
@@ -43,6 +44,9 @@ display(HTML("<div id=place></div><script>place.append('drawn by a script')</scr
 ```{code-cell} ipython3
 :tags: [hide-input]
 Markdown("No order was lost.")
+```
+```{code-cell} ipython3
+table.style.set_caption("Seconds of waiting")
 ```
 '''
 BOOK, HANDOUT = "mine/book/en/51_shop.html", "mine/book/en/handout.html"
@@ -89,6 +93,20 @@ def test_paper_has_the_figures_the_table_the_program_and_notices(browser: Browse
         expect(page.locator("pre:visible", has_text="import psycopg\npsycopg.connect(tcp_user")).to_have_count(1)
         expect(page.get_by_text("No order was lost.")).to_be_visible()
         expect(page.get_by_role("cell", name="web")).not_to_have_css("padding-left", "0px")
+
+
+@pytest.mark.parametrize("name", [BOOK, REPORT])
+def test_on_a_phone_the_legend_is_below_the_plot_and_its_labels(browser: Browser, folder: Path, name: str) -> None:
+    with reading(browser, (folder / name).as_uri(), viewport=PHONE) as page:
+        figure = page.locator("figure.chart").first
+        expect(figure.locator(".legendtext")).to_have_count(2)
+        plot, title, legend = (figure.locator(part).bounding_box() for part in (".nsewdrag", ".xtitle", "g.legend"))
+        assert plot["width"] > 200 and legend["y"] >= title["y"] + title["height"]
+
+
+def test_caption_of_a_styled_table_has_its_light_background_in_the_dark(browser: Browser, folder: Path) -> None:
+    with reading(browser, (folder / BOOK).as_uri(), color_scheme="dark") as page:
+        expect(page.locator("caption")).to_have_css("background-color", re.compile(r"rgb\(2\d\d, 2\d\d, 2\d\d\)"))
 
 
 def test_without_scripts_a_figures_place_says_so(browser: Browser, folder: Path) -> None:

@@ -36,6 +36,11 @@
     if (layout.width > place.clientWidth) {
       delete layout.width;
     }
+    if (place.clientWidth < 640) { // a legend at the side would leave no room for the plot
+      const below = { orientation: "h", x: 0, xanchor: "left", y: 0, yanchor: "bottom", yref: "container" };
+      layout.legend = { ...layout.legend, ...below };
+      layout.margin = { r: 20, ...layout.margin };
+    }
     await library.react(place, data, layout, { ...config, responsive: true });
     if (chart.matches(".plain:not(.live)")) {
       const picture = new Image();

@@ -255,6 +255,16 @@ def test_chosen_lines_keep_their_node_and_a_wide_table_its_chosen_columns() -> N
     assert shown("e1 | ID | TERM |\n   | 8e | 2 |", columns="TERM") == ["| TERM | …", "| 2 | …"]
 
 
+def test_slide_has_each_table_of_its_cell_and_each_part_names_its_rows() -> None:
+    import pandas
+
+    wide = pandas.DataFrame({"client": ["till"], **{f"seconds_of_attempt_{number}": [1] for number in range(8)}})
+    tables = [pandas.DataFrame({"site": ["lyon"]}), wide]
+    cell = {"source": "show()", "outputs": [{"data": {"text/html": table.to_html()}} for table in tables]}
+    first, *parts = BeautifulSoup(exhibit(cell, 500, {}) or "", "html.parser").select("table")
+    assert "lyon" in first.text and len(parts) > 1 and all("till" in part.text for part in parts)
+
+
 def test_watched_output_keeps_its_last_line() -> None:
     cell = {"source": "%watch e1 -- ls", "outputs": [{"data": {"text/plain": "$ ls\ne1 first\n   last"}}]}
     assert BeautifulSoup(exhibit(cell, 500, {}) or "", "html.parser").get_text().splitlines()[2:] == ["first", "last"]
