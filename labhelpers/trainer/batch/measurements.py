@@ -19,7 +19,8 @@ SAME_START_SECONDS = 1.0
 """Predictions are in whole seconds, so writes that stop within this time of the fault count as stopping with it."""
 _OF_THE_EXPERIMENT = ("kind", "name", "title", "ttl_seconds", "loop_wait_seconds", "retry_timeout_seconds")
 """The fields of an outage that hold for its programs too. The prediction is for the built-in client only."""
-_FORMULA = re.compile(r"\s*[-=+@]")
+_FORMULA = re.compile(r"""(?:^|(?<=[;\t\r\n]))(?=[\s"]*[-=+@])""")
+"""The start of a formula. A spreadsheet that splits at semicolons or tabs does so inside our fields, quoted or not."""
 _NUMBER = re.compile(r"[-+]?\d*\.?\d+(e[-+]?\d+)?")
 
 
@@ -108,7 +109,7 @@ def to_csv(measurements: Sequence[Measurement], parameter_names: Sequence[str]) 
 
 def _as_text(value: object) -> object:
     """Put an apostrophe before text that a spreadsheet would execute as a formula. A number stays one."""
-    return f"'{value}" if isinstance(value, str) and _FORMULA.match(value) and not _NUMBER.fullmatch(value) else value
+    return _FORMULA.sub("'", value) if isinstance(value, str) and not _NUMBER.fullmatch(value) else value
 
 
 def _csv_row(row: Measurement, parameter_names: Sequence[str]) -> dict[str, object]:

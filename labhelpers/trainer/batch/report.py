@@ -18,6 +18,7 @@ from labhelpers.common import html_templates
 from labhelpers.common.i18n import Language, LazyText, speaking
 from labhelpers.common.state_files import write, write_text
 from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
+from labhelpers.incidents.strength import BY_NAME
 from labhelpers.recording.charts.embedding import script_json
 from labhelpers.trainer.batch.charts import charts_of, plotly_js
 from labhelpers.trainer.batch.measurements import measurements_of, outages_of, to_csv
@@ -74,6 +75,12 @@ class ReportItem(msgspec.Struct, frozen=True):
     def least_seconds(self) -> float | None:
         """The duration of the outage or, for a client that still waited, its lower bound."""
         return (self.figures.get("waited_seconds") or None) if self.seconds is None else self.seconds
+
+    @property
+    def incident(self) -> str:
+        """The title of an outage, with the nodes and the strength of its incident."""
+        strengths = [kind.words(value) for name, kind in BY_NAME.items() if (value := self.figures.get(name))]
+        return " · ".join(filter(None, [self.title, self.figures.get("nodes"), *strengths]))
 
 
 def write_report(record: RunRecord, directory: Path) -> None:

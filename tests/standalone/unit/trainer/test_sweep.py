@@ -196,9 +196,19 @@ def test_report_table_statistics_and_chart_have_each_program(tmp_path: Path) -> 
     assert "client shop" in html and "client &lt;hung&gt;" in html and "It hung." in html
 
 
+def test_report_counts_real_outages_names_their_incidents_and_has_no_empty_column(tmp_path: Path) -> None:
+    findings = [outage(seconds, figures={"nodes": node, "fsync_ms": 500.0}) for seconds, node in ((0, "e1"), (9, "e2"))]
+    html = report_html(RunRecord("test-none", "en", STARTED_AT, 60.0, (chapter(*findings),)), tmp_path)
+    assert "<b>1</b><span>outages measured" in html
+    assert "Freeze · e1 · 500 ms per fsync" in html and "Freeze · e2" in html
+    assert [word for word in ("After the fault", "Predicted", "Lost") if word in html] == []
+
+
 def test_spreadsheet_gets_no_formula_and_negative_numbers_stay_numbers(tmp_path: Path) -> None:
-    values = ["=1+1", "@SUM(A1)", "-1+1", "\t=1", -5, -0.25, "a=b"]
+    values = ["=1+1", "@SUM(A1)", "-1+1", "\t=1", -5, -0.25, "a=b", "a;=1+1"]
     write_sweep(tmp_path, {"x": values}, lambda x: [chapter(outage(1, '=HYPERLINK("x")'))])
     rows = table(tmp_path)
-    assert [row["parameter_x"] for row in rows] == ["'=1+1", "'@SUM(A1)", "'-1+1", "'\t=1", "-5", "-0.25", "a=b"]
+    assert [row["parameter_x"] for row in rows] == [
+        "'=1+1", "'@SUM(A1)", "'-1+1", "'\t'=1", "-5", "-0.25", "a=b", "a;'=1+1",
+    ]  # fmt: skip
     assert rows[0]["experiment"] == """'=HYPERLINK("x")"""
