@@ -17,6 +17,7 @@ from labhelpers.recording.analysis.results import (
 )
 from labhelpers.recording.analysis.summary import EndedSession, known_title, measured_client, title_of_fault
 from labhelpers.recording.analysis.wording import lost_elsewhere_sentences
+from labhelpers.recording.pressure import busy_sentences, pressure_percents
 from labhelpers.recording.records import PROGRAM, client_label
 from labhelpers.recording.tables import FIGURES, figures_of
 
@@ -44,14 +45,16 @@ def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[
     results = results_of(recording, session.accounts)
     latest = result_of(results, outage)
     main = next((result for result in latest.clients if result.client is recording.main_client), None)
+    pressures = pressure_percents(recording, [result.row for result in results])
+    pressure = next(percent for result, percent in zip(results, pressures, strict=True) if result is latest)
     finding = {
         "kind": "outage",
         "name": session.name,
         "title": title_of_fault(outage.fault) if outage and outage.fault else session.name,
-        **_client_fields(latest, main),
+        **_client_fields(latest, main, pressure, busy_sentences(pressures)),
         "client": measured_client(recording),
         "client_name": recording.client_names.get(main.client.client) if main else None,
-        "programs": [_program_finding(latest, program, session.accounts) for program in latest.programs],
+        "programs": [_program_finding(latest, program, pressure, session.accounts) for program in latest.programs],
         "acknowledged": sum(account.acknowledged for account in accounts) if accounts else None,
         "lost": total_lost(latest.built_in),
         **_timing_fields(timing),
@@ -73,9 +76,12 @@ def outage_finding(session: EndedSession, timing: Timing | None = None) -> dict[
     }
 
 
-def _client_fields(incident: IncidentResult, result: ClientResult | None) -> dict[str, Any]:
+def _client_fields(
+    incident: IncidentResult, result: ClientResult | None, pressure: float | None, warnings: Sequence[str] = ()
+) -> dict[str, Any]:
     """Return a client's figures, and a remark for a program or for what its longest pause does not tell."""
-    outage, figures = result.outage if result else None, figures_of(incident, result)
+    outage = result.outage if result else None
+    figures = figures_of(incident, result) | {"cpu_pressure_percent": pressure}
     remarks = []
     if result and outage:
         is_plain = not result.client.is_program and outage.is_over and (outage.outages or 0) < 2
@@ -84,14 +90,16 @@ def _client_fields(incident: IncidentResult, result: ClientResult | None) -> dic
         "seconds": outage.outage_seconds if outage else None,
         "recovered": outage.recovered if outage else None,
         "figures": {name: figures.get(name) for name in FIGURES},
-        "remark": " ".join(remarks) or None,
+        "remark": " ".join([*remarks, *warnings]) or None,
     }
 
 
-def _program_finding(incident: IncidentResult, program: ClientResult, accounts: Sequence[Account]) -> dict[str, Any]:
+def _program_finding(
+    incident: IncidentResult, program: ClientResult, pressure: float | None, accounts: Sequence[Account]
+) -> dict[str, Any]:
     name = program.client.client
     return {
-        **_client_fields(incident, program),
+        **_client_fields(incident, program, pressure),
         "client": client_label(name),
         "client_name": client_label(name),
         "acknowledged": next((account.acknowledged for account in accounts if account.client == name), None),

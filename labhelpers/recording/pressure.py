@@ -2,37 +2,40 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
 from itertools import pairwise
+from math import inf
 
 from labhelpers.common.i18n import tr
+from labhelpers.recording.analysis.timeline import Row
 from labhelpers.recording.storage import Recording, between
 
-HIGH_PERCENT = 50.0
-"""From this pressure on, the nodes' work takes about twice as long as on an idle machine."""
+HIGH_PERCENT = 30.0
+"""At this pressure, the nodes' work takes almost half as long again as on an idle machine."""
+LEAST_SECONDS = 3.0
+"""In a shorter period, the start of one process would pass for a busy machine."""
 
 
-def pressure_percent(recording: Recording, begin: float, end: float) -> float | None:
-    """Return the share of a period in which a process of the lab waited for a processor.
+def pressure_percents(recording: Recording, rows: Sequence[Row]) -> list[float | None]:
+    """Return the share of each row's period in which a process of the lab waited for a processor.
 
-    The kernel also counts the wait of a node that is starved on purpose, so the time of that incident is left out.
-
-    Args:
-        begin: The start of the period, in monotonic seconds.
-        end: Its end.
-
-    Returns:
-        The percentage; None if nothing was recorded, as on a kernel that does not count pressure.
+    The first row includes the time before it. The kernel also counts the wait of a node that is starved on purpose,
+    so the time of that incident is left out. The share is None if too little remains, or nothing was recorded.
     """
-    starved = [(mark.begun_at, mark.until or recording.end) for mark in recording.faults if mark.what == "cpu-starved"]
-    waited = elapsed = 0.0
-    for earlier, later in pairwise(between(recording.pressure, begin, end)):
-        seconds = (later.pressure_seconds or 0.0) - (earlier.pressure_seconds or 0.0)  # negative for a new cgroup
-        if seconds >= 0 and not any(since < later.at and earlier.at < until for since, until in starved):
-            waited, elapsed = waited + seconds, elapsed + later.at - earlier.at
-    return round(min(100 * waited / elapsed, 100.0), 1) if elapsed else None
+    starvations = [(mark.begun_at, mark.until or inf) for mark in recording.faults if mark.what == "cpu-starved"]
+    percents: list[float | None] = []
+    for row, begin in zip(rows, [-inf, *(row.begin for row in rows[1:])], strict=True):
+        starved = [(since, until) for since, until in starvations if since < row.end and begin < until]
+        waited = elapsed = 0.0
+        for earlier, later in pairwise(between(recording.pressure, begin, row.end)):
+            seconds = (later.pressure_seconds or 0.0) - (earlier.pressure_seconds or 0.0)  # negative for a new cgroup
+            if seconds >= 0 and not any(since < later.at and earlier.at < until for since, until in starved):
+                waited, elapsed = waited + seconds, elapsed + later.at - earlier.at
+        percents.append(round(min(100 * waited / elapsed, 100.0), 1) if elapsed >= LEAST_SECONDS else None)
+    return percents
 
 
-def busy_sentences(*percents: float | None) -> list[str]:
+def busy_sentences(percents: Iterable[float | None]) -> list[str]:
     """Say that rates and latencies are distorted, if the highest of these pressures is high."""
     highest = max(filter(None, percents), default=0.0)
     sentence = tr(

@@ -32,6 +32,7 @@ from labhelpers.recording.analysis.invariants import Report, report
 from labhelpers.recording.analysis.outage import find_fault, measure_outage
 from labhelpers.recording.analysis.results import results_of
 from labhelpers.recording.analysis.summary import summary_sentences
+from labhelpers.recording.analysis.timeline import Timeline
 from labhelpers.recording.analysis.wording import Outage
 from labhelpers.recording.archive import save_audit
 from labhelpers.recording.collectors.journal import IncidentFollower
@@ -44,6 +45,7 @@ from labhelpers.recording.findings import note_outage, outage_finding
 from labhelpers.recording.lock import LabChange, LabChangeWatch, take_lock
 from labhelpers.recording.marks import Marks, question_by_hand
 from labhelpers.recording.parameters import read_settings, slot_limit
+from labhelpers.recording.pressure import busy_sentences, pressure_percents
 from labhelpers.recording.records import ClientEnd, Header, KeyEvent, Mark, Record
 from labhelpers.recording.storage import Follower, Recording, RecordingWriter, safe_name
 
@@ -388,6 +390,7 @@ class Session:
     def summary(self) -> str:
         """Return a translated summary of the latest incident's outage and of the commit audits."""
         sentences = [*summary_sentences(self), *self._uncounted.values()]
+        sentences += busy_sentences(pressure_percents(self.recording, Timeline(self.recording).rows))
         if self._ended_by is not None:
             sentences.append(str(self._ended_by))
         return " ".join([*sentences, self.header.sentence()])

@@ -14,6 +14,7 @@ from labhelpers.recording.analysis.episodes import zero_of
 from labhelpers.recording.analysis.results import ClientResult, IncidentResult, results_of
 from labhelpers.recording.analysis.summary import first_roles
 from labhelpers.recording.analysis.wording import Outage
+from labhelpers.recording.pressure import HIGH_PERCENT, pressure_percents
 from labhelpers.recording.storage import Recording
 
 if TYPE_CHECKING:
@@ -102,6 +103,12 @@ RESULTS: Columns = {
     "stdout": ("string", "The same on standard output."),
     "log_lines": ("Int64", "The number of its lines that were no commits, on both, once it has ended."),
     "damaged": ("bool", "Whether the recording's file is damaged. Figures that depend on the damage are NA."),
+    "cpu_pressure_percent": (
+        "Float64",
+        "The share of the row's time in which a process of the lab waited for a processor; the first row includes the "
+        f"time before it. From {HIGH_PERCENT:g} on, rates and latencies are distorted. The time of `cpu-starved` is "
+        "left out. NA if less than 3 s remain, or the kernel does not count pressure.",
+    ),
     "round_trip_ms": (
         "Float64",
         "That of the `distance` in force; 0 without one. NA if it changed between the previous incident and the undo.",
@@ -121,7 +128,7 @@ RESULTS: Columns = {
 }
 FIGURES = (
     "waited_seconds", "outages", "downtime_seconds", "demotions", "failed_attempts", "rate_during", "latency_ms",
-    "latency_during_ms", "nodes", "roles", *STRENGTHS,
+    "latency_during_ms", "nodes", "roles", *STRENGTHS, "cpu_pressure_percent",
 )  # fmt: skip
 """The columns that a batch's results have under the same names."""
 COMMITS: Columns = {
@@ -221,8 +228,11 @@ def _result_rows(session: Recorded) -> Iterator[dict[str, Any]]:
     common = {"recording": session.name, "damaged": bool(recording.damage), **timing_of(session)}
     common |= _settings_fields(session.settings) if session.settings else {}
     duplicates = {account.client: account.duplicates for account in session.accounts}
-    for incident in results_of(recording, session.accounts):
+    incidents = results_of(recording, session.accounts)
+    pressures = pressure_percents(recording, [incident.row for incident in incidents])
+    for incident, pressure in zip(incidents, pressures, strict=True):
         fields = common | {"seconds": _rounded(incident.outage.fault_at - zero) if incident.outage else None}
+        fields["cpu_pressure_percent"] = pressure
         for result in incident.clients:
             client = result.client.client
             own = {"client": names[client], "duplicate_keys": duplicates.get(client)}

@@ -1,30 +1,60 @@
-"""The lab's processor pressure in a recording."""
+"""The lab's processor pressure, in the results, the summary and a batch's report."""
 
 from __future__ import annotations
 
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pandas as pd
 import pytest
 
-from labhelpers.recording.pressure import pressure_percent
-from labhelpers.recording.records import Awake, Mark
+from labhelpers import experiment
+from labhelpers.recording.records import Awake
+from labhelpers.recording.session import Session
 from labhelpers.recording.stalls import SAMPLER
-from labhelpers.recording.storage import Recording
+from labhelpers.trainer.batch.report import report_html
+from tests.standalone.unit.recording.test_views import Scene, Z, views
+
+pytestmark = pytest.mark.usefixtures("english")
 
 
-def heartbeats(*waits: float, start: float = 0.0) -> list[Awake]:
-    """One a second, in which the lab has waited for so many seconds."""
-    return [Awake(start + at, start, SAMPLER, pressure_seconds=500 + sum(waits[:at])) for at in range(len(waits) + 1)]
+def session_with(*shares: float, first: str = "slow-disk") -> Any:
+    """Three periods of ten seconds, with the share of each that the lab waited. The last two are incidents."""
+    scene = Scene().write(10).mark(first, until=Z + 20).write(10).mark("packet-loss").write(10)
+    waits = [share for share in shares for _ in range(10)]
+    beats = (Awake(Z + at, Z, SAMPLER, pressure_seconds=500 + sum(waits[:at])) for at in range(len(waits) + 1))
+    return scene.add(*beats).session()
 
 
-def test_pressure_is_the_share_of_the_period_that_the_lab_waited() -> None:
-    recording = Recording(heartbeats(0.1, 0.3, 0.9, 0.7))
-    assert [pressure_percent(recording, *period) for period in ((0, 2), (2, 4), (0, 9))] == [20, 80, 50]
+@pytest.mark.parametrize(
+    ("shares", "first", "percents", "is_busy"),
+    [
+        ((0.05, 0.05, 0.1), "slow-disk", [5, 10], False),
+        ((0.05, 0.05, 0.8), "slow-disk", [5, 80], True),
+        ((0.9, 0.1, 0.1), "slow-disk", [50, 10], True),
+        ((0.05, 0.95, 0.1), "cpu-starved", [5, 10], False),
+        ((0.7, 0.95, 0.1), "cpu-starved", [70, 10], True),
+    ],
+)
+def test_every_view_says_whether_the_machine_was_too_busy(
+    shares: tuple[float, ...], first: str, percents: list[int], is_busy: bool, tmp_path: Path
+) -> None:
+    past = session_with(*shares, first=first)
+    assert experiment.results(past).cpu_pressure_percent.tolist() == pytest.approx(percents, abs=3)
+    live: Any = SimpleNamespace(
+        recording=past.recording,
+        header=past.recording.header,
+        accounts=past.accounts,
+        outage=past.outage,
+        _uncounted={},
+        _ended_by=None,
+    )
+    seen = views(past)
+    assert float(seen.csv["cpu_pressure_percent"]) == seen.row.cpu_pressure_percent
+    for text in (Session.summary(live), report_html(seen.run, tmp_path)):
+        assert ("rates and latencies are distorted" in text) == is_busy
 
 
 def test_pressure_is_unknown_if_it_was_not_recorded() -> None:
-    assert pressure_percent(Recording(Awake(at, 0, SAMPLER) for at in range(5)), 0, 5) is None
-
-
-@pytest.mark.parametrize(("kind", "percent"), [("cpu-starved", 10), ("slow-disk", 50)])
-def test_node_that_is_starved_on_purpose_does_not_count(kind: str, percent: float) -> None:
-    recording = Recording([*heartbeats(0.1, 0.9, 0.9, 0.1), Mark(1.5, "m0", kind, ("pg-2",), until=2.5)])
-    assert pressure_percent(recording, 0, 4) == percent
+    assert experiment.results(session_with()).cpu_pressure_percent.tolist() == [pd.NA, pd.NA]

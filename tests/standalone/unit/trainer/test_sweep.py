@@ -160,8 +160,8 @@ def test_french_summary_has_the_same_csv_and_json(tmp_path: Path) -> None:
         "run,parameter_ttl,chapter,outcome,experiment,outage_seconds,lost_commits,ttl_seconds,loop_wait_seconds,"
         "retry_timeout_seconds,predicted_event,predicted_low_seconds,predicted_high_seconds,event_seconds,"
         "client,recovered,waited_seconds,outages,downtime_seconds,demotions,failed_attempts,rate_during,latency_ms,"
-        "latency_during_ms,nodes,roles,round_trip_ms,loss_percent,fsync_ms,cpu_percent",
-        "1,20,07,passed,07-freeze,21,4,20,6,5,first commit,13,23,20.95,," + "," * 14,
+        "latency_during_ms,nodes,roles,round_trip_ms,loss_percent,fsync_ms,cpu_percent,cpu_pressure_percent",
+        "1,20,07,passed,07-freeze,21,4,20,6,5,first commit,13,23,20.95,," + "," * 15,
     ]
     summary = document(tmp_path)
     assert summary.pop("format") == 1
