@@ -34,6 +34,7 @@ dump() {
 }
 for later in $(ls -r | sed -n 's/^\\([0-9A-F]\\{8\\}\\)[0-9A-F]\\{16\\}$/\\1/p' | uniq); do
   [ $((16#$later)) -gt $timeline ] || break
+  [ -e $later.history ] || continue
   dump $later $(awk 'NF {fork = $2} END {print fork}' $later.history)
 done
 dump $(printf %08X $timeline) $(value 'Latest checkpoint location')
@@ -43,6 +44,8 @@ exit 0
 
 ``pg_waldump`` fails at the end of the WAL, and prints what it has read. It prints nothing if it has to look for the
 first file and finds a preallocated one, or for a next file that does not exist yet. So it is given the first and last.
+
+A later timeline without a history file is abandoned: ``pg_rewind`` removes that file, and keeps some of its WAL.
 """
 _WAL_END = re.compile(r"^wal (\w+) between \S+ and (\S+):", re.MULTILINE)
 _FORK = re.compile(r"^fork (\d+)\t(\S+)\t", re.MULTILINE)
