@@ -48,7 +48,7 @@ class UpJson(TypedDict):
         lab: The lab's name.
         changed: False if the lab was already up.
         seconds: How long the command took.
-        patroni_not_running: The nodes on which Patroni was not started, because that could lose commits.
+        patroni_not_running: The nodes whose Patroni stays stopped or cut off from etcd, to protect newer data.
     """
 
     lab: str

@@ -7,7 +7,7 @@ the process that undoes it is started, then the action runs. After a crash in be
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from labhelpers.common.errors import LabError, UsageError
@@ -206,24 +206,36 @@ class Engine:
             owner = next(reversed(self.journal.notebooks()), None)
             minutes = None if owner else DEFAULT_MINUTES
             entry = new_incident("primary-power-cut", [(node,)], PowerCut(node), minutes=minutes, owner=owner)
-            self._begin(entry, f"{node} ({why})")
+            self.journal.write(entry)
+            self.ensure_auto_undo()
+            with signals_blocked():
+                self._run_action(entry)
+        self.say(tr("{title}: {where}", title=title_of(entry.kind), where=f"{node} ({why})"))
 
-    def isolate_members(self) -> None:
-        """Partition the PostgreSQL nodes from etcd, whatever incidents they have.
+    def isolated(self) -> set[str]:
+        """Return the nodes that an ordered start keeps from etcd."""
+        return {node for entry in self.active() if entry.is_healing_step for node in entry.sides[0]}
 
-        The entry has no owner and no time limit: after an interruption, only the next ordered start may end it.
+    def isolate(self, nodes: Collection[str]) -> None:
+        """Partition exactly these PostgreSQL nodes from etcd, whatever incidents they have.
+
+        The earlier partition ends only when the new one is in place. The entry has no owner and no time limit: after
+        an interruption, only the next ordered start may end it.
         """
-        groups = (self.driver.topology.postgres, self.driver.topology.etcd)
-        entry = new_incident(HEALING_STEP, groups, Partition(groups), minutes=None, owner=None)
-        with self.journal.locked(tr("healing")):
-            self._begin(entry, entry.where)
-
-    def _begin(self, entry: Incident, where: str) -> None:
-        self.journal.write(entry)
-        self.ensure_auto_undo()
-        with signals_blocked():
-            self._run_action(entry)
-        self.say(tr("{title}: {where}", title=title_of(entry.kind), where=where))
+        with self.journal.locked(tr("healing")), signals_blocked():
+            ending = [entry for entry in self.active() if entry.is_healing_step]
+            if nodes:
+                groups = (tuple(sorted(nodes)), self.driver.topology.etcd)
+                entry = new_incident(HEALING_STEP, groups, Partition(groups), minutes=None, owner=None)
+                self.journal.write(entry)
+                try:
+                    entry.act.inject(self.driver, entry.id)
+                except LabError:  # the rules are loaded in one transaction
+                    self.journal.remove(entry.id)
+                    raise
+            for entry in ending:
+                entry.act.undo(self.driver, entry.id)
+                self.journal.remove(entry.id)
 
     def undo(self, incident_id: str, why: str = "") -> Incident | None:
         """Undo one incident.
@@ -292,15 +304,17 @@ class Engine:
         self.say(tr("{title}, {nodes}: ended", title=title_of(entry.kind), nodes=entry.where))
         return True
 
-    def end_slowdowns(self) -> None:
-        """Undo what slows the nodes, so that they can be examined before they stop.
+    def end_slowdowns(self) -> list[Incident]:
+        """Undo what slows the nodes, so that they can be examined, and return those incidents.
 
-        If a stale member could then take over, this is left to ``forget``.
+        If a stale member could then take over, this is left to ``forget``, or until the members are isolated.
         """
         slowdowns = [entry for entry in self.active() if entry.act.is_slowdown]
-        if slowdowns and not self.driver.needs_start_order():
-            for entry in slowdowns:
-                self.undo(entry.id)
+        if slowdowns and not self.isolated() and self.driver.needs_start_order():
+            return []
+        for entry in slowdowns:
+            self.undo(entry.id)
+        return slowdowns
 
     def forget(self, *, keep_data: bool) -> None:
         """Remove the helpers, watchdogs, network rules and journal before the nodes are stopped, replaced or destroyed.

@@ -133,6 +133,10 @@ class HostNetwork:
         """
         return f'comment "{tag}"' in as_root(["nft", "list", "ruleset"]).stdout
 
+    def tags(self) -> set[str]:
+        """Return the tags of all rules in our table."""
+        return {comment for _, comment in self._rules()}
+
     def lacks_lab_rules(self) -> bool:
         """Return whether one of the firewall rules is missing that the lab needs at all times."""
         return not firewall.rules_are_loaded(self._topology)

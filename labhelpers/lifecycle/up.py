@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import closing
 
+from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import duration, tr
 from labhelpers.common.logs import suppress_and_log
@@ -12,6 +13,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import report_once, set_aside
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents import auto_undo
+from labhelpers.incidents.catalogue import label_of
 from labhelpers.incidents.healing.ordered_start import held_back
 from labhelpers.lab.diagnosis.problem import joined
 from labhelpers.lab.edition import Edition, lab_edition
@@ -37,6 +39,7 @@ def ensure_up(
     """Build a lab, or start it again with its data.
 
     This returns once systemd runs and SSH answers on every node, and the members of a cluster were started in order.
+    Incidents that slow the nodes are undone first.
 
     Args:
         waiting: Called once if another command holds the lab's lock.
@@ -47,6 +50,7 @@ def ensure_up(
 
     Raises:
         HostError: The playbook or another command on this machine failed.
+        WrongLeaderError: A member without the newest data has become the leader.
         UsageError: The lab's name or the inventory is not valid, or the lab has other versions.
     """
     with locked(lab, waiting):
@@ -55,6 +59,7 @@ def ensure_up(
         topology = load_topology(lab, edition=edition)
         if existed := LabPaths(lab).exists:
             _take_over(topology)
+            has_changed = _end_slowdowns(topology, report) or has_changed
             has_changed = _finish_what_was_interrupted(lab, report) or has_changed
         if not is_up(topology):
             if not image_is_there():
@@ -79,7 +84,7 @@ def is_ready(lab: str) -> bool:
 
 
 def without_patroni(lab: str) -> list[str]:
-    """Return the nodes on which the last start has not started Patroni, because it was refused or interrupted."""
+    """Return the nodes whose Patroni the last start has left stopped or isolated: it was refused or interrupted."""
     return held_back(LabPaths(lab).journal)
 
 
@@ -87,7 +92,7 @@ def up_text(lab: str, seconds: float) -> str:
     """Return the message that a lab was built or restarted in that time."""
     if nodes := without_patroni(lab):
         return tr(
-            "The lab {lab!r} is up, but Patroni is not running on {nodes} ({took}). See why: {status}",
+            "The lab {lab!r} is up, but Patroni is stopped or cut off from etcd on {nodes} ({took}). See why: {status}",
             lab=lab,
             nodes=joined(nodes),
             took=duration(seconds),
@@ -129,6 +134,17 @@ def _rewrite_damaged_config(lab: str, report: ProgressCallback) -> bool:
         play("setup.yml", load_topology(lab), report, without="look,start")
         return True
     return False
+
+
+def _end_slowdowns(topology: Topology, report: ProgressCallback) -> bool:
+    """Undo the incidents that would pass for a slow machine, and return whether there were any."""
+    if not network_is_up(topology):
+        return False
+    with closing(open_lab(topology.lab)) as lab:
+        ended = incidents.engine(lab).end_slowdowns()
+    for incident in ended:
+        report(tr("Undone: {what}", what=label_of(incident)), {})
+    return bool(ended)
 
 
 def _finish_what_was_interrupted(lab: str, report: ProgressCallback) -> bool:

@@ -120,6 +120,9 @@ class ScriptedNetwork:
     def blocks(self, tag: str) -> bool:
         return tag in self.cuts
 
+    def tags(self) -> set[str]:
+        return set(self.cuts)
+
     def lacks_lab_rules(self) -> bool:
         return not self.has_lab_rules
 

@@ -15,6 +15,7 @@ from typing import get_args
 from labhelpers.common.i18n import LazyText
 from labhelpers.incidents import actions, watchdog_device
 from labhelpers.incidents.driver import LabDriver
+from labhelpers.incidents.journal import Journal
 from labhelpers.lab.clients.transport import yaml_document
 from labhelpers.lab.diagnosis.node_reports import UNIT_LISTENS
 from labhelpers.lab.diagnosis.restore import restore_probe, restores_in
@@ -90,6 +91,9 @@ def _running(script: str) -> Callable[[LabDriver, Leftover], None]:
 KINDS: Mapping[str, LeftoverKind] = {
     "journal": LeftoverKind(LazyText("incident in the journal")),
     "rules": LeftoverKind(LazyText("nftables rules"), lambda driver, _: driver.network.drop_table()),
+    "other-rules": LeftoverKind(
+        LazyText("nftables rules"), lambda driver, leftover: driver.network.unblock(leftover.detail)
+    ),
     "firewall": LeftoverKind(
         LazyText("the lab's firewall rules not loaded"), lambda driver, _: driver.network.load_lab_rules()
     ),
@@ -195,8 +199,10 @@ def survey(driver: LabDriver, *, without_patroni: bool = False) -> Survey:
 
 
 def _outside_nodes(driver: LabDriver, states: Mapping[str, str]) -> Iterator[Leftover]:
-    """Yield the leftovers on this machine, and the containers that do not run."""
-    if driver.network.table_exists():
+    """Yield the leftovers on this machine, and the containers that do not run. An ordered start's rules are none."""
+    if isolations := {entry.id for entry in Journal(driver.journal).entries() if entry.is_healing_step}:
+        yield from (Leftover("other-rules", None, tag) for tag in sorted(driver.network.tags() - isolations))
+    elif driver.network.table_exists():
         yield Leftover("rules", None, driver.network.table)
     if driver.network.has_relay_rules():
         yield Leftover("relay-rules", None, f"netdev {driver.network.name}")

@@ -76,7 +76,7 @@ def heal(
     stuck: dict[str, str] = {}
 
     def new_incidents() -> list[str]:
-        return [label_of(entry) for entry in engine.active() if entry.id not in stuck]
+        return [label_of(entry) for entry in engine.active() if entry.id not in stuck and not entry.is_healing_step]
 
     def is_interrupted() -> bool:
         return lab_is_busy() or bool(new_incidents())
@@ -86,6 +86,7 @@ def heal(
         start, stopped = _prepare_start(engine, report, repairs, progress)
         if start is None:
             forget_held_back(engine.driver.journal)  # the repairs start each Patroni that may run
+            engine.isolate(())
             ordering.close()
         for _ in range(UNDO_ATTEMPTS):
             stuck = _undo_all(engine, report, progress)
@@ -96,7 +97,8 @@ def heal(
                 break
         if start:
             end_if_busy()
-            _start_in_order(start, report, progress, is_interrupted)
+            if not _start_in_order(start, report, progress, is_interrupted):
+                timeout = 0  # the isolated members can't become healthy
             repairs |= dict.fromkeys(stopped, "")
             latest = survey(engine.driver)
 
@@ -139,16 +141,17 @@ def _prepare_start(
     if not needs_order(engine) or (before := survey(driver)).is_restoring:
         return None, []
     progress(tr("there is no leader: comparing the members' data"))
-    start = OrderedStart(engine)
-    start.hold_back(driver.topology.postgres, isolate=True)
-    _undo_all(engine, report, progress, keep_isolation=True)
+    start = OrderedStart(engine, "heal")
+    start.hold_back(driver.topology.postgres)
+    start.isolate()
+    _undo_all(engine, report, progress)
     with engine.journal.locked(tr("healing")):
         offline = [item for item in survey(driver).leftovers if item.kind in _AWAITED]
         _repair_once(driver, offline, repairs)
     latest = survey(driver)
-    if latest.is_restoring or not latest.members:
-        return None, []
     start.compare(latest.members)
+    if latest.is_restoring or not start.facts.members:
+        return None, []
     booted = {item.node for item in before.leftovers if item.kind == "stopped"}  # their Patroni was about to start
     unit = driver.topology.patroni_unit
     return start, [item for item in latest.leftovers if item.detail == unit and item.node not in booted]
@@ -156,25 +159,26 @@ def _prepare_start(
 
 def _start_in_order(
     start: OrderedStart, report: HealReport, progress: Callable[[str], None], is_interrupted: Callable[[], bool]
-) -> None:
+) -> bool:
+    """Run the start, add its result to the report, and return whether it succeeded."""
     try:
         if leader := start.run(progress, is_interrupted):
             report.notes.append(tr("{node} had the newest data, so its Patroni was started first", node=leader))
     except LabError as error:
         report.unresolved.append(str(error))
-    report.notes += [old_data_note(node, path) for node, path in start.old_data.items()]
+        return False
+    finally:
+        report.notes += [old_data_note(node, path) for node, path in start.old_data.items()]
+    return True
 
 
-def _undo_all(
-    engine: Engine, report: HealReport, progress: Callable[[str], None], *, keep_isolation: bool = False
-) -> dict[str, str]:
-    """Undo the journal's entries, and return the ids of those that remain, each with the reason."""
+def _undo_all(engine: Engine, report: HealReport, progress: Callable[[str], None]) -> dict[str, str]:
+    """Undo the incidents, and return the ids of those that remain, each with the reason."""
     stuck: dict[str, str] = {}
     with engine.journal.locked(tr("healing")):  # waits for an incident that is being injected
-        entries = [entry for entry in engine.active() if not (keep_isolation and entry.is_healing_step)]
+        entries = [entry for entry in engine.active() if not entry.is_healing_step]
     for entry in entries:
-        if not entry.is_healing_step:
-            progress(tr("undoing: {what}", what=label_of(entry)))
+        progress(tr("undoing: {what}", what=label_of(entry)))
         try:
             if engine.undo(entry.id, tr("healed")):
                 report.add_ended(entry)
@@ -204,7 +208,7 @@ def _repair_all(
             break
         with engine.journal.locked(tr("healing")):
             end_if_busy()  # under this lock, which such a command takes before it stops a node (``Engine.forget``)
-            if any(entry.id not in stuck for entry in engine.active()):
+            if any(entry.id not in stuck and not entry.is_healing_step for entry in engine.active()):
                 break
             latest = look()  # another healing may have repaired it meanwhile
             for leftover in latest.leftovers:

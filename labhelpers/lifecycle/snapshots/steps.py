@@ -32,10 +32,11 @@ from typing import Any
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import plural, tr
-from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.logs import logger
 from labhelpers.common.paths import STATE
 from labhelpers.common.state_files import write
 from labhelpers.common.waiting import wait_until
+from labhelpers.incidents.healing.ordered_start import WrongLeaderError
 from labhelpers.lab.clients.patroni_responses import streamed_to
 from labhelpers.lab.cluster import WRITABLE_ROLES
 from labhelpers.lab.configuration.baseline import read_baseline, record_baseline
@@ -184,9 +185,13 @@ class Transition:
         else:
             message = tr("The lab had been restored to {where!r} and was not ready yet.", where=position.name)
             notify(message)
-        # If a state does not become healthy, it must still be possible to leave it.
-        with suppress_and_log(LabError), self._failure_is_final():
-            self._start(None)  # the nodes may have run since the former leader was noted
+        try:
+            with self._failure_is_final():
+                self._start(None)  # the nodes may have run since the former leader was noted
+        except WrongLeaderError:
+            raise
+        except LabError as error:  # if a state does not become healthy, it must still be possible to leave it
+            logger.debug("the resumed state is not healthy: %s", error)
         self._note_settled(None)  # somebody may have changed the nodes since the interruption
         self._parts.clear()
         return message

@@ -6,11 +6,45 @@ import os
 import subprocess
 
 from labhelpers.common.waiting import wait_until
-from tests.support.cluster_lab import inside
-from tests.support.instance import BIN, DATA, UNIT, VERSION
+from tests.support.cluster_lab import inside, sql
+from tests.support.instance import BIN, CONFIG, DATA, UNIT, VERSION
 from tests.support.this_machine import WORKSHOP
 
 CLUSTER = f"pg_ctlcluster --skip-systemctl-redirect {VERSION} main"
+WAYS_TO_RUN = ("not enabled", "by hand")
+
+
+def run_patroni(lab, replica, way):
+    """Let a replica's Patroni run in one of the ``WAYS_TO_RUN``, in which no boot would start it."""
+    lab.nodes[replica].run(f"systemctl disable {UNIT}")
+    if way == "by hand":
+        lab.nodes[replica].run(f"systemctl stop {UNIT}")
+        lab.nodes[replica].run(f"setsid -f patroni {CONFIG} </dev/null &>/tmp/patroni.log", user="postgres")
+        await_streaming(lab, replica)
+
+
+def await_streaming(lab, replica):
+    def streams():
+        return sql(lab, replica, "select status from pg_stat_wal_receiver") == "streaming"
+
+    wait_until(streams, goal=f"{replica} to stream", timeout=90, every=0.5)
+
+
+def freeze_and_disconnect(lab, replica, leader):
+    """Without its connection, no later WAL waits in the replica's socket."""
+    lab.containers.freeze(replica)
+    sender = f"from pg_stat_replication where application_name = '{replica}'"
+    assert sql(lab, leader, f"select pg_terminate_backend(pid, 10000) {sender}") == "t"
+
+
+def promote_and_rewind(lab, replica):
+    """Promote a replica by hand, and let Patroni rewind it. The abandoned timeline loses only its history file."""
+    lab.nodes[replica].run(f"systemctl stop {UNIT}")
+    lab.nodes[replica].run(f"{CLUSTER} start && {CLUSTER} promote && {CLUSTER} stop", user="postgres")
+    [*_, history] = lab.nodes[replica].run(f"ls {DATA}/pg_wal/*.history").stdout.split()
+    lab.nodes[replica].run(f"systemctl start {UNIT}")
+    await_streaming(lab, replica)
+    lab.nodes[replica].run(f"[ ! -e {history} ] && ls {history.removesuffix('.history')}????????????????")
 
 
 def cut_rewind(lab, former, leader):

@@ -11,7 +11,14 @@ from itertools import count
 import pytest
 
 from labhelpers.common.waiting import wait_until
-from tests.lab.start_order.states import cut_rewind, interrupt
+from tests.lab.start_order.states import (
+    WAYS_TO_RUN,
+    cut_rewind,
+    freeze_and_disconnect,
+    interrupt,
+    promote_and_rewind,
+    run_patroni,
+)
 from tests.support.cluster_lab import inside, sql
 from tests.support.dice import dice
 from tests.support.instance import DATA, SCOPE, UNIT
@@ -75,6 +82,9 @@ class Trial:
         if how in ("is stopped", "is rewound in part"):
             self.lab.nodes[node].run(f"systemctl stop {UNIT}")
             return
+        if how == "is frozen":
+            freeze_and_disconnect(self.lab, node, self.primary())
+            return
         if how == "loses its data":
             inside(self.lab, node, f"systemctl kill -s KILL {UNIT}; rm -rf {DATA}/*")
         self.lab.containers.kill(node)
@@ -131,6 +141,18 @@ def test_new_leader_has_every_acknowledged_row_that_a_member_still_had(lab, numb
         lab.patroni.switchover(successor)
         print("switchover to", successor)
         trial.settle(primary := trial.await_primary())
+    if draw.random() < 0.4:
+        print(rewound := draw.choice(lab.topology.replicas(primary)), "was promoted by hand and rewound")
+        promote_and_rewind(lab, rewound)
+        trial.settle(primary)
+    command, frozen = COMMANDS[number % len(COMMANDS)], None
+    if draw.random() < 0.4:
+        command, frozen = draw.choice(["up", "heal"]), draw.choice(lab.topology.replicas(primary))
+        print(frozen, "runs Patroni", way := draw.choice(WAYS_TO_RUN))
+        run_patroni(lab, frozen, way)
+        trial.settle(primary)
+        trial.take_down(frozen, "is frozen")
+        trial.settle(primary)
 
     may_lose_data, needs_rebuild = draw.random() < 0.6, False
     for node in draw.sample(trial.up, len(trial.up)):
@@ -169,7 +191,10 @@ def test_new_leader_has_every_acknowledged_row_that_a_member_still_had(lab, numb
     if draw.random() < 0.4:
         interrupt_a_command(lab, draw)
 
-    bring_back(lab, COMMANDS[number % len(COMMANDS)])
+    if frozen and command == "up":  # it starts no Patroni that was stopped on a running node
+        for node in set(lab.topology.postgres) - {frozen}:
+            lab.containers.kill(node)
+    bring_back(lab, command)
 
     expected = trial.acknowledged & set().union(*trial.had.values())
     trial.up = list(lab.topology.postgres)
@@ -177,4 +202,4 @@ def test_new_leader_has_every_acknowledged_row_that_a_member_still_had(lab, numb
     assert expected and expected <= trial.rows(leader), f"{leader} leads; the members had {trial.had}"
     if needs_rebuild:
         run(lab, "heal")
-        assert all(expected <= trial.rows(node) for node in trial.up)
+        assert all(expected <= trial.rows(node) for node in trial.up if node != frozen)

@@ -519,7 +519,7 @@ def test_sync_standby_must_be_one_member(engine: Engine, driver: ScriptedDriver,
 
 
 def test_step_of_a_healing_is_in_the_journal_but_is_no_incident(engine: Engine, driver: ScriptedDriver) -> None:
-    engine.isolate_members()
+    engine.isolate(["pg-1"])
     [step] = engine.active()
     assert not driver.network.passes("pg-1", "e1")
     assert incidents.active(SimpleNamespace(paths=SimpleNamespace(journal=driver.journal))) == []
@@ -595,3 +595,20 @@ def test_slowdowns_end_first_unless_a_stale_member_could_take_over(
     assert len(engine.active()) == (4 if order_matters else 1)
     engine.forget(keep_data=True)
     assert not driver.helpers and not driver.cpu and not driver.network.diverts
+
+
+def test_helper_without_a_journal_entry_does_not_outlive_forget(engine: Engine, driver: ScriptedDriver) -> None:
+    engine.journal.remove(engine.inject("slow-disk").id)
+    engine.forget(keep_data=False)
+    assert not driver.helpers
+
+
+@pytest.mark.parametrize(
+    ("kind", "strength", "seconds"),
+    [("distance", {"round_trip_ms": 40}, 0.02), ("slow-disk", {"fsync_ms": 250}, 0.25)],
+)
+def test_helper_gets_its_delay_in_seconds_and_for_one_direction(
+    engine: Engine, driver: ScriptedDriver, kind: str, strength: dict[str, float], seconds: float
+) -> None:
+    entry = engine.inject(kind, strength=strength)
+    assert driver.helpers[entry.id]["delay_seconds"] == seconds
