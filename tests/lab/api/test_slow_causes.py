@@ -55,7 +55,7 @@ def test_remedy_for_a_slow_synchronous_standby_moves_its_role(lab: Lab) -> None:
             tagged = yaml.safe_load(standby.read(path)) | {"tags": {"nosync": True}}
             standby.run(f"cat > {path} && {reload}", input=yaml.safe_dump(tagged))
             names = f"current_setting('synchronous_standby_names') ~ '^(?!.*{standby.name}).*pg-'"
-            wait_for_sql(lab, lab.patroni.leader(), names)
+            wait_for_sql(lab, lab.patroni.wait_for_leader(), names)
     finally:
         standby.run(f"mv {path}.kept {path} && {reload}")
         lab.patroni.patch_config({"synchronous_mode": None})
