@@ -57,10 +57,10 @@ def page_lines(driver: str, language: str = "en") -> str:
     return str(lines)
 
 
-def libpq_options() -> dict[str, int]:
+def libpq_options() -> dict[str, int | str]:
     """Return the page's options for libpq."""
-    [options] = re.findall(r"{.*}", page_lines("SQLAlchemy"))
-    return dict(ast.literal_eval(options))
+    timeouts, options = re.findall(r'(?m)^\w+ = ([{"].*)', page_lines("SQLAlchemy"))
+    return dict(ast.literal_eval(timeouts), options=ast.literal_eval(options))
 
 
 def install(directory: Path) -> None:

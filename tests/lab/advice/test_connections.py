@@ -90,6 +90,9 @@ def retry_after_a_network_stall(lab: Lab) -> None:
     rule = f"type filter hook input priority 0; tcp dport {SHUTDOWN_SESSIONS_PORT} drop;"
     with closing(connect_through_haproxy(lab, **libpq_options())) as first:
         first.execute(insert)
+        # A proxy that still had to retransmit its answer would find out without a probe.
+        unacknowledged = f"ss -Htn state established sport {SHUTDOWN_SESSIONS_PORT} | awk '$2'"
+        wait_until(lambda: not proxy.run(unacknowledged).stdout, goal="the client's acknowledgement", timeout=10)
         proxy.run(f"nft 'table inet stall {{ chain input {{ {rule} }}; }}'")
         with pytest.raises(psycopg.OperationalError):
             first.commit()
