@@ -10,7 +10,6 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from difflib import SequenceMatcher
-from itertools import zip_longest
 
 from labhelpers.common.i18n import tr
 
@@ -84,24 +83,47 @@ def _without_value(text: str) -> str:
 
 
 def differences(before: Sequence[Line], after: Sequence[Line]) -> Iterator[str]:
-    """Compare two versions of a file.
+    """Compare two versions of a file. Settings are paired by their names, and other lines by their places.
 
     >>> list(differences(split_lines("ttl: 30", ""), split_lines("ttl: 3", "")))
     ['ttl 30 → 3']
     """
     for tag, old_start, old_end, new_start, new_end in SequenceMatcher(None, before, after, False).get_opcodes():
-        if tag != "equal":
-            for old, new in zip_longest(before[old_start:old_end], after[new_start:new_end]):
+        if tag == "equal":
+            continue
+        added, removed = list(after[new_start:new_end]), []
+        for old in before[old_start:old_end]:
+            if new := next((line for line in added if _key(line) == _key(old)), None):
+                added.remove(new)
                 yield _difference(old, new)
+            else:
+                removed.append(old)
+        if any(MASK in line.text for line in removed):  # a secret's name may be mistyped
+            added = [replace(line, text=_without_value(line.text)) for line in added]
+        if len(removed) == len(added) and all(map(_is_rewritten, removed, added)):
+            yield from map(_difference, removed, added)
+        else:
+            yield from (tr("removed {line}", line=_quoted(line)) for line in removed)
+            yield from (tr("added {line}", line=_quoted(line)) for line in added)
 
 
-def _difference(old: Line | None, new: Line | None) -> str:
-    if old is None or new is None:
-        line = old or new
-        assert line is not None
-        quote = f"`{' '.join(line.text.split())}`" + (f" ({line.section})" if line.section else "")
-        return tr("removed {line}", line=quote) if old else tr("added {line}", line=quote)
-    if MASK in old.text and MASK not in new.text:  # the secret's name may be mistyped
+def _key(line: Line) -> tuple[str, str]:
+    setting = _SETTING.fullmatch(line.text)
+    return line.section, setting[2] if setting else line.text
+
+
+def _is_rewritten(old: Line, new: Line) -> bool:
+    """Return whether a line has replaced another: two settings with different names are unrelated."""
+    names = [setting[2] for line in (old, new) if (setting := _SETTING.fullmatch(line.text))]
+    return len(names) < 2 or names[0] == names[1]
+
+
+def _quoted(line: Line) -> str:
+    return f"`{' '.join(line.text.split())}`" + (f" ({line.section})" if line.section else "")
+
+
+def _difference(old: Line, new: Line) -> str:
+    if MASK in old.text and MASK not in new.text:
         new = replace(new, text=_without_value(new.text))
     old_setting, new_setting = _SETTING.fullmatch(old.text), _SETTING.fullmatch(new.text)
     if old_setting and new_setting and old_setting[1] == new_setting[1]:

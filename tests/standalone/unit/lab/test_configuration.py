@@ -33,6 +33,9 @@ def compared(before: str, after: str) -> list[str]:
         ("local all all peer", "host  all all all reject\nlocal all all peer", ["added `host all all all reject`"]),
         ("password_encryption = md5", "password_encryption = on", ["password_encryption md5 → on"]),
         ("ssl_key_file = a", "ssl_key_file = b", ["ssl_key_file a → b"]),
+        ("loop_wait: 10", "failsafe_mode: true\nloop_wait: 5", ["loop_wait 10 → 5", "added `failsafe_mode: true`"]),
+        ("a = 1\nb = 1", "b = 2\na = 3", ["a 1 → 3", "b 1 → 2"]),
+        ("a: 1", "b: 2", ["removed `a: 1`", "added `b: 2`"]),
         ("a = 1", "# note\n\na = 1 ", []),
     ],
 )
@@ -63,7 +66,8 @@ def test_changed_secret_is_noticed_but_not_kept(template: str) -> None:
 
 
 def test_secret_stays_masked_if_its_name_is_mistyped() -> None:
-    assert compared("password: hunter", "psasword: hunter") == ["`password: ***` → `psasword: ***`"]
+    assert compared("password: hunter", "psasword: hunter") == ["removed `password: ***`", "added `psasword: ***`"]
+    assert "hunter" not in str(compared("password: hunter", "a: 1\npsasword: hunter"))
 
 
 def lab_with(text: str, *, synchronous: bool = False) -> Any:
