@@ -6,14 +6,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
+from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import STATE, LabPaths, is_lab_name
 from labhelpers.lab.nodes.cgroups import State
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.lifecycle.warnings import warn
 
-LabState = Literal["running", "partly running", "stopped", "not built", "only snapshots", "only recordings"]
+LabState = Literal["running", "partly running", "stopped", "not built", "only snapshots", "only recordings", "unknown"]
 SIZE_TIMEOUT_SECONDS = 120.0
 
 
@@ -24,7 +26,8 @@ class LabOnMachine:
     Attributes:
         name: The lab's name.
         state: The state of its nodes; ``not built`` if its build has not finished. A removed lab has
-            ``only snapshots``, with or without recordings, or ``only recordings``.
+            ``only snapshots``, with or without recordings, or ``only recordings``. It is ``unknown`` if the lab's
+            files can't be read.
         size_bytes: The size of its nodes and snapshots, without the image that all labs share.
     """
 
@@ -42,6 +45,7 @@ class LabOnMachine:
             "not built": tr("not completely built"),
             "only snapshots": tr("removed, its snapshots are kept"),
             "only recordings": tr("removed, its recordings are kept"),
+            "unknown": tr("unknown"),
         }[self.state]
 
 
@@ -55,7 +59,7 @@ def labs() -> list[LabOnMachine]:
     """List all labs of this machine.
 
     Returns:
-        The labs, sorted by name.
+        The labs, sorted by name. A lab that can't be read causes a warning.
 
     Raises:
         HostError: This user can't become root, which is needed to measure the nodes' disks.
@@ -67,8 +71,12 @@ def labs() -> list[LabOnMachine]:
 
 def _state(name: str) -> LabState:
     paths = LabPaths(name)
-    if paths.exists:
-        return state_of(Containers(load_topology(name)).states())
+    try:
+        if paths.exists:
+            return state_of(Containers(load_topology(name)).states())
+    except (LabError, OSError) as error:
+        warn(f"{name}{tr(':')} {error}")
+        return "unknown"
     if paths.nodes.exists():
         return "not built"
     return "only snapshots" if paths.snapshots.exists() else "only recordings" if paths.kept_recordings else "not built"

@@ -224,6 +224,15 @@ def test_interrupted_build_is_not_listed_as_a_removed_lab(
     assert [lab.state for lab in labs()] == [expected]
 
 
+def test_lab_of_a_later_release_does_not_hide_the_others(state, monkeypatch, capsys):
+    monkeypatch.setattr("labhelpers.lifecycle.labs._sizes", lambda names: dict.fromkeys(names, 0))  # needs root
+    for name in ("later", "main"):
+        (state / "labs" / name / "snapshots").mkdir(parents=True)
+    (state / "labs" / "later" / "lab.json").write_text('{"format": 99}')
+    assert [(lab.name, lab.state) for lab in labs()] == [("later", "unknown"), ("main", "only snapshots")]
+    assert "lab.json" in capsys.readouterr().err
+
+
 def test_page_in_a_container_is_named_by_its_path_on_the_host(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_NOTEBOOKS", "/notebooks")
     monkeypatch.delenv("WORKSHOP_HOST_NOTEBOOKS", raising=False)
