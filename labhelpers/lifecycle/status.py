@@ -18,7 +18,7 @@ from labhelpers.common.errors import (
 )
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import LabPaths
-from labhelpers.incidents.actions import Partition
+from labhelpers.incidents.actions import Distance, Partition
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.network_faults import HostNetwork
 from labhelpers.lab.clients.etcd import Etcd
@@ -32,8 +32,8 @@ from labhelpers.lab.nodes.cgroups import State
 from labhelpers.lab.nodes.topology import Topology
 
 type Service = Literal["answering", "unreachable"]
-_OF_PARTITIONS = ("etcd-no-leader", "cannot-connect", "rest-unreached")
-"""The problems that a network partition causes also on nodes that are on none of its sides."""
+_OF_LINKS = ("etcd-no-leader", "etcd-unreached", "cannot-connect", "rest-unreached")
+"""The problems that a partition or a distance causes, also on nodes that the incident does not name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,7 +205,7 @@ def _is_lifted(incident: Incident, topology: Topology) -> bool:
 def _without_remedies_for(incidents: Sequence[Incident], problems: Sequence[Problem]) -> list[Problem]:
     """Remove the remedies for what an incident may have caused: undoing the incident comes first."""
     nodes = {node for incident in incidents for node in incident.nodes}
-    kinds = _OF_PARTITIONS if any(isinstance(incident.act, Partition) for incident in incidents) else ()
+    kinds = _OF_LINKS if any(isinstance(incident.act, Partition | Distance) for incident in incidents) else ()
     return [
         replace(problem, remedy="") if problem.node in nodes or problem.kind in kinds else problem
         for problem in problems

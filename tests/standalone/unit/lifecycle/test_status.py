@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from labhelpers.incidents.actions import Distance
 from labhelpers.incidents.engine import Engine
 from labhelpers.lab.diagnosis import Problem
 from labhelpers.lifecycle.status import _services, _without_remedies_for
@@ -41,3 +42,9 @@ def test_problem_that_an_incident_may_cause_has_no_remedy(
     incident = engine.inject("primary-cut-from-etcd")
     [problem] = _without_remedies_for([incident], [Problem(kind, node, "", remedy="repair it")])
     assert bool(problem.remedy) is has_remedy
+
+
+def test_distance_is_not_blamed_on_the_firewall():
+    distance = SimpleNamespace(act=Distance((("pg-1",), ("pg-2",)), 1000), nodes=())
+    [problem] = _without_remedies_for([distance], [Problem("rest-unreached", "pg-1", "", remedy="check the firewall")])
+    assert problem.remedy == ""
