@@ -6,8 +6,10 @@ anything slow inside their functions.
 
 from __future__ import annotations
 
+import atexit
 import codecs
 import errno
+import gc
 import gettext
 import importlib
 import io
@@ -170,6 +172,9 @@ def main(argv: list[str] | None = None) -> None:
     Args:
         argv: The arguments without the program's name; None for those of this process.
     """
+    # Most commands are mainly imports, which leave no garbage: collecting it would take a sixth of their time.
+    gc.set_threshold(100_000)
+    atexit.register(gc.freeze)
     configure_output_encoding()
     translate_click()
     arguments = sys.argv[1:] if argv is None else argv

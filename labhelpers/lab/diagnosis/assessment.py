@@ -7,6 +7,7 @@ another one is listed without a remedy: repairing its cause comes first, and is 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 from labhelpers.common.errors import EtcdUnreachableError
@@ -52,7 +53,14 @@ def assess(lab: Lab, cluster: Cluster | None, nodes: Nodes) -> list[Problem]:
     Returns:
         The problems and warnings; empty if every member works and a client can commit.
     """
-    problems, states = health_problems(lab, cluster, nodes), lab.containers.states()
+    topology, states = lab.topology, lab.containers.states()
+    etcd, postgres = (
+        [node for node in group if states[node] == "running"] for group in (topology.etcd, topology.postgres)
+    )
+    with ThreadPoolExecutor() as pool:  # these two keep the nodes busy, and the rest keeps this process busy
+        etcd_disks = pool.submit(slow_etcd_disks, nodes, etcd)
+        pings = pool.submit(lost_pings, nodes, [*etcd, *postgres], topology)
+        problems = health_problems(lab, cluster, nodes)
     if any(problem.kind == "host-route" for problem in problems):
         return problems
     problems += _nodes_not_running(lab, states, problems)
@@ -65,28 +73,25 @@ def assess(lab: Lab, cluster: Cluster | None, nodes: Nodes) -> list[Problem]:
     if cluster:
         problems += _scheduled_operations(cluster)
     leader = cluster.leader.node if cluster and cluster.leader else None
-    problems = _with_slow_causes(problems, lab, leader, nodes, states)
-    problems = without_remedies_for_consequences(problems, leader, lab.topology.postgres)
+    problems = [*lossy_links(pings.result()), *problems]
+    problems = etcd_disks.result() + _with_slow_postgres_disks(problems, lab, leader, nodes, postgres)
+    problems = without_remedies_for_consequences(problems, leader, topology.postgres)
     if not problems or any(problem.kind == RESTORE_IN_PROGRESS for problem in problems):
         return problems
     return with_start_order(problems, lab, nodes)
 
 
-def _with_slow_causes(
-    problems: Sequence[Problem], lab: Lab, leader: str | None, nodes: Nodes, states: Mapping[str, str]
+def _with_slow_postgres_disks(
+    problems: list[Problem], lab: Lab, leader: str | None, nodes: Nodes, running: Sequence[str]
 ) -> list[Problem]:
-    """Add the slow disks and the lossy links. A slow disk replaces the other guesses at why its node's WAL is late."""
-    topology, unreached = lab.topology, {problem.node for problem in problems if problem.kind in _UNREACHED}
-    etcd, postgres = (
-        [node for node in group if states[node] == "running" and node not in unreached]
-        for group in (topology.etcd, topology.postgres)
-    )
-    causes = slow_etcd_disks(nodes, etcd)
-    if leader in postgres and any(problem.kind in _LATE_COMMIT for problem in problems):
-        causes += slow_postgres_disks(lab, leader, nodes, postgres)
+    """Add the slow disks under PostgreSQL. Each replaces the other guesses at why its node's WAL is late."""
+    unreached = {problem.node for problem in problems if problem.kind in _UNREACHED}
+    reached = [node for node in running if node not in unreached]
+    if leader not in reached or not any(problem.kind in _LATE_COMMIT for problem in problems):
+        return problems
+    causes = slow_postgres_disks(lab, leader, nodes, reached)
     slow = {cause.node for cause in causes}
-    others = [problem for problem in problems if not (problem.kind in _LATE_COMMIT and problem.node in slow)]
-    return [*causes, *lossy_links(lost_pings(nodes, [*etcd, *postgres], topology)), *others]
+    return causes + [problem for problem in problems if not (problem.kind in _LATE_COMMIT and problem.node in slow)]
 
 
 def _explained(problems: Sequence[Problem]) -> set[str | None]:

@@ -25,14 +25,15 @@ type Link = tuple[str, str]
 
 def lost_pings(nodes: Runs, names: Sequence[str], topology: Topology) -> dict[Link, int]:
     """Return how many of ``PACKETS`` pings get no answer, for each pair of these running nodes that can be tested."""
+    # -f sends each request once the last is answered. With a short interval instead, ping spins on the processor.
     script = "".join(
         f"[[ $HOSTNAME < {name} ]] && "
-        f"echo {name} $(ping -qn -c {PACKETS} -i 0.002 -W 2 {topology.node(name).address} | grep transmitted) &\n"
+        f"echo {name} $(ping -qnf -c {PACKETS} -W 2 {topology.node(name).address} | grep transmitted) &\n"
         for name in names
     )
     return {
         (result.node, peer): PACKETS - int(received)
-        for result in nodes.try_run(sorted(names)[:-1], f"export LC_ALL=C\n{script}wait", timeout=SECONDS)
+        for result in nodes.try_run(names, f"export LC_ALL=C\n{script}wait", timeout=SECONDS)
         for peer, received in _SUMMARY.findall(result.stdout)
     }
 
