@@ -239,17 +239,28 @@ class Etcd:
     def _status_without_root(self, node: str) -> dict[str, Any]:
         """Assemble the status from other sources, because etcd 3.5.28 to 3.5.31 give it only to the role root."""
         header = self._ask(node, "cluster/member/list", {})["header"]
-        if "\netcd_server_has_leader 1" not in self._metrics(node):
+        if "\netcd_server_has_leader 1" not in self.metrics(node):
             return {"header": header}
         alarms = self._ask(node, "maintenance/alarm", {"action": "GET"}).get("alarms", ())
         status = {"header": header, "errors": [f"alarm:{alarm.get('alarm')}" for alarm in alarms]}
         for member in dict.fromkeys((node, *self._topology.etcd)):
             with suppress(EtcdUnreachableError):  # another member may be the leader
-                if leader := _IS_LEADER.search(self._metrics(member)):
+                if leader := _IS_LEADER.search(self.metrics(member)):
                     return status | {"leader": int(leader[1], 16)}
         return status
 
-    def _metrics(self, node: str) -> str:
+    def metrics(self, node: str) -> str:
+        """Read a member's metrics.
+
+        Args:
+            node: The name of an etcd node.
+
+        Returns:
+            The answer to ``GET /metrics``, in Prometheus's text format.
+
+        Raises:
+            EtcdUnreachableError: The member does not answer.
+        """
         return self._send(node, "GET", "metrics", None, TIMEOUT).text
 
     def leader(self) -> str | None:

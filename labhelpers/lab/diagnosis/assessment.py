@@ -58,7 +58,7 @@ def assess(lab: Lab, cluster: Cluster | None, nodes: Nodes) -> list[Problem]:
         [node for node in group if states[node] == "running"] for group in (topology.etcd, topology.postgres)
     )
     with ThreadPoolExecutor() as pool:  # these two keep the nodes busy, and the rest keeps this process busy
-        etcd_disks = pool.submit(slow_etcd_disks, nodes, etcd)
+        etcd_disks = pool.submit(slow_etcd_disks, lab.etcd, nodes, etcd)
         pings = pool.submit(lost_pings, nodes, [*etcd, *postgres], topology)
         problems = health_problems(lab, cluster, nodes)
     if any(problem.kind == "host-route" for problem in problems):

@@ -25,15 +25,16 @@ type Link = tuple[str, str]
 
 def lost_pings(nodes: Runs, names: Sequence[str], topology: Topology) -> dict[Link, int]:
     """Return how many of ``PACKETS`` pings get no answer, for each pair of these running nodes that can be tested."""
+    senders = sorted(names)[1:]  # leaves out an etcd node, to which the other diagnoses need no SSH connection
     # -f sends each request once the last is answered. With a short interval instead, ping spins on the processor.
     script = "".join(
-        f"[[ $HOSTNAME < {name} ]] && "
-        f"echo {name} $(ping -qnf -c {PACKETS} -W 2 {topology.node(name).address} | grep transmitted) &\n"
+        f"[[ $HOSTNAME > {name} ]] && {{ out=$(ping -qnf -c {PACKETS} -W 2 {topology.node(name).address}); "
+        f"echo {name} ${{out##*---}}; }} &\n"
         for name in names
     )
     return {
-        (result.node, peer): PACKETS - int(received)
-        for result in nodes.try_run(names, f"export LC_ALL=C\n{script}wait", timeout=SECONDS)
+        (peer, result.node): PACKETS - int(received)
+        for result in nodes.try_run(senders, f"export LC_ALL=C\n{script}wait", timeout=SECONDS)
         for peer, received in _SUMMARY.findall(result.stdout)
     }
 

@@ -10,6 +10,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.commit_probe import commit_as_client
+from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.postgres import answer_within
 from labhelpers.lab.diagnosis.commit_failures import client_problem
 from labhelpers.lab.diagnosis.leader_commit import COMMIT_SECONDS
@@ -27,6 +28,7 @@ systemctl is-active -q etcd &&
 """
 _TOOK = re.compile(r'"took":"((?:(\d+)h)?(?:(\d+)m)?([\d.]+)s)"')
 """A duration of at least a second as Go writes it, such as ``1m0.5s``."""
+_FSYNC_COUNTS = re.compile(r'\netcd_disk_wal_fsync_duration_seconds_(?:bucket\{le="0\.512"\}|count) (\S+)')
 
 SAMPLES = 15
 LEAST_SAMPLES = 10
@@ -36,10 +38,10 @@ _SAMPLE = (
 """Before PostgreSQL 17, the wait event is spelt ``WALSync``."""
 
 
-def slow_etcd_disks(nodes: Runs, names: Sequence[str]) -> list[Problem]:
+def slow_etcd_disks(etcd: Etcd, nodes: Runs, names: Sequence[str]) -> list[Problem]:
     """Return a warning for each of these etcd nodes whose running etcd has just logged slow fsyncs."""
-    problems = []
-    for result in nodes.try_run(names, _ETCD_LOG, timeout=SECONDS):
+    problems, suspects = [], [name for name in names if not _was_always_quick(etcd, name)]
+    for result in nodes.try_run(suspects, _ETCD_LOG, timeout=SECONDS):
         fsyncs = _TOOK.findall(result.stdout)
         waited = sum(
             3600 * int(hours or 0) + 60 * int(minutes or 0) + float(rest) for _, hours, minutes, rest in fsyncs
@@ -51,6 +53,14 @@ def slow_etcd_disks(nodes: Runs, names: Sequence[str]) -> list[Problem]:
                 Problem("etcd-slow-disk", result.node, text, "journalctl -u etcd", line, _remedy(), is_warning=True)
             )
     return problems
+
+
+def _was_always_quick(etcd: Etcd, node: str) -> bool:
+    """Return whether a member has counted no slow fsync since it started, which is cheaper than reading its log."""
+    with suppress_and_log(LabError):  # the log then decides
+        counts = _FSYNC_COUNTS.findall(etcd.metrics(node))
+        return len(counts) == 2 and counts[0] == counts[1]
+    return False
 
 
 def slow_postgres_disks(lab: Lab, leader: str, nodes: Runs, names: Sequence[str]) -> list[Problem]:

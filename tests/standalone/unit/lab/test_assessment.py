@@ -33,7 +33,7 @@ def assessed(cluster: Cluster | None, unit: str = "active enabled", frozen: Sequ
     containers = ScriptedContainers(scripted_lab.topology().names)
     containers.freeze(*frozen)
     patroni = SimpleNamespace(runs_another=lambda _: False, refusal=lambda _: None)
-    etcd = SimpleNamespace(patroni_key=str, get={"initialize": "7"}.get)
+    etcd = SimpleNamespace(patroni_key=str, get={"initialize": "7"}.get, metrics=str)
     lab = scripted_lab.lab(lambda *_: (0, f"unit {unit}\n", ""), containers=containers, patroni=patroni, etcd=etcd)
     return assess(lab, cluster, lab.nodes)
 

@@ -94,7 +94,7 @@ def test_healthy_etcd_cluster_has_no_problem() -> None:
 
 @pytest.mark.parametrize(("received", "blames_firewall"), [(100, False), (0, True)])
 def test_firewall_is_blamed_for_a_missing_leader_only_if_ping_fails(received: int, blames_firewall: bool) -> None:
-    problem = why(RecordedEtcd(leader=None), e1=f"e2 100 packets transmitted, {received} received")["etcd-no-leader"]
+    problem = why(RecordedEtcd(leader=None), e2=f"e1 100 packets transmitted, {received} received")["etcd-no-leader"]
     assert ("firewall" in problem.remedy) is blames_firewall
 
 
@@ -241,7 +241,7 @@ class EtcdWithoutRoot(RecordedEtcd):
     def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = 0) -> dict[str, Any]:
         return super()._ask(node, call, body) | {"header": {"cluster_id": "1", "member_id": str(IDS[node])}}
 
-    def _metrics(self, node: str) -> str:
+    def metrics(self, node: str) -> str:
         own = f'etcd_server_id{{server_id="{IDS[node]:x}"}} 1'
         return f"#\netcd_server_has_leader 1\n#\n{own}\n#\netcd_server_is_leader {int(node == 'e2')}\n"
 

@@ -14,6 +14,10 @@ from tests.support.scripted_driver import HEALTHY
 SLOW_FSYNC = (
     '{{"level":"warn","caller":"wal/wal.go:805","msg":"slow fdatasync","took":"{}","expected-duration":"1s"}}\n'
 )
+METRICS = """
+etcd_disk_wal_fsync_duration_seconds_bucket{{le="0.512"}} 7
+etcd_disk_wal_fsync_duration_seconds_count {}
+"""
 NO_LEADER = Problem("etcd-no-leader", None, "", remedy="read its log", endangers_failover=True)
 
 
@@ -39,7 +43,8 @@ def assess(monkeypatch: pytest.MonkeyPatch):
         monkeypatch.setattr(assessment, "health_problems", lambda *_: list(known))
         monkeypatch.setattr(assessment, "with_start_order", lambda problems, *_: problems)
         monkeypatch.setattr(slow_disk, "_commit", lambda *_: None)
-        lab = scripted_lab.lab(reply, patroni=SimpleNamespace())
+        etcd = SimpleNamespace(metrics=lambda node: METRICS.format(7 + bool(printed.get("fdatasync", {}).get(node))))
+        lab = scripted_lab.lab(reply, patroni=SimpleNamespace(), etcd=etcd)
         return {(problem.kind, problem.node): problem for problem in assessment.assess(lab, HEALTHY, lab.nodes)}
 
     return assess
@@ -65,20 +70,20 @@ def test_slow_etcd_disk_is_the_only_problem_with_a_remedy_among_its_effects(asse
 
 
 def test_node_at_which_lossy_links_meet_is_named_once(assess) -> None:
-    lossy = {"e1": pings(e2=100, pg_2=64), "pg-1": pings(pg_2=70, pg_3=100), "pg-2": pings(pg_3=61)}
+    lossy = {"e2": pings(e1=100), "pg-2": pings(e1=64, pg_1=70), "pg-3": pings(pg_1=100, pg_2=61)}
     [(key, problem)] = assess(ping=lossy).items()
     assert key == ("packet-loss", "pg-2") and problem.is_warning
     assert "e1, pg-1 and pg-3: 105 of 300" in problem.text
 
 
 def test_single_lossy_link_blames_neither_end(assess) -> None:
-    [(key, problem)] = assess(ping={"pg-1": pings(pg_2=80, pg_3=100)}).items()
+    [(key, problem)] = assess(ping={"pg-2": pings(pg_1=80, e1=100)}).items()
     assert key == ("packet-loss", None) and "pg-1 and pg-2" in problem.text and not problem.halts_patroni
 
 
 @pytest.mark.parametrize("received", [100, 98, 0])
 def test_late_last_answers_and_a_partition_are_no_packet_loss(assess, received: int) -> None:
-    assert assess(ping={"pg-1": pings(pg_2=received)}) == {}
+    assert assess(ping={"pg-2": pings(pg_1=received)}) == {}
 
 
 @pytest.mark.parametrize(
