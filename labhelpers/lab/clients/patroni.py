@@ -13,11 +13,12 @@ from typing import Any
 
 import httpx2
 
-from labhelpers.common.errors import LabError, PatroniRefusedError, PatroniUnreachableError
+from labhelpers.common.errors import EtcdUnreachableError, LabError, PatroniRefusedError, PatroniUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.common.patroni.settings import Settings
 from labhelpers.common.waiting import extended, wait_until
 from labhelpers.lab.clients import patroni_responses as responses
+from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.transport import Service, is_of_tls, patroni_service
 from labhelpers.lab.cluster import LEADER_ROLES, Cluster, Health, Member, health
 from labhelpers.lab.nodes.network import may_send
@@ -281,7 +282,7 @@ class Patroni:
         """Switch over to a node and wait until it is the leader. Nothing happens if it already is.
 
         The request is repeated while Patroni can't serve it yet (503): after the loss of an etcd node, the leader first
-        has to find another one. After ``Switchover status unknown`` it is still running, and is not repeated.
+        has to find another one. It is not repeated after ``Switchover status unknown``, or while the DCS has it.
 
         Args:
             candidate: The name of the node to promote.
@@ -293,10 +294,15 @@ class Patroni:
             WaitTimeoutError: One of the two waits timed out.
         """
         self._topology.node(candidate)
-        last_refusal = ""
+        last_refusal, etcd = "", Etcd(self._topology, self.scope)
 
         def request_switchover() -> bool:
             nonlocal last_refusal
+            try:  # a write of the failover key that has timed out may have succeeded
+                if last_refusal and etcd.get(etcd.patroni_key("failover")):
+                    return True
+            except EtcdUnreachableError:
+                return False
             cluster = self.cluster()
             leader = cluster.leader.name if cluster.leader else None
             names = {member.node: member.name for member in cluster.members}

@@ -202,10 +202,15 @@ def test_healthy_cluster_has_the_synchronous_standbys_that_it_can_have(
 
 
 @pytest.mark.parametrize(
-    ("answer", "requests"), [("Switchover status unknown", 1), ("failed to write failover key into DCS", 2)]
+    ("answer", "key", "requests"),
+    [
+        ("Switchover status unknown", None, 1),
+        ("failed to write failover key into DCS", None, 2),
+        ("failed to write failover key into DCS", '{"leader": "pg-1", "member": "pg-2"}', 1),
+    ],
 )
 def test_switchover_is_requested_again_only_if_it_is_not_running(
-    monkeypatch: pytest.MonkeyPatch, answer: str, requests: int
+    monkeypatch: pytest.MonkeyPatch, answer: str, key: str | None, requests: int
 ) -> None:
     patroni, sent, awaited = Patroni(load_topology("test-unit")), [], []
 
@@ -215,6 +220,7 @@ def test_switchover_is_requested_again_only_if_it_is_not_running(
             raise PatroniUnreachableError("pg-1", f"503 {answer}", status=503)
 
     monkeypatch.setattr(patroni, "cluster", lambda: HEALTHY)
+    monkeypatch.setattr("labhelpers.lab.clients.etcd.Etcd.get", lambda *_: key)
     monkeypatch.setattr(patroni, "_write", write)
     monkeypatch.setattr(patroni, "wait_for_leader", lambda node, **_: awaited.append(node))
     patroni.switchover("pg-2")
