@@ -35,6 +35,7 @@ from typing import Any, NamedTuple
 import psycopg
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
+from psycopg.errors import DuplicateObject, DuplicateTable, UniqueViolation
 
 from labhelpers.recording.records import NO_ANSWER, TABLE, Attempt, Reading, Record, to_json
 from labhelpers.recording.stalls import BEAT_SECONDS, Heartbeat
@@ -259,7 +260,8 @@ class Writer:
             except RefusedError as refused:
                 if refused.sqlstate != UNDEFINED_TABLE:
                     raise
-                connection.execute(CREATE_TABLE)
+                with suppress(UniqueViolation, DuplicateObject, DuplicateTable):  # another client was quicker
+                    connection.execute(CREATE_TABLE)
                 address, walfile = self._commit(connection, sequence)
         except RefusedError as refused:
             if self.settings.pinned_to is None:

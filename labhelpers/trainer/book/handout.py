@@ -140,7 +140,8 @@ def _spoilers(prediction: Tag) -> list[Tag]:
 
 def _experiment(prediction: Tag) -> list[Tag]:
     """Return the cells from a prediction up to the text after its outcome; none if that is far from the question."""
-    cells, characters = [], 0
+    cells: list[Tag] = []
+    characters = 0
     for cell in prediction.find_all_next("section", class_="cell"):
         cells.append(cell)
         if cell.find(class_="outcome", attrs={"data-question": str(prediction["data-question"])}):
