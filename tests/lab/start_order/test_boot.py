@@ -10,6 +10,7 @@ import pytest
 
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
+from labhelpers.lab.clients.postgres import CLIENT_DATABASE
 from tests.lab.start_order.states import WAYS_TO_RUN, await_streaming, freeze_and_disconnect, interrupt, run_patroni
 from tests.support.cluster_lab import inside, reaches
 from tests.support.instance import BIN, CONFIG, DATA, UNIT
@@ -132,7 +133,9 @@ def test_stale_member_that_leads_all_the_same_is_reported_and_the_newest_data_is
     assert up.returncode == 1 and "has become the leader, although the newest data is on" in said, said
     assert not has_the_commit(lab) and f"{newest}: its old data is kept" in said
     copy = lab.nodes[newest].run(f"ls -d {DATA}.diverged-*").stdout.strip()
-    single_user = f"{BIN}/postgres --single -D {copy} -c config_file=/dev/null -c data_directory={copy} postgres"
+    single_user = (
+        f"{BIN}/postgres --single -D {copy} -c config_file=/dev/null -c data_directory={copy} {CLIENT_DATABASE}"
+    )
     assert 'id = "1"' in lab.nodes[newest].run(single_user, user="postgres", input=f"table {TABLE}\n").stdout
 
 
