@@ -19,7 +19,8 @@ from labhelpers.common.patroni.settings import may_be_synchronous, may_lead, str
 
 WRITABLE_ROLES = ("leader", "primary")
 """The roles with which different versions of Patroni name the writable member, in the DCS and on the node."""
-LEADER_ROLES = (*WRITABLE_ROLES, "standby_leader")
+LEADER_ROLES = (*WRITABLE_ROLES, "standby_leader", "promoted")
+"""Since Patroni 5.0, a member that holds the leader key is ``promoted`` until its PostgreSQL has left recovery."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,7 +135,7 @@ class Cluster:
     @property
     def is_standby(self) -> bool:
         """Whether its leader follows another cluster, and accepts no writes."""
-        return self.leader is not None and self.leader.role not in WRITABLE_ROLES
+        return self.leader is not None and self.leader.role == "standby_leader"
 
     def on(self, node: str) -> Member | None:
         """Find the member that runs on a node.

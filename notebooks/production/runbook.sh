@@ -215,10 +215,10 @@ to_json() { python3 -c 'import json, sys, yaml; json.dump(yaml.safe_load(sys.std
 file_matches() { to_json < "$1" | jq -e "$2" > /dev/null; }
 dynamic_config() { ask_dcs show-config | to_json | jq -S '. // error("no dynamic configuration")'; }
 config_matches() { dynamic_config | jq -e "$1" > /dev/null; }
-members_match() {
+members_match() {  # A member that Patroni 5 lists as Promoted holds the leader key, so it counts as the leader.
   local list
   list=$(ask_dcs list -f json) && jq -r '.[] | "\(.Member): \(.Role), \(.State)"' <<< "$list" &&
-    jq -e "$1" <<< "$list" > /dev/null
+    jq -e "map(.Role |= sub(\"Promoted\"; \"Leader\")) | $1" <<< "$list" > /dev/null
 }
 role_of() { ask_dcs list -f json | jq -r ".[] | select(.Member == \"$1\").Role"; }
 is_leader() { members_match "any(.Member == \"$1\" and .Role == \"Leader\" and .State == \"running\")"; }

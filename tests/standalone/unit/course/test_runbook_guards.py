@@ -54,3 +54,9 @@ def test_failure_is_printed_and_ends_the_block(script: str, setup: str, reason: 
     assert reason in output
     assert "went on" not in output
     assert "DONE" not in output
+
+
+def test_a_member_that_is_being_promoted_counts_as_the_leader() -> None:
+    listing = """ask_dcs() { echo '[{"Member": "pg-2", "Role": "Promoted", "State": "running"}]'; }"""
+    assert "STOP: expected that no leader" in paste('check "no leader" has_no_leader', f"{SETUP}; {listing}")
+    assert "OK: it leads" in paste('check "it leads" has_leader_key pg-2', f"{SETUP}; {listing}")

@@ -20,6 +20,12 @@ def test_health_requires_every_expected_member() -> None:
     assert health(cluster, ["pg-1", "pg-2", "pg-3"]).unhealthy_nodes == ("pg-3",)
 
 
+def test_a_member_that_is_being_promoted_leads_but_does_not_work_yet() -> None:
+    cluster = Cluster("17-main", (replace(LEADER, role="promoted"), REPLICA))
+    assert (cluster.replicas, cluster.is_standby) == ((REPLICA,), False)
+    assert cluster.leader and health(cluster, ["pg-1", "pg-2"]).unhealthy_nodes == ("pg-1",)
+
+
 def test_the_leader_of_a_standby_cluster_streams() -> None:
     assert health(Cluster("17-dr", (STANDBY,)), ["pg-3"]).ok
     assert not health(Cluster("17-main", (Member("pg-1", "leader", "streaming", 3),)), ["pg-1"]).ok
