@@ -17,14 +17,17 @@ from labhelpers.common.errors import HostError, LabNotFoundError, did_you_mean
 from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, time_of_day, tr
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.common.suggested_commands import command_hint, default_lab, program
-from labhelpers.lab.edition import OLD_POSTGRES_VERSION, Edition, lab_edition
+from labhelpers.lab.edition import NEXT_EDITION, OLD_POSTGRES_VERSION, Edition, lab_edition
 
 if TYPE_CHECKING:
     from labhelpers.incidents.journal import Incident
     from labhelpers.lab.lab import Lab
     from labhelpers.lifecycle.status import LabStatus, NodeStatus
 
-PACKAGE_NAMES = (f"postgresql-{OLD_POSTGRES_VERSION}", "patroni", "needrestart", "prometheus", "virtual-ip")
+PACKAGE_NAMES = (
+    f"postgresql-{OLD_POSTGRES_VERSION}", f"patroni-{NEXT_EDITION.patroni_version}", "patroni", "needrestart",
+    "prometheus", "virtual-ip",
+)  # fmt: skip
 STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "dim"}
 
 

@@ -31,8 +31,8 @@ from labhelpers.course.authoring.catalogue import (
     select_chapters,
 )
 from labhelpers.lab.edition import (
+    EDITIONS,
     Edition,
-    find_edition,
     lab_edition,
 )
 
@@ -166,7 +166,7 @@ def _run_request(request: RunRequest, directory: Path) -> list[RunRecord]:
     from labhelpers.trainer.batch.resume import SUMMARY_PAGE, is_interrupted, read_record
     from labhelpers.trainer.book.report_pages import ensure_chapter_pages
 
-    edition = find_edition(request.edition)
+    edition = EDITIONS[request.edition]
     course, _ = read_valid_chapters(edition=edition)
     by_name = {chapter.name: chapter for chapter in select_chapters(request.chapters, edition=edition)[0]}
     selected_chapters = [(file, by_name[file.name]) for file in choose(request.chapters, chapter_files())]

@@ -72,7 +72,7 @@ def test(
     os.environ.pop("WORKSHOP_LAB", None)  # the course's terminal names the trainee's lab, which nbval would then use
     os.environ.pop("WORKSHOP_CHAPTERS", None)  # the tests ask more of a chapter than a trainer's must offer
     if edition:
-        os.environ[EDITION_VARIABLE] = edition.name
+        os.environ[EDITION_VARIABLE] = edition.option
     sys.path.insert(0, str(root))  # so that no other package named `tests` is found first
     from tests.run import main
 

@@ -52,7 +52,7 @@ class LabBuild:
         if self.is_running:
             return
         self._error, self.is_new = None, not self._paths.exists
-        versions = ("--postgres", self._edition.name) if self.is_new else ()
+        versions = ("--postgres", self._edition.option) if self.is_new else ()
         self._command = BackgroundCommand("up", *versions, echo=True)
         lock = ExitStack()
         try:

@@ -2,6 +2,9 @@
 
 They are large, or from another release, and few chapters need them. A node fetches them once from its own
 mirror, where apt checks their signatures. From then on they are available without a network, also after a ``goto``.
+
+Patroni's packages are the course's own: a node puts a pinned wheel into the Debian package of its image. So any lab
+gets exactly the version that the chapters name, whatever Debian offers.
 """
 
 from __future__ import annotations
@@ -10,13 +13,15 @@ import os
 import subprocess
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from pathlib import Path
 
 from labhelpers.common.environment import as_child, for_python
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.releases import newest_release, wheel
 from labhelpers.common.state_files import write_text
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.lab.edition import OLD_DEBIAN_SUITE, OLD_POSTGRES_VERSION, Edition
+from labhelpers.lab.edition import NEXT_EDITION, OLD_DEBIAN_SUITE, OLD_POSTGRES_VERSION, Edition
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh_command import for_any_shell, new_mark
 from labhelpers.lifecycle.playbook import APT_OPTIONS
@@ -30,19 +35,24 @@ class PackageSet:
     Attributes:
         packages: Their names in Debian.
         nodes: The nodes that receive them.
-        release: Returns the Debian release that they come from, or an empty string for the nodes' own. Their
-            dependencies come from the nodes' own release where possible.
+        release: The Debian release that they come from, or an empty string for the nodes' own. Their dependencies
+            come from the nodes' own release where possible.
+        patroni_version: For the course's own package of Patroni, returns its minor version.
     """
 
     packages: tuple[str, ...]
     nodes: tuple[str, ...] = ("pg-1", "pg-2", "pg-3")
-    release: Callable[[Edition], str] = lambda edition: ""
+    release: str = ""
+    patroni_version: Callable[[Edition], str] | None = None
 
 
 OLD_POSTGRES = f"postgresql-{OLD_POSTGRES_VERSION}"
+NEWEST_PATRONI = f"patroni-{NEXT_EDITION.patroni_version}"
 PACKAGE_SETS = {
-    OLD_POSTGRES: PackageSet((OLD_POSTGRES,), release=lambda edition: OLD_DEBIAN_SUITE),
-    "patroni": PackageSet(("patroni",), release=lambda edition: edition.other_release.debian_suite),
+    OLD_POSTGRES: PackageSet((OLD_POSTGRES,), release=OLD_DEBIAN_SUITE),
+    NEWEST_PATRONI: PackageSet(("patroni",), patroni_version=lambda edition: NEXT_EDITION.patroni_version),
+    # Chapter 20
+    "patroni": PackageSet(("patroni",), patroni_version=lambda edition: edition.other_patroni_version),
     "needrestart": PackageSet(("needrestart",)),
     # Chapter 23
     "prometheus": PackageSet(("prometheus", "prometheus-node-exporter"), nodes=("backup",)),
@@ -93,24 +103,36 @@ def provide(lab: Lab, name: str) -> int:
         The size of the packages' archive in bytes.
 
     Raises:
+        HostError: Patroni's wheel could not be downloaded.
         LabError: A node can't be reached, or could not download or unpack the packages.
     """
     package_set, directory = PACKAGE_SETS[name], f"{DIRECTORY}/{name}"
-    cache_file = lab.paths.root / f"packages-{'+'.join(package_set.packages)}.tar"
+    if package_set.patroni_version:
+        release = str(newest_release(package_set.patroni_version(lab.topology.edition)))
+        key, make = f"patroni-{release}", lambda: _repack(lab, release)
+    else:
+        key, make = "+".join(package_set.packages), lambda: _download(lab, package_set)
+    cache_file = lab.paths.root / f"packages-{key}.tar"
     if not cache_file.exists():
-        write_text(cache_file, _download(lab, package_set))
+        write_text(cache_file, make())
     archive = cache_file.read_bytes()
     # apt downloads a file that it is given if its mirror has the same version, unless that is in its cache. Without a
     # network, each download times out first.
     unpack = f"mkdir -p {directory} && tar -x -C {directory} && ln -f {directory}/*.deb /var/cache/apt/archives/"
-    for node in package_set.nodes:
-        _run(lab, node, unpack, archive)
+    for node in package_set.nodes:  # a node may have another version of Patroni from an earlier release of the course
+        _run(lab, node, f"rm -f {directory}/patroni_*.deb && {unpack}", archive)
     return len(archive)
+
+
+def _repack(lab: Lab, release: str) -> bytes:
+    """Return Patroni's package as a tar archive. An etcd node builds it: its cache has only the image's package."""
+    script = Path(__file__).with_name("repack-patroni.sh").read_text(encoding="utf-8")
+    return _run(lab, lab.topology.etcd[0], script, wheel(release).read_bytes())
 
 
 def _download(lab: Lab, package_set: PackageSet) -> bytes:
     """Return the packages as a tar archive. An etcd node fetches them: it has none installed, so apt omits none."""
-    script = _FETCH.format(packages=" ".join(package_set.packages), release=package_set.release(lab.topology.edition))
+    script = _FETCH.format(packages=" ".join(package_set.packages), release=package_set.release)
     proxies = apt_proxies(as_root=True)
     options = os.environ.get(APT_OPTIONS, "").strip().removesuffix(";")
     settings = f"{proxy_variables().get('no_proxy', '')}\n{apt_settings(proxies)}{options}{';' if options else ''}"

@@ -39,7 +39,7 @@ def running(lab: Lab) -> Findings:
 NOT_RESTARTED = RepairableFault(
     causes=("patroni",),
     draws={"node": A_REPLICA},
-    injection=(Script("node", "dpkg --force-confold -i /var/cache/apt/archives/patroni_$patroni_version*.deb"),),
+    injection=(Script("node", "dpkg --force-confold -i $patroni_deb"),),
     repair=(Script("node", f"systemctl restart {UNIT}"),),
     repaired_if="20.running",
 )

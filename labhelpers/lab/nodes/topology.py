@@ -176,11 +176,14 @@ class Topology:
     @property
     def variables(self) -> dict[str, str | int]:
         """The names and paths that depend on the versions, for the chapters' sources and for ``fill``."""
-        version = self.postgres_version
+        version, patroni = self.postgres_version, self.edition.patroni_version
+        own_package = f"/srv/packages/patroni-{patroni}/*.deb" if self.edition.repacks_patroni else None
         return {
             "version": int(version),
             "old_version": OLD_POSTGRES_VERSION,
-            "patroni_version": self.edition.patroni_version,
+            "patroni_version": patroni,
+            "patroni_package": own_package or "patroni",
+            "patroni_deb": own_package or f"/var/cache/apt/archives/patroni_{patroni}*.deb",
             "postgres_package": f"postgresql-{version}" if self.edition.uses_pgdg else "postgresql",
             "instance": self.instance,
             "patroni_unit": self.patroni_unit,

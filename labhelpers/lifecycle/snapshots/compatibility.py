@@ -20,6 +20,7 @@ from labhelpers.common.errors import LabError, LabNotFoundError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.common.suggested_commands import command_hint
+from labhelpers.lab.edition import EDITIONS
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.topology import LabConfig, read_lab_config
@@ -168,7 +169,8 @@ def why_unusable(lab: Lab, snapshot: Snapshot) -> str | None:
     """
     config = lab_config(lab)
     if snapshot.edition != lab.topology.edition.name:
-        return tr("it needs a lab that was built with --postgres {edition}", edition=snapshot.edition)
+        option = EDITIONS[snapshot.edition].option if snapshot.edition in EDITIONS else snapshot.edition
+        return tr("it needs a lab that was built with --postgres {edition}", edition=option)
     if snapshot.network != lab.topology.network:
         return tr(
             "its nodes are in {network}.0/24, and this lab is in {own_network}.0/24",

@@ -60,7 +60,7 @@ def prepare(
     return {
         "bundle": str(bundle),
         "commit": commit,
-        "edition": edition.name,
+        "edition": edition.option,
         "image": image.name,
         "image_archive": str(archive),
         "id_base": (image / "root").stat().st_uid,  # the nodes' first user id, to which the image's files belong

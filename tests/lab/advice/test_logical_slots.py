@@ -16,7 +16,7 @@ from labhelpers.lab.lab import Lab
 from tests.lab.advice.cluster import fail_over, is_acknowledged, make_synchronous
 from tests.lab.advice.quotes import Cell, Sentence, proves
 from tests.lab.advice.shop import create_shop
-from tests.support.instance import SCOPE, UNIT
+from tests.support.instance import EDITION, SCOPE, UNIT
 from tests.support.production_cluster import as_postgres
 from tests.support.sql import psql, wait_for_sql
 
@@ -25,6 +25,8 @@ SET_STANDBY_SLOTS = Cell("24", "-p synchronized_standby_slots=$slots")
 DECLARE_CALLBACK = Cell("24", f"set-standby-slots on_role_change primary {SCOPE}")
 KEEP_LIST = Cell("24", '[ -n "$slots" ] ||')
 NOT_COVERED = Sentence("24", "`synchronized_standby_slots` does not cover such a slot")
+
+with_callback = pytest.mark.skipif(EDITION.patroni_version >= "5.0", reason="the chapter lets Patroni manage the list")
 
 CONNINFO = (
     "host=pg-1,pg-2,pg-3 target_session_attrs=read-write dbname=app user=replicator password=rep-pass"
@@ -106,6 +108,7 @@ def received_after_a_failover(lab: Lab, shop: Lab, slots: Collection[str]) -> di
     return {slot: set(map(int, psql(shop, "backup", f"table {slot}").split())) - {-1} for slot in slots}
 
 
+@with_callback
 @proves(SYNCHRONISE_SLOTS, SET_STANDBY_SLOTS, DECLARE_CALLBACK, NOT_COVERED)
 def test_synchronized_standby_slots_protects_a_failover_slot_but_no_permanent_slot(lab: Lab) -> None:
     shop = subscribe(lab, OPTIONS)
@@ -120,6 +123,7 @@ def test_control_a_failover_slot_alone_skips_the_new_leaders_first_commits(lab: 
     assert received_after_a_failover(lab, shop, ["warehouse"]) == {"warehouse": set(UNREPLICATED)}
 
 
+@with_callback
 @proves(KEEP_LIST)
 @pytest.mark.parametrize("is_advised", [True, False], ids=["advice", "control"])
 def test_the_consumer_still_waits_for_the_replicas_after_a_restart_of_the_cluster(lab: Lab, is_advised: bool) -> None:

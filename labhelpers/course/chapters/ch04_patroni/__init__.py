@@ -22,16 +22,20 @@ from labhelpers.course.toolkit.questions import LookupTask, question
 from labhelpers.course.toolkit.tasks import END, NotDoneError, task
 from labhelpers.lab.lab import Lab
 
+_INSTALL = "apt-get install -y $postgres_package $patroni_package python3-etcd pgbackrest less"
+
 
 @check("04.packages", title=LazyText("PostgreSQL, Patroni and pgBackRest are installed"))
 def packages(lab: Lab) -> Findings:
     """Check that PostgreSQL, Patroni, its etcd library and pgBackRest are installed on every PostgreSQL node."""
     required = (f"postgresql-{lab.topology.postgres_version}", "patroni", "python3-etcd", "pgbackrest", "less")
-    facts = yield from probe(lab, lab.topology.postgres, installed=list_installed(required))
+    version = "dpkg-query -f '${Version}' -W patroni"
+    facts = yield from probe(lab, lab.topology.postgres, installed=list_installed(required), version=version)
+    edition = lab.topology.edition
     for node, fact in facts.items():
         missing = [package for package in required if package not in fact["installed"].split()]
         if missing:
-            install = lab.topology.fill("apt-get install -y $postgres_package patroni python3-etcd pgbackrest less")
+            install = lab.topology.fill(_INSTALL)
             yield Finding(
                 "package-missing",
                 node,
@@ -40,6 +44,16 @@ def packages(lab: Lab) -> Findings:
                 hint=tr("What does dpkg -l say on this node?"),
                 remedy=tr("Install them. Name python3-etcd too: Patroni needs it to talk to etcd."),
                 command=on_cell(node, install, "--timeout 600"),
+            )
+        elif edition.repacks_patroni and not fact["version"].startswith(f"{edition.patroni_version}."):
+            yield Finding(
+                "other-patroni",
+                node,
+                observed=f"Patroni {fact['version']}",
+                expected=f"Patroni {edition.patroni_version}",
+                hint=tr("What does dpkg -l say on this node?"),
+                remedy=tr("Install the course's package by its path: the name patroni chooses Debian's."),
+                command=on_cell(node, lab.topology.fill("dpkg --force-confold -i $patroni_deb")),
             )
 
 
@@ -60,7 +74,7 @@ def disabled(lab: Lab) -> Findings:
     for node, fact in facts.items():
         if not fact.ok("there"):
             first_hint = tr("Do the previous step first.")
-            install = lab.topology.fill("apt-get install -y $postgres_package patroni python3-etcd pgbackrest less")
+            install = lab.topology.fill(_INSTALL)
             yield Finding(
                 "package-missing",
                 node,

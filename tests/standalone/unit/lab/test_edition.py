@@ -10,7 +10,7 @@ import pytest
 from labhelpers.common import paths
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.course.authoring.catalogue import OWN
-from labhelpers.course.authoring.installer import install
+from labhelpers.course.authoring.installer import edition_folder, install
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.incidents.prediction import healthy, predict
 from labhelpers.lab.edition import DEFAULT_EDITION, EDITION_VARIABLE, NEXT_EDITION, find_edition, lab_edition
@@ -25,7 +25,7 @@ def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(paths, "STATE", tmp_path)
     path = paths.LabPaths("mine").edition
     path.parent.mkdir(parents=True)
-    path.write_text("next\n")
+    path.write_text("next-5.0\n")
     return path
 
 
@@ -44,6 +44,14 @@ def test_versions_of_an_existing_lab_cannot_be_changed(record: Path) -> None:
         lab_edition("mine", DEFAULT_EDITION)
 
 
+def test_a_stored_next_keeps_its_patroni_and_its_notebooks(record: Path) -> None:
+    record.write_text("next\n")
+    edition = lab_edition("mine", find_edition("next"))
+    assert (edition.patroni_version, edition_folder(edition).name) == ("4.1", "postgres-next")
+    assert edition == lab_edition("mine", find_edition("next-4.1"))
+    assert lab_edition("new", find_edition("next")).patroni_version == "5.0"
+
+
 def test_damaged_edition_file_is_an_error(record: Path) -> None:
     record.write_bytes(b"\xff")
     with pytest.raises(LabError, match="edition is damaged"):
@@ -52,7 +60,7 @@ def test_damaged_edition_file_is_an_error(record: Path) -> None:
 
 @pytest.mark.parametrize("name", ["9.6", "99", "", "../next"])
 def test_unknown_version_is_refused_with_the_known_ones(name: str) -> None:
-    with pytest.raises(UsageError, match="default, next, 15"):
+    with pytest.raises(UsageError, match=r"default, next, next-4\.1, 15"):
         find_edition(name)
 
 
@@ -74,7 +82,7 @@ def test_prediction_names_the_simulated_patroni_if_the_nodes_have_another() -> N
 def test_generated_notebooks_keep_a_trainees_edits(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(OWN, str(tmp_path))
     install(NEXT_EDITION)
-    notebook = tmp_path / "postgres-next" / "fr" / "07_failover.ipynb"
+    notebook = tmp_path / "postgres-next-5.0" / "fr" / "07_failover.ipynb"
     assert "patroni@18-main" in notebook.read_text(encoding="utf-8")
     notebook.write_text("edited")
     install(NEXT_EDITION)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -39,6 +40,11 @@ def test_snapshot_keeps_the_image_of_its_nodes(lab: Lab) -> None:
     assert snapshot.layers[1:] == ("11111111",)
     assert why_unusable(lab, snapshot) is None
     assert image_for(lab, snapshot) == OLD
+
+
+def test_snapshot_of_a_former_next_names_the_option_that_builds_its_versions(lab: Lab) -> None:
+    snapshot = replace(new_snapshot(lab, "mine", "named", NOTHING_EXPECTED), edition="next")
+    assert str(why_unusable(lab, snapshot)).endswith("--postgres next-4.1")
 
 
 def test_new_nodes_get_the_new_image(lab: Lab) -> None:
