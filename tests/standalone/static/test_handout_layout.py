@@ -93,5 +93,4 @@ def test_no_answer_stands_beside_its_question() -> None:
 
 def test_each_hidden_end_of_a_fault_is_printed_as_a_command() -> None:
     problems = [problem for lesson in lessons() for problem in faults_that_never_end(*lesson)]
-    problems = [problem for problem in problems if not problem.startswith(("15_", "16_"))]  # they still lack theirs
     assert problems == [], "put a {terminal} block with `workshop heal` above these cells"
