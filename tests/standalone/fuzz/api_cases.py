@@ -75,7 +75,9 @@ def _names(lab: Lab) -> dict[str, Any]:
             lambda name, purge: down.destroy(name, purge=purge),
             (broken_lab_names, st.booleans()),
         ),
+        "waiting.at_most": (waiting.at_most, (numbers,)),
         "waiting.bounded": (waiting.bounded, (numbers,)),
+        "waiting.extended": (waiting.extended, (numbers,)),
         "waiting.wait_until": (
             lambda what, bound: waiting.wait_until(lambda: None, goal=what, timeout=bound),
             (raw_words, st.sampled_from(PAST)),
