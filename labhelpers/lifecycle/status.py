@@ -166,10 +166,13 @@ def _examine(
     standing_by = {member.node for other in others if is_standby or other.is_standby for member in other.members}
     running = [node for node in lab.topology.postgres if states[node] == "running"]
     moved = [node for node in running if node in standing_by and lab.patroni.runs_another(node)]
-    all_problems = assess(lab, cluster, lab.nodes)
-    problems = [problem for problem in all_problems if problem.node not in moved]
-    with ThreadPoolExecutor() as pool:  # the failover test mostly waits for the nodes
-        warnings = pool.submit(failover_warnings, lab, cluster, lab.nodes, all_problems) if cluster else None
+    with ThreadPoolExecutor() as pool:
+        # The failover test mostly waits for the nodes. It begins at once, and again if it must leave some out.
+        warnings = pool.submit(failover_warnings, lab, cluster, lab.nodes, []) if cluster else None
+        all_problems = assess(lab, cluster, lab.nodes)
+        if cluster and all_problems:
+            warnings = pool.submit(failover_warnings, lab, cluster, lab.nodes, all_problems)
+        problems = [problem for problem in all_problems if problem.node not in moved]
         services = _services(lab, states, problems)
         restarts = pending_restarts(lab, cluster, problems, set(running) - set(moved)) if cluster else []
         if warnings:
