@@ -53,6 +53,11 @@ RUN chmod +x container/workshop container/*.sh labhelpers/lab/playbook/*.sh labh
     .venv/bin/python3 -m compileall -q labhelpers && \
     ln -s /opt/patroni-workshop/container/workshop /usr/local/bin/
 
+# Every supported release of Patroni, so that neither the simulator nor an upgrade of the nodes needs a network.
+RUN --mount=type=secret,id=pip.conf --mount=type=secret,id=certificates \
+    PIP_CONFIG_FILE=/run/secrets/pip.conf PIP_NO_CACHE_DIR=1 .venv/bin/python3 -c \
+      'from labhelpers.common.patroni.releases import RELEASES, unpacked; list(map(unpacked, RELEASES))'
+
 # reveal.js, so that the slides need no network. Without an npm registry, `workshop slides` downloads it when it first runs.
 # Where a site inspects TLS, the certificates that pip trusts serve this download too.
 RUN --mount=type=secret,id=pip.conf --mount=type=secret,id=certificates \

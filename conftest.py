@@ -11,6 +11,12 @@ os.environ.setdefault("WORKSHOP_LOG", "")
 # Under sudo, each suggested command would begin with it.
 os.environ.pop("SUDO_USER", None)
 
+# With this variable, the simulator's tests run on another release, which then also reads their settings.
+if os.environ.get("WORKSHOP_PATRONI"):
+    from labhelpers.simulation.patroni_versions import patroni_version, use_patroni
+
+    use_patroni(patroni_version())
+
 # A shell's background job ignores SIGINT, and so would the processes that the tests of Ctrl-C interrupt.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN and threading.current_thread() is threading.main_thread():
     signal.signal(signal.SIGINT, signal.default_int_handler)

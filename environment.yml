@@ -56,7 +56,7 @@ dependencies:
       - jupyterlab-language-pack-fr-FR
       - msgspec>=0.20
       - mypy>=2.5,<2.6
-      - patroni[consul,etcd3]>=4.0.7,<=4.1.6
+      - patroni[consul,etcd3]>=4.0.7,<=5.0.0
       - playwright
       - psycopg[binary]>=3.2
       - ruff>=0.17,<0.18

@@ -336,6 +336,7 @@ class SimulateJson(SimulatedResultsJson):
     Attributes:
         schema_version: The version of this schema, which changes when a field changes its meaning.
         patroni: The version of Patroni whose code was simulated.
+        patroni_reason: What has chosen that version: the option, the REST API, the configuration's keys, or nothing.
         seed: The seed of each scenario's first run.
         runs: The number of runs of each scenario. ``--against`` adds runs where a difference is unclear.
         members: The names of the Patroni members.
@@ -355,6 +356,7 @@ class SimulateJson(SimulatedResultsJson):
 
     schema_version: int
     patroni: str
+    patroni_reason: Literal["option", "rest-api", "keys", "default"]
     seed: int
     runs: int
     members: list[str]

@@ -15,7 +15,7 @@ from labhelpers.common.errors import CommandFailedError, EtcdUnreachableError, L
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.patroni.settings import Settings
-from labhelpers.incidents.prediction.inputs import read_member_details
+from labhelpers.incidents.prediction.inputs import read_member_details, with_versions
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.incidents.reinit import steps
 from labhelpers.lab.clients.etcd import NEEDS_ROOT, REFUSED_LOGIN
@@ -172,7 +172,9 @@ class LiveCluster:
             The details by node; empty ones for a node that does not answer.
         """
         if self._details.keys() != set(nodes) or time.monotonic() - self._details_at >= max_age_seconds:
-            self._details = read_member_details(self._nodes, self._lab.topology, nodes)
+            self._details = with_versions(
+                read_member_details(self._nodes, self._lab.topology, nodes), self._lab.patroni
+            )
             self._details_at = time.monotonic()
         return self._details
 

@@ -1,7 +1,8 @@
 """Precomputes the predictions that the course needs most: each incident on a healthy cluster.
 
 ``python -m labhelpers.incidents.precompute`` simulates them with the chapters' settings, which takes some
-minutes, and writes the table from which they are answered at once. A test fails when the table is outdated.
+minutes, and writes the table from which they are answered at once. ``WORKSHOP_PATRONI`` chooses the release.
+A test fails when the table is outdated.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from labhelpers.incidents.prediction.query_builder import DEBIANS
 from labhelpers.incidents.targets import choose
 from labhelpers.lab.nodes.topology import Topology, load_topology
 from labhelpers.simulation.model import RUNS
+from labhelpers.simulation.patroni_versions import patroni_version
 
 TIMINGS = ({"ttl": 30, "loop_wait": 10, "retry_timeout": 10}, {"ttl": 20, "loop_wait": 6, "retry_timeout": 6})
 MODES: tuple[dict[str, Any], ...] = (
@@ -64,15 +66,13 @@ def _all_queries(topology: Topology) -> Iterator[SimQuery | None]:
 
 
 def write_table() -> None:
-    """Simulate all queries in parallel, and replace the installed Patroni's section of ``table.json``."""
-    from patroni.version import __version__
-
+    """Simulate all queries in parallel, and replace the simulated release's section of ``table.json``."""
     from labhelpers.incidents.prediction.worker import answer
 
     queries = questions()
     with Pool() as pool:
         answers = pool.starmap(answer, [(query.text, RUNS) for query in queries.values()], chunksize=1)
-    table = json.loads(TABLE.read_bytes()) | {__version__: dict(zip(queries, answers, strict=True))}
+    table = json.loads(TABLE.read_bytes()) | {patroni_version(): dict(zip(queries, answers, strict=True))}
     sections = (f'"{version}": {{\n{_rows(table[version])}\n}}' for version in sorted(table))
     TABLE.write_text("{" + ",\n".join(sections) + "}\n", encoding="utf-8")
 

@@ -11,9 +11,7 @@ from labhelpers.common.batch import in_batch
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, decimal, tr
 from labhelpers.incidents.prediction import predictor
-from labhelpers.incidents.prediction.query import parts_of
 from labhelpers.recording.session import Session
-from labhelpers.simulation.patroni_versions import patroni_version
 
 LOG_LINE_CHARACTERS = 110
 
@@ -22,8 +20,8 @@ LOG_LINE_CHARACTERS = 110
 def explain(session: Session) -> None:
     """Print Patroni's log of a typical simulated run of the recording's incident, with source locations.
 
-    Each line is printed once, even if its member repeats it in many cycles of the HA loop. If the installed Patroni
-    cannot be simulated, only that is printed. In a notebook, the log is folded.
+    Each line is printed once, even if its member repeats it in many cycles of the HA loop. If the nodes' Patroni
+    cannot be downloaded, only that is printed. In a notebook, the log is folded.
 
     Args:
         session: The recording whose latest incident is simulated.
@@ -36,18 +34,16 @@ def explain(session: Session) -> None:
     if prediction.refusal:
         print(prediction.short())
         return
-    from labhelpers.simulation import simulate
-
     if question is None or not prediction.runs:
         raise LabError(tr("This recording has no incident that was simulated. Inject the incident first."))
     first_logged_at: dict[str, float] = {}
-    for line in simulate(*parts_of(question.text), prediction.seed).decisions:
-        text = textwrap.shorten(question.with_names(line.text), LOG_LINE_CHARACTERS, placeholder=" …")
-        first_logged_at.setdefault(f"{question.with_names(line.member)}  {line.source:10}  {text}", line.at)
+    for line in predictor.simulated_decisions(question, prediction.seed):
+        text = textwrap.shorten(line.text, LOG_LINE_CHARACTERS, placeholder=" …")
+        first_logged_at.setdefault(f"{line.member}  {line.source:10}  {text}", line.at)
     lines = [
         tr(
             "A simulated run of Patroni {version}, not the lab's own log. Repeated lines are left out.",
-            version=patroni_version(),
+            version=question.release,
         ),
         tr("Columns: time since the incident, member, line of Patroni's source code, message."),
         *(f"{decimal(at):>5} s  {text}" for text, at in first_logged_at.items()),

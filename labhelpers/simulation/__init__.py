@@ -19,7 +19,8 @@ an end: ``Fault("power-cut", ("pg-1",), until=60)``. :func:`simulate` returns th
 
 The names in ``__all__`` are the public API: the two functions, their arguments, their results and their errors.
 Patroni is imported at the first use of either function, as a separate copy (see ``engine.patroni_loader``).
-That raises :class:`UnsupportedPatroniError` unless the installed version is a tested one.
+It is version 4.0.7, unless the variable ``WORKSHOP_PATRONI`` then names another, such as ``5.0`` or ``4.1.3``. A
+version that is not installed is downloaded once; one that is not tested raises :class:`UnsupportedPatroniError`.
 To read the code, start with ``model`` (the input), then ``run`` and ``trace`` (the result).
 """
 

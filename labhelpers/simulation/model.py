@@ -17,7 +17,7 @@ from typing import Any, Literal, get_args
 
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.common.patroni.settings import Timing, sender_timeout_seconds
+from labhelpers.common.patroni.settings import Timing, race_backoff_seconds, sender_timeout_seconds
 
 RUNS = 16
 """The default number of runs for one prediction."""
@@ -160,7 +160,7 @@ class SimulatedCluster:
     Attributes:
         members: Each member's local configuration, by member name. Of PostgreSQL's parameters, the simulation
             reads ``synchronous_commit``, ``synchronous_standby_names``, ``wal_sender_timeout`` and
-            ``wal_receiver_timeout``.
+            ``wal_receiver_timeout``. With Patroni 5.0, a member can also have a ``site``.
         etcd: The names of the DCS's servers: etcd members, Consul servers or Kubernetes control plane nodes.
         settings: The dynamic configuration as stored in the DCS. Patroni casts and corrects it itself.
         watchdogs: The members whose machine has a watchdog device.
@@ -211,6 +211,7 @@ class SimulatedCluster:
         timeouts = {
             "ttl": Timing.from_config(self.settings).ttl_seconds,
             "wal_sender_timeout": max(map(sender_timeout_seconds, (self.settings, *self.members.values()))),
+            "primary_race_backoff": race_backoff_seconds(self.settings),
         }
         for name, seconds in timeouts.items():
             if seconds > LONGEST_TIMEOUT_SECONDS:

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from operator import attrgetter
 
 from labhelpers.simulation.model import COMMIT_EVERY_SECONDS, Span
+from labhelpers.simulation.patroni_versions import patroni_version
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS, Prediction
 from labhelpers.simulation.trace import Outcome, OutcomeKind, Trace
 
@@ -168,6 +169,9 @@ class SimulationSummary:
         return sum(bool(run.lost) for run in self.outcomes) / len(self.outcomes)
 
 
+_SOURCE = "https://github.com/patroni/patroni/blob"
+
+
 def prediction_from(traces: Sequence[Trace]) -> Prediction:
     """Return the prediction for the most frequent mechanism, with the rarer ones in ``otherwise``.
 
@@ -179,8 +183,6 @@ def prediction_from(traces: Sequence[Trace]) -> Prediction:
 
 
 def _prediction(traces: Sequence[Trace]) -> Prediction:
-    from patroni.version import __version__
-
     typical = sorted(traces, key=attrgetter("change_seconds"))[len(traces) // 2]
     reason = typical.reason
     file, _, line = reason.source.partition(":") if reason else ("", "", "")
@@ -190,7 +192,7 @@ def _prediction(traces: Sequence[Trace]) -> Prediction:
         loses=any(trace.outcome.lost for trace in traces),
         old_leader=typical.leader or "",
         reason=replace(reason, at=round(reason.at, 1)) if reason else None,
-        url=f"https://github.com/patroni/patroni/blob/v{__version__}/patroni/ha.py#L{line}" if file == "ha.py" else "",
+        url=f"{_SOURCE}/v{patroni_version()}/patroni/ha.py#L{line}" if file == "ha.py" else "",
         runs=len(traces),
         seed=typical.seed,
     )

@@ -67,9 +67,9 @@ class Prediction:
         seed: The seed of a typical run.
         otherwise: The rarer outcomes, if chance decides.
         failure: The error message, if the simulation itself failed.
-        refusal: The translated reason why nothing was simulated, if the installed Patroni is not a tested one.
+        refusal: The translated reason why nothing was simulated, if the nodes' Patroni could not be downloaded.
         unmodelled: Translated names of what the real cluster has, bears on this outcome, and was not simulated.
-        other_patroni: The version of Patroni that was simulated, if the nodes have another minor version.
+        other_patroni: The version of Patroni that was simulated, if the nodes run another.
     """
 
     mechanism: Mechanism

@@ -247,14 +247,16 @@ _WITHOUT_DCS = ("demot.* because DCS is not accessible", "demot.* failed to upda
 _NOT_PROMOTED = (
     "is still alive", "watchdog could not be activated", "Watchdog device is not usable", "not allowed to",
     "exceeds maximum replication lag", "My timeline .* is behind", "is ahead of my wal position",
-    "not the healthiest", "No standbys available", "postgres is not running", "PAUSE: ", "during promote",
+    "not the healthiest", "No standbys available", "No active replication connections", "postgres is not running",
+    "PAUSE: ", "during promote",
 )  # fmt: skip
 _DECISIONS: Mapping[OutcomeKind, tuple[str, ...]] = {
     "another": ("promoted self to leader", "acquired session lock"),
     "both": ("promoted self to leader", "acquired session lock"),
     "resumed": (
         "starting primary after failure", "Assigning synchronous standby status", "Setting synchronous replication",
-        "Updating synchronous privilege", "starting as readonly",
+        "Updating synchronous privilege", "Assigning synchronous_standby_names", "Updating /sync key",
+        "starting as readonly", "Setting leader to .*, quorum to",
     ),
     "read-only": (WATCHDOG_RESET, *_WITHOUT_DCS, *_NOT_PROMOTED),
     "nobody": (*_NOT_PROMOTED, *_WITHOUT_DCS, "DCS is not accessible"),

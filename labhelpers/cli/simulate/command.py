@@ -14,7 +14,7 @@ from labhelpers.cli.simulate.options import cluster_options
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.model import RUNS
-from labhelpers.simulation.patroni_versions import require_tested_patroni
+from labhelpers.simulation.patroni_versions import use_patroni
 
 MAX_RUNS = 200
 TABLE_RUNS = 8
@@ -99,16 +99,21 @@ def simulate(
     page: Path | None,
     verbose: bool,
     as_json: bool,
+    patroni: str | None,
     **option_values: Any,
 ) -> None:
     from labhelpers.simulation.report.fork_server import start_fork_server
-
-    require_tested_patroni()
-    start_fork_server()  # first, so that its imports and those below run side by side
-    from labhelpers.simulation.report.pool import Simulator
+    from labhelpers.simulation.sources.release import choose_release
+    from labhelpers.simulation.sources.rest_api import TlsFiles
 
     if against and (tell or page):
         raise UsageError(tr("--against cannot be combined with --tell or --html."))
+    tls = TlsFiles(option_values["cacert"], option_values["cert"], option_values["key"])
+    choice = choose_release([*sources, against] if against else sources, tls, patroni)
+    use_patroni(choice.release)
+    start_fork_server()  # now, so that its imports and those below run side by side
+    from labhelpers.simulation.report.pool import Simulator
+
     runs = runs or (RUNS if against else TABLE_RUNS)
     with Simulator(range(seed, seed + runs)) as simulator:
         from labhelpers.cli.simulate.runner import Report
@@ -116,9 +121,9 @@ def simulate(
         from labhelpers.simulation.spec.cluster import describe, describe_other
         from labhelpers.simulation.spec.options import ClusterOptions
 
-        options = ClusterOptions(**option_values)
+        options = ClusterOptions(patroni=choice, **option_values)
         spec = describe(sources, options)
-        report = Report(simulator, spec, sources, as_json, page, verbose)
+        report = Report(simulator, spec, choice, sources, as_json=as_json, page=page, verbose=verbose)
         scenarios = select_scenarios(spec, patterns)
         if against:
             report.compare(describe_other(against, options, spec), against, scenarios)

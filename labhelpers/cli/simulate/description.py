@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from labhelpers.common.i18n import plural, tr
-from labhelpers.common.patroni.allowlist import SIMULATED_PARAMETERS, section
+from labhelpers.common.patroni.allowlist import SIMULATED_PARAMETERS, chosen, flattened, role_parameters_of, section
 from labhelpers.common.patroni.settings import TIMES, is_on
 from labhelpers.simulation.sources.keys import API_PASSWORDS, matches
 from labhelpers.simulation.sources.risks import unknown_risk
@@ -31,6 +31,7 @@ def headline(spec: ClusterSpec, effective: EffectiveSettings) -> str:
         plural("{count} {dcs} server", "{count} {dcs} servers", len(cluster.etcd), dcs=cluster.dcs.name),
         "synchronous_standby_names" if has_own_names else modes[settings["synchronous_mode"]],
         *(name for name in ("synchronous_mode_strict", "failsafe_mode") if settings[name] == "on"),
+        *(f"{name} {settings[name]}" for name in ("synchronous_cross_site",) if name in settings),
     ]
     scope = f"{spec.deployment.scope}{tr(':')} " if spec.deployment.scope else ""
     return f"{scope}{', '.join(parts)}{tr('; ')}{_listed({name: settings[name] for name in TIMES})}"
@@ -60,7 +61,9 @@ def settings_lines(spec: ClusterSpec, effective: EffectiveSettings) -> Iterator[
     names = [*_ALWAYS_SHOWN, *(name for name in effective.settings if name in configured)]
     yield _listed({name: effective.settings[name] for name in names} | _parameters(configured))
     own_values = {
-        name: {tag: value for tag, value in section(config, "tags").items() if value is not False} | _parameters(config)
+        name: chosen(config, ("site",))
+        | {tag: value for tag, value in section(config, "tags").items() if value is not False}
+        | _parameters(config)
         for name, config in spec.cluster.members.items()
     }
     for name, values in own_values.items():
@@ -71,8 +74,9 @@ def settings_lines(spec: ClusterSpec, effective: EffectiveSettings) -> Iterator[
 
 
 def _parameters(config: Mapping[str, Any]) -> dict[str, Any]:
-    parameters = section(config, "postgresql", "parameters")
-    return {name: parameters[name] for name in SIMULATED_PARAMETERS if name in parameters}
+    return chosen(section(config, "postgresql", "parameters"), SIMULATED_PARAMETERS) | flattened(
+        role_parameters_of(config)
+    )
 
 
 def _listed(values: Mapping[str, Any]) -> str:

@@ -15,6 +15,7 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
 from labhelpers.simulation import Trace
+from labhelpers.simulation.patroni_versions import patroni_version
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.results import ScenarioResult, Surprise
 from labhelpers.simulation.report.scenarios import Scenario
@@ -73,7 +74,7 @@ def write_page(
         sources=sources,
         seeds=seeds,
         date=datetime.now().astimezone().strftime("%Y-%m-%d %H:%M %Z"),
-        versions={"Patroni": version("patroni"), "Patroni Workshop": version("patroni-workshop")},
+        versions={"Patroni": patroni_version(), "Patroni Workshop": version("patroni-workshop")},
         pictures=pictures,
     )
     path.write_text(page, encoding="utf-8")

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from importlib.metadata import version
 from typing import Final
 
 from labhelpers.common import schemas
 from labhelpers.simulation.outcomes import OutcomeSummary
 from labhelpers.simulation.report.results import ScenarioResult, Surprise
+from labhelpers.simulation.sources.release import PatroniChoice
 from labhelpers.simulation.spec.clamping import EffectiveSettings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
@@ -20,12 +20,13 @@ UNKNOWN: Final = "unknown"
 
 
 def document(
-    spec: ClusterSpec, settings: EffectiveSettings, seeds: range, results: Sequence[ScenarioResult]
+    spec: ClusterSpec, settings: EffectiveSettings, patroni: PatroniChoice, seeds: range
 ) -> schemas.SimulateJson:
     """Return the fields that every document has."""
     return {
         "schema_version": SCHEMA_VERSION,
-        "patroni": version("patroni"),
+        "patroni": patroni.release,
+        "patroni_reason": patroni.reason,
         "seed": seeds.start,
         "runs": len(seeds),
         "members": list(spec.cluster.members),
@@ -38,7 +39,7 @@ def document(
         "not_simulated": list(spec.not_simulated),
         "ignored": [report for report in spec.keys if report.status == "ignored"],
         "surprises": [],
-        **results_document(results),
+        **results_document([]),
     }
 
 

@@ -13,6 +13,12 @@ from labhelpers.cli.options import EXISTING_FILE
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.model import MOST_NODES, DcsKind, HealthCheck, RestartPolicy, Span
+from labhelpers.simulation.patroni_versions import (
+    DEFAULT_RELEASE,
+    PATRONI_VARIABLE,
+    UnsupportedPatroniError,
+    release_named,
+)
 
 LONGEST_SECONDS = 600
 """The limit for a time that the user gives. It keeps a simulated run short."""
@@ -65,11 +71,31 @@ def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[st
     return sites
 
 
+def _parse_release(ctx: click.Context, param: click.Parameter, value: str | None) -> str | None:
+    try:
+        return value and release_named(value)
+    except UnsupportedPatroniError as error:
+        raise UsageError(str(error)) from None
+
+
 _OPTIONS = (
+    click.option(
+        "--patroni",
+        callback=_parse_release,
+        envvar=PATRONI_VARIABLE,
+        metavar="VERSION",
+        help=tr(
+            "The version of Patroni, such as 5.0 or 4.1.3. Default: that of the REST API, or else the oldest that "
+            "knows every key, from {version} on.",
+            version=DEFAULT_RELEASE,
+        ),
+    ),
     click.option(
         "--members", callback=_parse_nodes, metavar="N|NAMES", help=tr("The number of members, or their names.")
     ),
-    click.option("--leader", metavar="MEMBER", help=tr("The leader before the fault. Default: the first member.")),
+    click.option(
+        "--leader", metavar="MEMBER", help=tr("The leader before the fault. Default: the member of the first file.")
+    ),
     click.option(
         "--dcs",
         type=click.Choice(get_args(DcsKind)),

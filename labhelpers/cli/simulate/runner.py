@@ -16,6 +16,7 @@ from labhelpers.simulation.report.obstacles import obstacles
 from labhelpers.simulation.report.pool import Simulator, require_all
 from labhelpers.simulation.report.results import ScenarioResult, Surprise, surprises
 from labhelpers.simulation.report.scenarios import Scenario
+from labhelpers.simulation.sources.release import PatroniChoice
 from labhelpers.simulation.spec.clamping import effective_settings
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
@@ -33,7 +34,9 @@ class Report:
         self,
         simulator: Simulator,
         spec: ClusterSpec,
+        patroni: PatroniChoice,
         sources: Sequence[str],
+        *,
         as_json: bool,
         page: Path | None,
         verbose: bool,
@@ -44,6 +47,7 @@ class Report:
             require_place(page)
         self._simulator = simulator
         self._spec = spec
+        self._patroni = patroni
         self._page = page
         self._verbose = verbose
         self._sources = [_without_password(source) for source in sources]
@@ -52,7 +56,7 @@ class Report:
         self._results: list[ScenarioResult] = []
         self._compared: list[ScenarioResult] = []
         self._findings: list[Surprise] = []
-        self._document = json_output.document(spec, self._settings, simulator.seeds, [])
+        self._document = json_output.document(spec, self._settings, patroni, simulator.seeds)
 
     def table(self, scenarios: Sequence[Scenario]) -> None:
         """Report each scenario, then the warnings, the findings and the main assumptions."""
@@ -62,6 +66,7 @@ class Report:
         stream = self._simulator.results(spec, scenarios)
         if sheet:
             sheet.paragraph(description.headline(spec, settings), mark="")
+            sheet.paragraph(self._patroni.text, mark="")
             self._results = text_output.print_table(sheet, settings, stream)
         else:
             self._results = list(stream)
@@ -96,6 +101,7 @@ class Report:
         self._results, self._compared = [before for before, _ in pairs], [after for _, after in pairs]
         self._document["against"] = json_output.results_document(self._compared)
         if self._sheet:
+            self._sheet.paragraph(self._patroni.text, mark="")
             text_output.print_differences(specs, settings, pairs, (*self._sources, _without_password(source)))
             if self._verbose:
                 text_output.print_assumptions(self._sheet, self._spec, self._settings)
@@ -108,6 +114,7 @@ class Report:
             for line in result.log
         ]
         if self._sheet:
+            self._sheet.paragraph(self._patroni.text, mark="")
             text_output.print_trace(self._settings, result)
 
     def finish(self) -> int:

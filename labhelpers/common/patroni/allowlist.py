@@ -13,7 +13,7 @@ SETTINGS = (
     "ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "maximum_lag_on_syncnode", "synchronous_mode",
     "synchronous_mode_strict", "synchronous_node_count", "failsafe_mode", "check_timeline", "pause",
     "primary_start_timeout", "primary_stop_timeout", "master_start_timeout", "master_stop_timeout",
-    "max_timelines_history", "member_slots_ttl",
+    "max_timelines_history", "member_slots_ttl", "synchronous_cross_site", "primary_race_backoff",
 )  # fmt: skip
 """Allowed dynamic settings (https://patroni.readthedocs.io/en/latest/dynamic_configuration.html)."""
 OF_POSTGRESQL = (
@@ -30,6 +30,8 @@ SIMULATED_PARAMETERS = ("synchronous_commit", "synchronous_standby_names", "wal_
 """The PostgreSQL parameters that the simulation reads from ``postgresql.parameters``. A member's own value overrides
 the dynamic configuration's, as in Patroni. Values are written as in ``postgresql.conf``, such as ``5s``."""
 PARAMETERS = (*SIMULATED_PARAMETERS, *SHARED_PARAMETERS)
+ROLE_PARAMETERS = ("parameters_primary", "parameters_replica")
+"""The sections that override ``postgresql.parameters`` in one role. Only their ``synchronous_commit`` is simulated."""
 TAGS = (
     "nofailover", "failover_priority", "nosync", "sync_priority", "clonefrom", "noloadbalance", "nostream",
     "replicatefrom",
@@ -68,10 +70,19 @@ def is_plain(value: object) -> bool:
     return value is None or isinstance(value, int | float) or (isinstance(value, str) and len(value) <= LONGEST_VALUE)
 
 
+def _parameters_of(document: Mapping[Any, Any], key: str, names: tuple[str, ...]) -> dict[str, Any]:
+    return chosen({str(name).lower(): value for name, value in section(document, "postgresql", key).items()}, names)
+
+
+def role_parameters_of(document: Mapping[Any, Any]) -> dict[str, Any]:
+    """Return the allowed part of ``ROLE_PARAMETERS``. Empty sections stay, since a member's replaces the cluster's."""
+    keys = (key for key in ROLE_PARAMETERS if key in section(document, "postgresql"))
+    return {key: _parameters_of(document, key, ("synchronous_commit",)) for key in keys}
+
+
 def _postgresql_of(document: Mapping[Any, Any], parameter_names: tuple[str, ...]) -> dict[str, Any]:
-    postgresql = chosen(section(document, "postgresql"), OF_POSTGRESQL)
-    written = section(document, "postgresql", "parameters")
-    parameters = chosen({str(name).lower(): value for name, value in written.items()}, parameter_names)
+    postgresql = chosen(section(document, "postgresql"), OF_POSTGRESQL) | role_parameters_of(document)
+    parameters = _parameters_of(document, "parameters", parameter_names)
     return {**postgresql, "parameters": parameters} if parameters else postgresql
 
 
@@ -94,4 +105,4 @@ def own_settings_of(document: Mapping[Any, Any]) -> dict[str, Any]:
     }
     if section(document, "watchdog"):  # a section with only a device still shows that the member uses one
         sections["watchdog"].setdefault("mode", "automatic")
-    return {name: values for name, values in sections.items() if values}
+    return {name: values for name, values in (sections | chosen(document, ("site",))).items() if values}

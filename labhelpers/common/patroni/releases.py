@@ -6,6 +6,7 @@ The simulator runs their code, and the nodes' own package is built from one. To 
 from __future__ import annotations
 
 import hashlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -64,8 +65,31 @@ def wheel(release: str) -> Path:
         )
         raise HostError(message) from error
     except OSError as error:
-        raise HostError(tr("{file} can't be read or written: {reason}.", file=CACHE, reason=error.strerror)) from error
+        raise _unwritable(error) from error
     return path
+
+
+def unpacked(release: str) -> Path:
+    """Return a directory with the contents of a release's wheel, in which Python can cache the compiled modules.
+
+    Raises:
+        HostError: See ``wheel``.
+    """
+    directory = CACHE / release
+    if not directory.exists():
+        archive = wheel(release)
+        try:
+            with tempfile.TemporaryDirectory(dir=CACHE) as folder:
+                shutil.unpack_archive(archive, Path(folder, release), "zip")
+                Path(folder, release).rename(directory)
+        except OSError as error:
+            if not directory.exists():  # or else another process was faster
+                raise _unwritable(error) from error
+    return directory
+
+
+def _unwritable(error: OSError) -> HostError:
+    return HostError(tr("{file} can't be read or written: {reason}.", file=CACHE, reason=error.strerror))
 
 
 def _download(release: str, path: Path) -> None:

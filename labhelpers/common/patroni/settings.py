@@ -155,15 +155,35 @@ class Settings:
 
 def sender_timeout_seconds(config: Mapping[str, Any]) -> float:
     """Return ``wal_sender_timeout`` of a local or dynamic configuration; 0 if it has no valid one."""
-    value = ((config.get("postgresql") or {}).get("parameters") or {}).get("wal_sender_timeout")
+    return _duration(((config.get("postgresql") or {}).get("parameters") or {}).get("wal_sender_timeout"), "ms") / 1000
+
+
+def race_backoff_seconds(config: Mapping[str, Any]) -> int:
+    """Return ``primary_race_backoff`` of a dynamic configuration; 0 if it has no valid one."""
+    return max(_duration(config.get("primary_race_backoff"), None), 0)
+
+
+def _duration(value: object, unit: str | None) -> int:
     if value is None:
         return 0
     from patroni.utils import parse_int
 
     try:
-        return (parse_int(value, "ms") or 0) / 1000
+        return parse_int(value, unit) or 0
     except _UNREADABLE:
         return 0
+
+
+def cross_site_mode(config: Mapping[str, Any]) -> str:
+    """Return the ``synchronous_cross_site`` that Patroni uses. If it is set, this needs Patroni 5.0."""
+    if "synchronous_cross_site" not in config:
+        return "any"
+    from patroni import global_config
+
+    effective = type(global_config)()
+    effective.update(None, dict(config))
+    with _silence("patroni.global_config"):
+        return effective.sync_cross_site_mode.value
 
 
 def may_lead(tags: Mapping[str, Any]) -> bool:

@@ -1,16 +1,19 @@
-"""Reads on the nodes what a prediction needs and Patroni's REST API does not report, with one command for each node."""
+"""Reads on the nodes what a prediction needs and Patroni's list of members does not report."""
 
 from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import msgspec
 
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.patroni.allowlist import section
 from labhelpers.incidents.prediction.unmodelled import PARAMETERS, MemberDetails
+from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.clients.transport import yaml_document
 from labhelpers.lab.diagnosis.pending_restart import PENDING_PARAMETERS
 from labhelpers.lab.nodes.ssh import Nodes
@@ -52,6 +55,17 @@ systemctl show -p ExecStop -p ExecStopPost {topology.patroni_unit}
 echo '{_SEPARATOR}'
 cat {topology.patroni_config}"""
     return {result.node: _parse(result.stdout) for result in nodes.try_run(names, script, timeout=READ_SECONDS)}
+
+
+def with_versions(details: Mapping[str, MemberDetails], patroni: Patroni) -> dict[str, MemberDetails]:
+    """Add the version that each member's REST API reports. After an upgrade, it changes only when Patroni restarts."""
+
+    def add_version(node: str) -> MemberDetails:
+        status = patroni.node_status(node) if details[node].config else None
+        return replace(details[node], patroni_version=str(section(status, "patroni").get("version") or ""))
+
+    with ThreadPoolExecutor() as pool:
+        return dict(zip(details, pool.map(add_version, details), strict=True))
 
 
 def _parse(output: str) -> MemberDetails:

@@ -1,7 +1,7 @@
 """Returns the prediction for a query: from the precomputed table, from memory, or by simulating it.
 
 **Invariant.** Simulations run in a process of their own, so that no kernel, client or sampler waits for the global
-interpreter lock behind them. That process ends when nobody reads its output.
+interpreter lock behind them, and so that each uses the Patroni that the nodes run.
 
 ``table.json`` has the queries that the course needs most. ``python -m labhelpers.incidents.precompute``
 writes it.
@@ -11,24 +11,25 @@ from __future__ import annotations
 
 import json
 import subprocess
-import tempfile
 import threading
-from collections.abc import Generator, Sequence
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
 from labhelpers.common.activity import activity
 from labhelpers.common.environment import as_child, for_python, python_argv
-from labhelpers.common.i18n import LazyText
+from labhelpers.common.errors import HostError, LabError
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.state_files import decode, read
 from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.incidents.prediction.unmodelled import describe
 from labhelpers.simulation.model import RUNS
-from labhelpers.simulation.patroni_versions import UnsupportedPatroniError, patroni_version, require_tested_patroni
+from labhelpers.simulation.patroni_versions import PATRONI_VARIABLE, code_directory
 from labhelpers.simulation.prediction import Prediction
+from labhelpers.simulation.trace import LogLine
 
 TABLE = Path(__file__).with_name("table.json")
+_WORKER = "labhelpers.incidents.prediction.worker"
 
 _simulating = threading.Lock()
 
@@ -41,13 +42,16 @@ def predict(query: SimQuery | None) -> Prediction:
         query: The cluster and the faults; None if they cannot be simulated.
 
     Returns:
-        The prediction. Its mechanism is ``unknown`` without a query, if the simulation fails, or if the installed
-        Patroni cannot be simulated.
+        The prediction. Its mechanism is ``unknown`` without a query, if the simulation fails, or if the nodes'
+        Patroni cannot be downloaded.
     """
     if query is not None and cached_prediction(query) is None:
         with _simulating:
             if cached_prediction(query) is None:  # another thread may have asked the same
-                [_answers()[query.key]] = simulated([(query, RUNS)])
+                try:
+                    _answers(query.release)[query.key] = simulated(query, RUNS)
+                except HostError as error:
+                    return Prediction("unknown", refusal=str(error))
     return cached_prediction(query) or Prediction("unknown")
 
 
@@ -62,61 +66,54 @@ def cached_prediction(query: SimQuery | None) -> Prediction | None:
     """
     if query is None:
         return Prediction("unknown")
-    try:
-        require_tested_patroni()
-    except UnsupportedPatroniError as error:
-        return Prediction("unknown", refusal=str(error))
-    return _read(query, _answers().get(query.key))
-
-
-def _read(query: SimQuery, answer: str | None) -> Prediction | None:
+    answer = _answers(query.release).get(query.key)
     if answer is None:
         return None
     prediction = decode(query.with_names(answer), Prediction)
-    if query.nodes_patroni and not patroni_version().startswith(f"{query.nodes_patroni}."):
-        prediction = replace(prediction, other_patroni=patroni_version())
+    if query.nodes_patroni not in ("", query.release, query.release.rpartition(".")[0]):
+        prediction = replace(prediction, other_patroni=query.release)
     return replace(prediction, unmodelled=describe(query.unmodelled, prediction))
 
 
 @cache
-def _answers() -> dict[str, str]:
-    """Return the cached predictions as JSON, by query key. The table counts only for the Patroni that made it."""
-    table = read(TABLE, dict)
-    return {key: json.dumps(answer) for key, answer in table.get(patroni_version(), {}).items()}
+def _answers(release: str) -> dict[str, str]:
+    """Return the cached predictions of a release of Patroni as JSON, by query key."""
+    return {key: json.dumps(answer) for key, answer in read(TABLE, dict).get(release, {}).items()}
 
 
-def simulated(jobs: Sequence[tuple[SimQuery, int]]) -> Generator[str]:
-    """Simulate queries in a worker process.
+def simulated(query: SimQuery, runs: int) -> str:
+    """Simulate a query, and return its prediction as JSON. If the worker fails, the mechanism is ``unknown``.
 
-    Args:
-        jobs: Each query with its number of runs.
-
-    Yields:
-        Each prediction as JSON, in order and as soon as it is ready. If the worker fails, the mechanism is ``unknown``.
+    Raises:
+        HostError: The query's Patroni cannot be downloaded.
     """
-    argv = python_argv("labhelpers.incidents.prediction.worker")
-    pending = list(jobs)
-    while pending:
-        with tempfile.TemporaryFile("w+") as input_file, tempfile.TemporaryFile("w+") as errors:
-            input_file.writelines(f"{runs} {query.text}\n" for query, runs in pending)
-            input_file.seek(0)
-            with subprocess.Popen(
-                argv,
-                stdin=input_file,
-                stdout=subprocess.PIPE,
-                stderr=errors,
-                text=True,
-                process_group=0,
-                **as_child(for_python()),
-            ) as process:
-                try:
-                    for answer in process.stdout or ():
-                        del pending[0]
-                        yield answer
-                finally:
-                    process.kill()
-            if pending:  # the worker failed at this query, and another one gets the rest
-                del pending[0]
-                errors.seek(0)
-                failure = errors.read().strip().rpartition("\n")[2] or f"exit {process.returncode}"
-                yield json.dumps({"mechanism": "unknown", "failure": failure})
+    answer, failure = _ask_worker(query, "prediction", runs)
+    return json.dumps({"mechanism": "unknown", "failure": failure}) if failure else answer
+
+
+def simulated_decisions(query: SimQuery, seed: int) -> list[LogLine]:
+    """Return the log lines with Patroni's decisions in one run of a query, with the real node names.
+
+    Raises:
+        LabError: The query's Patroni cannot be downloaded, or the simulation has failed.
+    """
+    answer, failure = _ask_worker(query, "decisions", seed)
+    if failure:
+        raise LabError(tr("The simulation itself failed. Please report it: {failure}", failure=failure))
+    return decode(query.with_names(answer), list[LogLine])
+
+
+def _ask_worker(query: SimQuery, request: str, number: int) -> tuple[str, str]:
+    """Return the worker's output, and the last line of its errors if it has failed."""
+    code_directory(query.release)  # here, because the worker does not inherit pip's settings
+    result = subprocess.run(
+        python_argv(_WORKER, request, str(number)),
+        input=query.text,
+        capture_output=True,
+        text=True,
+        check=False,
+        process_group=0,
+        **as_child(for_python() | {PATRONI_VARIABLE: query.release}),
+    )
+    failure = result.stderr.strip().rpartition("\n")[2] or f"exit {result.returncode}"
+    return result.stdout, failure if result.returncode else ""

@@ -15,6 +15,7 @@ from dataclasses import asdict, dataclass, replace
 
 from labhelpers.incidents.prediction.unmodelled import Unmodelled
 from labhelpers.simulation import DcsSettings, Durations, Fault, HealthCheck, InitialState, SimulatedCluster
+from labhelpers.simulation.patroni_versions import closest_release, patroni_version
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +26,7 @@ class SimQuery:
         text: The cluster, the faults and the initial state as JSON.
         names: The real names of ``node0``, ``node1``, … in the text.
         unmodelled: What the real cluster has and the text leaves out, with real node names.
-        nodes_patroni: The minor version of Patroni on the nodes; empty if it is unknown.
+        nodes_patroni: The version of Patroni on the nodes, or only its series; empty if it is unknown.
     """
 
     text: str
@@ -83,6 +84,11 @@ class SimQuery:
     def key(self) -> str:
         """A short hash of the text, used as the cache key."""
         return hashlib.sha256(self.text.encode()).hexdigest()[:16]
+
+    @property
+    def release(self) -> str:
+        """The release of Patroni that simulates the query."""
+        return closest_release(self.nodes_patroni) if self.nodes_patroni else patroni_version()
 
     def with_names(self, text: str) -> str:
         """Replace the aliases in a text by the real node names.

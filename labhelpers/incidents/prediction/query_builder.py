@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from statistics import mode
 from typing import Any
 
 from labhelpers import simulation
@@ -16,10 +17,11 @@ from labhelpers.common.patroni.allowlist import (
     SIMULATED_PARAMETERS,
     chosen,
     own_settings_of,
+    role_parameters_of,
     section,
     settings_of,
 )
-from labhelpers.common.patroni.settings import Settings
+from labhelpers.common.patroni.settings import Settings, race_backoff_seconds
 from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.incidents.prediction.unmodelled import MemberDetails, Unmodelled, find_unmodelled
 from labhelpers.lab.cluster import Cluster, Member
@@ -52,7 +54,7 @@ class PredictionInput:
         earlier: The cluster before the first of those faults.
         details: What the members' nodes report beyond the REST API, by node.
         is_repository_up: Whether the backup server runs and has no incident.
-        nodes_patroni: The minor version of Patroni on the nodes; empty if it is unknown.
+        nodes_patroni: The series of Patroni with which the lab was built, used if no member reports its version.
     """
 
     cluster: Cluster
@@ -73,7 +75,8 @@ class PredictionInput:
         """
         original = self.earlier or self.cluster
         is_standby = "standby_cluster" in settings_of(self.settings.written)
-        if original.leader is None or is_standby or self.settings.timing.ttl_seconds > LONGEST_TTL_SECONDS:
+        race_seconds = self.settings.timing.ttl_seconds + race_backoff_seconds(self.settings.written)
+        if original.leader is None or is_standby or race_seconds > LONGEST_TTL_SECONDS:
             return None
         members = {member.node: member for member in (*original.members, *self.cluster.members)}
         machines = {*members, *self.etcd_members, CLIENT}
@@ -102,10 +105,11 @@ class PredictionInput:
             etcd_leader=self._etcd_leader(faults),
             senders=() if has_changed else self._senders(),
         )
-        unmodelled = tuple(self._unmodelled(fault, cluster))
-        return replace(
-            SimQuery.of(cluster, faults, initial_state), unmodelled=unmodelled, nodes_patroni=self.nodes_patroni
-        )
+        versions = {node: own.patroni_version for node, own in self.details.items() if own.patroni_version}
+        version = mode(versions.values()) if versions else self.nodes_patroni
+        others = (Unmodelled("other-patroni", node, "always", own) for node, own in versions.items() if own != version)
+        unmodelled = (*self._unmodelled(fault, cluster), *others)
+        return replace(SimQuery.of(cluster, faults, initial_state), unmodelled=unmodelled, nodes_patroni=version)
 
     def _unmodelled(self, fault: Fault, simulated: simulation.SimulatedCluster) -> Iterator[Unmodelled]:
         """Yield what the simulation leaves out, except for what the faults cover or make irrelevant."""
@@ -143,9 +147,11 @@ class PredictionInput:
 
     def _own_settings(self, member: Member) -> dict[str, Any]:
         config = self._config(member.node)
-        settings = own_settings_of({"tags": member.tags, "watchdog": config.get("watchdog")})
-        parameters = _parameters(config)
-        return {**settings, "postgresql": {"parameters": parameters}} if parameters else settings
+        settings = own_settings_of(
+            {"tags": member.tags, "watchdog": config.get("watchdog"), "site": config.get("site")}
+        )
+        postgresql = _parameter_sections(config)
+        return {**settings, "postgresql": postgresql} if postgresql else settings
 
     @property
     def _faulty_nodes(self) -> set[str]:
@@ -206,14 +212,18 @@ def _parameters(config: Mapping[str, Any]) -> dict[str, Any]:
     return chosen(section(config, "postgresql", "parameters"), SIMULATED_PARAMETERS)
 
 
+def _parameter_sections(config: Mapping[str, Any]) -> dict[str, Any]:
+    parameters = _parameters(config)
+    return role_parameters_of(config) | ({"parameters": parameters} if parameters else {})
+
+
 def _dynamic(settings: Settings) -> dict[str, Any]:
     """Return the dynamic configuration, with one spelling for each value that Patroni has read already."""
     config, timing = settings_of(settings.written), settings.timing
     postgresql = {name: value for name, value in config.get("postgresql", {}).items() if name in OF_POSTGRESQL}
-    parameters = _parameters(settings.written)
     return {
         **config,
-        "postgresql": {**postgresql, "parameters": parameters} if parameters else postgresql,
+        "postgresql": postgresql | _parameter_sections(settings.written),
         "ttl": timing.ttl_seconds,
         "loop_wait": timing.loop_wait_seconds,
         "retry_timeout": timing.retry_timeout_seconds,

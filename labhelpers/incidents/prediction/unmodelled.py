@@ -44,13 +44,14 @@ _DESCRIPTIONS = {
     "paused-replay": LazyText("paused WAL replay"),
     "role-setting": LazyText("synchronous_commit of a role or a database"),
     "unit-command": LazyText("{detail} of Patroni's systemd unit"),
+    "other-patroni": LazyText("Patroni {detail}"),
     "unreadable": LazyText("settings that could not be read"),
 }
 
 
 @dataclass(frozen=True, slots=True)
 class MemberDetails:
-    """What a member's node knows and Patroni's REST API does not report.
+    """What a member's node knows and the REST API's list of members does not report.
 
     Attributes:
         config: Patroni's configuration file; empty if it could not be read.
@@ -61,6 +62,7 @@ class MemberDetails:
         is_replay_paused: Whether WAL replay is paused.
         is_archiving_behind: Whether the last attempt to archive failed, or a WAL file has waited for 10 seconds.
         has_role_setting: Whether a role or a database has its own ``synchronous_commit``.
+        patroni_version: The version of the Patroni that is running; empty if it did not answer.
     """
 
     config: Mapping[str, Any] = field(default_factory=dict, repr=False)  # it has passwords
@@ -71,6 +73,7 @@ class MemberDetails:
     is_replay_paused: bool = False
     is_archiving_behind: bool = False
     has_role_setting: bool = False
+    patroni_version: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,8 @@
 """The worker process that runs the simulator to answer prediction requests.
 
-``python -m labhelpers.incidents.prediction.worker`` reads lines with a number of runs and a query's text, and writes
-each prediction as a line of JSON. Importing this module imports Patroni, which takes half a second.
+``python -m labhelpers.incidents.prediction.worker prediction RUNS`` reads a query's text, and writes its prediction as
+JSON; ``decisions SEED`` writes the log lines of one run. Importing this module imports Patroni, which takes half a
+second.
 """
 
 from __future__ import annotations
@@ -32,6 +33,6 @@ def answer(text: str, runs: int) -> Prediction:
 
 
 if __name__ == "__main__":
-    for line in sys.stdin:
-        count, _, query = line.partition(" ")
-        print(json.dumps(asdict(answer(query, int(count)))), flush=True)
+    request, number, query = sys.argv[1], int(sys.argv[2]), sys.stdin.read()
+    result = answer(query, number) if request == "prediction" else simulate(*parts_of(query), number).decisions
+    print(json.dumps(result, default=asdict))

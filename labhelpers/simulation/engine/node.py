@@ -15,6 +15,7 @@ from simulated_patroni.daemon import abstract_main
 from simulated_patroni.exceptions import PatroniFatalException
 from simulated_patroni.version import __version__
 
+from labhelpers.common.patroni.allowlist import ROLE_PARAMETERS
 from labhelpers.simulation.engine import patroni_stubs
 from labhelpers.simulation.engine.dcs.base import SCOPE, Dcs
 from labhelpers.simulation.engine.dcs.etcd import Reply
@@ -216,11 +217,12 @@ _POSTGRESQL_SETTINGS = (
     "remove_data_directory_on_rewind_failure",
     "remove_data_directory_on_diverged_timelines",
     "parameters",
+    *ROLE_PARAMETERS,
 )
 """The settings in the ``postgresql`` section that affect Patroni's decisions."""
 
 
-def member_data(name: str, leads: bool) -> dict[str, Any]:
+def member_data(name: str, leads: bool, site: object = None) -> dict[str, Any]:
     """Return the value of a running member's key in the DCS.
 
     Args:
@@ -229,12 +231,13 @@ def member_data(name: str, leads: bool) -> dict[str, Any]:
     return {
         "conn_url": f"postgres://{host(name)}:5432/postgres", "api_url": f"http://{host(name)}:8008/patroni",
         "state": "running", "role": "primary" if leads else "replica", "version": __version__,
+        **({"site": site} if site else {}),
     }  # fmt: skip
 
 
 def _configuration(dcs: Dcs, name: str, local_config: Mapping[str, Any]) -> dict[str, Any]:
     """Return a member's configuration with simulated addresses, and without the user's passwords, scripts and paths."""
-    sections = {key: deepcopy(value) for key, value in local_config.items() if key in ("tags", "watchdog")}
+    sections = {key: deepcopy(value) for key, value in local_config.items() if key in ("site", "tags", "watchdog")}
     address = {"listen": f"{host(name)}:5432", "connect_address": f"{host(name)}:5432"}
     rest = {"listen": f"{host(name)}:8008", "connect_address": f"{host(name)}:8008"}
     postgresql = {

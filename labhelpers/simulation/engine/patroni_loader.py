@@ -21,7 +21,7 @@ from importlib.util import spec_from_file_location
 from types import ModuleType
 from typing import Any
 
-from labhelpers.simulation.patroni_versions import require_tested_patroni
+from labhelpers.simulation.patroni_versions import claim, patroni_version
 
 NAME = "simulated_patroni"
 
@@ -52,11 +52,11 @@ class _Loader(SourceFileLoader):
 
 class _Finder(MetaPathFinder):
     def find_spec(self, name: str, path: Sequence[str] | None, _: ModuleType | None = None) -> ModuleSpec | None:
-        """Find a module of the copy in the files of the real Patroni, or raise ``UnsupportedPatroniError``."""
+        """Find a module of the copy in the files of the release to simulate, or raise a ``LabError``."""
         if name.partition(".")[0] != NAME:
             return None
         if name == NAME:
-            require_tested_patroni()
+            path = [str(claim(patroni_version()))]
         real = PathFinder.find_spec("patroni" + name.removeprefix(NAME), path)
         if real is None or real.origin is None:
             return None

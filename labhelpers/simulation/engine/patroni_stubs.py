@@ -31,7 +31,7 @@ from labhelpers.simulation.engine.stdlib_stubs import MODULES, current_process, 
 
 
 class StubBrokenError(Exception):
-    """The installed Patroni lacks something that a stub replaces."""
+    """The simulated Patroni lacks something that a stub replaces."""
 
 
 class _Quiet:
@@ -60,7 +60,7 @@ class _Slots(_Quiet):
 
     parts = frozenset({
         "schedule", "on_promote", "sync_replication_slots", "process_permanent_slots", "copy_logical_slots",
-        "pg_replication_slots_query",
+        "pg_replication_slots_query", "handle_manage_sync_slots_toggle", "update_synchronized_standby_slots",
     })  # fmt: skip
 
 
@@ -68,7 +68,7 @@ class _Settings(_Quiet):
     """A stub for ``ConfigHandler``, which writes PostgreSQL's files; it sets only upstream and synchronous standbys."""
 
     parts = frozenset({
-        "check_directories", "load_current_server_parameters", "reload_config", "replace_pg_hba", "replace_pg_ident",
+        "check_directories", "load_current_server_parameters", "replace_pg_hba", "replace_pg_ident",
         "resolve_connection_addresses", "restore_command", "restore_configuration_files", "save_configuration_files",
         "setup_server_parameters", "write_postgresql_conf", "replace_pg_hosts", "write_restore_command",
     })  # fmt: skip
@@ -77,9 +77,8 @@ class _Settings(_Quiet):
     postgresql_conf = config_dir = triggerfile_good_name = ""
 
     def __init__(self, postgresql: Any, config: dict[str, Any]) -> None:
-        self._config = config
         self._server: Server = local_server()
-        self._server.settings = ReplicationSettings.from_parameters(config.get("parameters") or {})
+        self.reload_config(config)
         self._written_upstream: str | None = None
         postgresql.connection_string = f"postgres://{config['connect_address']}/postgres"
         postgresql.proxy_url = None
@@ -87,6 +86,12 @@ class _Settings(_Quiet):
         self.effective_configuration: dict[str, Any] = {}
         self.replication = self.superuser = self.rewind_credentials = {"username": "postgres"}
         self.local_replication_address: dict[str, Any] = {}
+        self.keepalive_params: dict[str, Any] = {}
+
+    def reload_config(self, config: dict[str, Any], sighup: bool = False) -> None:
+        """Apply the parameters, which since Patroni 5.0 can change with the member's role."""
+        self._config = config
+        self._server.settings = ReplicationSettings.from_parameters(config.get("parameters") or {})
 
     def get(self, name: str, default: Any = None) -> Any:
         return self._config.get(name, default)
@@ -95,6 +100,11 @@ class _Settings(_Quiet):
     def synchronous_standby_names(self) -> str | None:
         """The value that the user has configured, regardless of Patroni's synchronous mode."""
         return str((self.get("parameters") or {}).get("synchronous_standby_names") or "") or None
+
+    @property
+    def requested_synchronous_standby_names(self) -> str | None:
+        """The value that Patroni has written last."""
+        return self._server.standby_names or None
 
     def write_pgpass(self, _: Any) -> dict[str, str]:
         return {}
@@ -140,7 +150,7 @@ class _Postmaster(PostmasterProcess):
         self._server, self._start = server, server.starts
 
     @classmethod
-    def from_pidfile(cls, _: str) -> _Postmaster | None:
+    def from_pidfile(cls, *_: str) -> _Postmaster | None:
         server = local_server()
         return cls(server) if server.runs else None
 
@@ -393,7 +403,7 @@ def install() -> None:
     """Replace the parts of ``simulated_patroni`` by their stubs.
 
     Raises:
-        StubBrokenError: The installed Patroni lacks one of these parts.
+        StubBrokenError: This Patroni lacks one of these parts.
     """
     later_stubs = [stubs for module, stubs in REPLACED_IF_PRESENT.items() if find_spec(f"{NAME}.{module}")]
     for stubs in (*later_stubs, REPLACED):  # in this order, because the DCS clients copy names from those modules
@@ -408,7 +418,7 @@ def replace(path: str, stub: Any) -> None:
         path: The part's dotted name, such as ``log.PatroniLogger``.
 
     Raises:
-        StubBrokenError: The installed Patroni lacks this part.
+        StubBrokenError: This Patroni lacks this part.
     """
     *parts, name = path.split(".")
     owner = importlib.import_module(NAME)

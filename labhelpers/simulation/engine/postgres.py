@@ -226,7 +226,8 @@ class Server:
 
     def power_off(self) -> None:
         """Kill the server's process, and lose the WAL that a standby has confirmed without flushing it."""
-        if self.up and self.standby and self.settings.synchronous_commit == "remote_write":
+        source = self.servers.get(self.follows, self)
+        if self.up and self.standby and source.settings.synchronous_commit == "remote_write":
             self.lsn -= RECORD_BYTES
         self.process.kill()
 
@@ -530,6 +531,13 @@ class Server:
             raise ConnectionLostError("server closed the connection unexpectedly")
         if "pg_is_in_recovery() THEN 0" in sql:
             return [self._row(sql)]
+        # With these three, Patroni 5.0 verifies that a reload has reached the checkpointer. Here it does so at once.
+        if sql.startswith("SELECT pg_catalog.pg_conf_load_time(),"):
+            return [] if self.standby else [(0, self.starts, True)]
+        if sql.startswith("SELECT pg_catalog.pg_conf_load_time() <>"):
+            return [(True,)]
+        if sql.startswith("SELECT pg_catalog.pg_postmaster_start_time() ="):
+            return [(not self.standby and bool(self.standby_names),)]
         if sql == "CHECKPOINT":
             self.scheduler.sleep(CHECKPOINT_SECONDS)
             self._checkpoint_timeline = self.timeline

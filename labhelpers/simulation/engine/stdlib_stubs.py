@@ -119,6 +119,9 @@ class _Future:
     def _work(self, call: Callable[..., Any], arguments: Iterable[Any]) -> None:
         self._result = call(*arguments)
 
+    def done(self) -> bool:
+        return self._fiber.done.is_set()
+
     def result(self, timeout: float | None = None) -> Any:
         if not self._fiber.done.wait(timeout):
             raise TimeoutError
@@ -407,7 +410,7 @@ MODULES: dict[str, Any] = {
     "signal": types.SimpleNamespace(SIGHUP=1, SIGTERM=SIGTERM, signal=_set_signal_handler),
     "socket": patched_module(socket, getaddrinfo=_NoFiles._refuse, socketpair=_socketpair),
     "subprocess": types.SimpleNamespace(
-        PIPE=None, STDOUT=None, Popen=_Command, call=lambda command, **_: _run(command)[0],
+        PIPE=None, STDOUT=None, DEVNULL=None, Popen=_Command, call=lambda command, **_: _run(command)[0],
         check_output=lambda command, **_: _run(command)[1].encode(),
     ),
     "tempfile": types.SimpleNamespace(mkstemp=lambda **_: (0, "")),

@@ -10,6 +10,7 @@ from typing import Any
 from simulated_patroni.postgresql.sync import quote_standby_name
 
 from labhelpers.common.i18n import tr
+from labhelpers.common.patroni.settings import race_backoff_seconds
 from labhelpers.simulation.engine.dcs.base import KEY_PREFIX, Dcs
 from labhelpers.simulation.engine.dcs.consul import SimulatedConsul
 from labhelpers.simulation.engine.dcs.etcd import SimulatedEtcd
@@ -114,7 +115,8 @@ class World:
             server.can_log_in = self.cluster.lets_members_in and name not in self.initial_state.stuck
         self._set_synchronous_standbys(first_leader)
         for name in self.nodes:
-            self.dcs.put(self._key(f"members/{name}"), json.dumps(member_data(name, name == first_leader)))
+            member = member_data(name, name == first_leader, self.cluster.members[name].get("site"))
+            self.dcs.put(self._key(f"members/{name}"), json.dumps(member))
         replicas = [name for name in self.nodes if name != first_leader]
         first_sender = seed % (len(replicas) or 1)  # unless it is known which replica has connected first
         self.servers[first_leader].replicate(
@@ -245,7 +247,8 @@ class World:
         """The time after a fault beyond which no lease expires, no leader gives up and no health check reacts."""
         check = self.cluster.health_check
         routing_seconds = (check.fall + check.rise) * (check.interval_seconds + check.timeout_seconds) if check else 0
-        return self.lease + self.loop_wait + 15 + self.dcs.extra_failover_seconds + routing_seconds
+        race_seconds = self.loop_wait + race_backoff_seconds(self.cluster.settings)
+        return self.lease + race_seconds + 15 + self.dcs.extra_failover_seconds + routing_seconds
 
     @property
     def standby_wait_seconds(self) -> float:

@@ -7,6 +7,8 @@ import os
 import sys
 from multiprocessing.context import BaseContext
 
+from labhelpers.simulation.patroni_versions import PATRONI_VARIABLE, claim, patroni_version
+
 PRELOADED_MODULES = [
     "labhelpers.simulation.engine.world_cache",
     "labhelpers.simulation.run",
@@ -20,18 +22,20 @@ def start_fork_server() -> BaseContext:
     Returns:
         The context for worker processes. Outside Linux, each of them is a new interpreter.
     """
+    claim(patroni_version())  # any download happens here, where its error can be reported
     if sys.platform != "linux":
         return multiprocessing.get_context("spawn")
     from multiprocessing import forkserver
 
     forkserver.set_forkserver_preload(PRELOADED_MODULES)
-    safe_path = os.environ.get("PYTHONSAFEPATH")
-    os.environ["PYTHONSAFEPATH"] = "1"  # or the server would import an etcd.py from the user's directory
+    # Without a safe path, the server would import an etcd.py from the user's directory.
+    variables = {"PYTHONSAFEPATH": "1", PATRONI_VARIABLE: patroni_version()}
+    previous = {name: os.environ[name] for name in variables if name in os.environ}
+    os.environ.update(variables)
     try:
         forkserver.ensure_running()
     finally:
-        if safe_path is None:
-            del os.environ["PYTHONSAFEPATH"]
-        else:
-            os.environ["PYTHONSAFEPATH"] = safe_path
+        for name in variables:
+            del os.environ[name]
+        os.environ.update(previous)
     return multiprocessing.get_context("forkserver")

@@ -13,6 +13,8 @@ def obstacles(cluster: SimulatedCluster, synchronous: bool) -> Iterator[str]:
     """Yield their names, once for each member that has them. Patroni itself says what a tag's value means."""
     if is_on(cluster.settings.get("pause")):
         yield "pause"
+    if synchronous and "synchronous_cross_site" in cluster.settings:
+        yield "synchronous_cross_site"
     for member, settings in cluster.members.items():
         if member not in cluster.watchdogs and watchdog_mode(section(settings, "watchdog")) == "required":
             yield "watchdog.mode"

@@ -15,6 +15,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.patroni.settings import Timing
 from labhelpers.simulation.aliases import Setup
 from labhelpers.simulation.choices import spread
+from labhelpers.simulation.patroni_versions import patroni_version, use_patroni
 from labhelpers.simulation.report.fork_server import start_fork_server
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
@@ -44,7 +45,7 @@ class Simulator:
         self.seeds = seeds
         self._futures: dict[str, Future[ScenarioResult]] = {}
         processes = min(os.cpu_count() or 1, MOST_PROCESSES)
-        self._pool = ProcessPoolExecutor(processes, start_fork_server(), _prepare_worker)
+        self._pool = ProcessPoolExecutor(processes, start_fork_server(), _prepare_worker, (patroni_version(),))
 
     def __enter__(self) -> Self:
         return self
@@ -131,7 +132,8 @@ def require_all(results: Iterable[ScenarioResult]) -> None:
         )
 
 
-def _prepare_worker() -> None:
+def _prepare_worker(release: str) -> None:
+    use_patroni(release)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent handles Ctrl-C
     gc.set_threshold(ALLOCATIONS_PER_COLLECTION)
     _worlds()

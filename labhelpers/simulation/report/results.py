@@ -317,7 +317,8 @@ def _why_nobody_writes(result: ScenarioResult, synchronous: bool, dcs_nodes: Seq
     if synchronous and trace and _loses_standbys(trace) and result.has_logged("not the healthiest"):
         return "standbys-lost", tr(
             "The leader is lost together with a synchronous standby, and no other member is known to have every "
-            "commit. Patroni does not know the sites, and may choose a standby on the leader's."
+            "commit. Patroni may choose a standby on the leader's site; from version 5.0 on, synchronous_cross_site "
+            "can prefer another."
         )
     if sum(fault.kind in ("power-cut", "freeze") for fault in result.scenario.faults) > 1:
         return "nobody-leads", f"{tr('After two members are lost, none is promoted.')} {_quote(trace)}".strip()

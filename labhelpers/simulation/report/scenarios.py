@@ -7,10 +7,11 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
+from typing import Any
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
-from labhelpers.common.patroni.settings import Timing
+from labhelpers.common.patroni.settings import Timing, race_backoff_seconds
 from labhelpers.simulation import Fault
 from labhelpers.simulation.aliases import Setup
 from labhelpers.simulation.choices import setups_for
@@ -68,7 +69,7 @@ def scenarios_for(spec: ClusterSpec) -> tuple[Scenario, ...]:
         *_merged(_incidents(spec, {"leader": leader, "postgres": leader, "replica": (STANDBY,) if replicas else ()})),
         *_double_loss(spec, replicas),
         *_postgres_scenarios(leader),
-        *(_replica_scenarios(leader, replicas, Timing.from_config(spec.cluster.settings)) if replicas else ()),
+        *(_replica_scenarios(leader, replicas, spec.cluster.settings) if replicas else ()),
         *_dcs_scenarios(spec),
         *_site_scenarios(spec),
         *_limits(spec),
@@ -147,14 +148,18 @@ def _postgres_scenarios(leader: tuple[str]) -> Iterator[Scenario]:
     yield Scenario("postgres-start-hangs", title, (Fault("hang-start", leader), crash))
 
 
-def _replica_scenarios(leader: tuple[str], replicas: tuple[str, ...], timing: Timing) -> Iterator[Scenario]:
+def _replica_scenarios(
+    leader: tuple[str], replicas: tuple[str, ...], settings: Mapping[str, Any]
+) -> Iterator[Scenario]:
     """Yield the scenarios in which a replica has to take over."""
+    timing = Timing.from_config(settings)
     switchover, power_cut = Fault("switchover", (STANDBY,)), Fault("power-cut", leader)
     yield Scenario("switchover", tr("An operator requests a switchover."), (switchover,))
     title = tr("A switchover, in which PostgreSQL takes {seconds:g} s to stop.", seconds=SLOW_STOP_SECONDS)
     yield Scenario("switchover-slow-stop", title, (Fault("hang-stop", leader, until=SLOW_STOP_SECONDS), switchover))
     title = tr("The leader loses its power, and returns after the failover.")
-    yield Scenario("primary-returns", title, (replace(power_cut, until=timing.taken_over_seconds),))
+    returns_at = timing.taken_over_seconds + race_backoff_seconds(settings)
+    yield Scenario("primary-returns", title, (replace(power_cut, until=returns_at),))
     # The replicas compare themselves with the position that the leader has published in its last HA loop cycle.
     burst_end = -timing.loop_wait_seconds - 1
     burst = Fault("write-wal", leader, at=burst_end - BURST_SECONDS, until=burst_end)

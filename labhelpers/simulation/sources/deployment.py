@@ -15,10 +15,12 @@ from labhelpers.common.patroni.settings import dcs_sections, is_usable_address, 
 from labhelpers.simulation.model import DcsSettings
 from labhelpers.simulation.sources.documents import UnusableSourceError, refuse_placeholders
 from labhelpers.simulation.sources.hba import login_settings
-from labhelpers.simulation.sources.keys import KeyReport
+from labhelpers.simulation.sources.keys import DYNAMIC, KeyReport, without_newer_keys
 
 NAME = re.compile(r"\w[\w.:-]{0,252}")
 """A name of a member, a host or a site."""
+PERSONAL_KEYS = ("tags", "site")
+"""The parts of one member's file that say nothing about another member."""
 _ADDRESS_KEYS = ("proxy", "url", "hosts", "host", "partner_addrs", "self_addr")
 
 
@@ -68,6 +70,7 @@ class ConfiguredMember:
         can_bootstrap: Whether it has a ``bootstrap`` section, without which it never creates the cluster.
         login: The ``hba.login_settings`` of its local configuration.
         bootstrap_login: Those of its ``bootstrap.dcs``.
+        site: Its ``site``, even if the simulated Patroni ignores that key; or an empty string.
     """
 
     name: str
@@ -82,6 +85,7 @@ class ConfiguredMember:
     can_bootstrap: bool = False
     login: Mapping[str, Any] = field(default_factory=dict)
     bootstrap_login: Mapping[str, Any] = field(default_factory=dict)
+    site: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,6 +102,7 @@ class Deployment:
         patroni_version: The version that the cluster runs, or an empty string.
         api_passwords_agree: Whether each member with a file sends the password that the others' REST API asks for.
         login: The ``hba.login_settings`` of the dynamic configuration that ``settings`` comes from.
+        given_order: The members' names in the order in which the user has given their files.
     """
 
     members: tuple[ConfiguredMember, ...] = ()
@@ -109,6 +114,7 @@ class Deployment:
     patroni_version: str = ""
     api_passwords_agree: bool = False
     login: Mapping[str, Any] = field(default_factory=dict)
+    given_order: tuple[str, ...] = ()
 
     @property
     def dynamic_login(self) -> Mapping[str, Any]:
@@ -134,7 +140,7 @@ def dynamic_settings(config: Mapping[Any, Any], source: str) -> dict[str, Any]:
     Raises:
         TemplateError: A simulated value is a placeholder.
     """
-    settings = settings_of(config)
+    settings = without_newer_keys(settings_of(config), DYNAMIC)
     refuse_placeholders(settings, source)
     return settings
 
@@ -155,6 +161,8 @@ def configured_member(config: Mapping[Any, Any], source: str) -> ConfiguredMembe
     refuse_placeholders({"name": name, **settings}, source)
     if name and not NAME.fullmatch(name):
         raise UnusableSourceError(source, tr("a member's name may have only letters, digits, dots and hyphens."))
+    if config.get("site") and "site" not in settings:
+        raise UnusableSourceError(source, tr("{key} must be a number, a boolean or a short text.", key="site"))
     if not isinstance(section(settings, "watchdog").get("safety_margin", 0), int):
         raise UnusableSourceError(source, tr("watchdog.safety_margin must be a whole number of seconds."))
     addresses = (section(config, part).get(key) for part in ("restapi", "postgresql") for key in _OWN_ADDRESSES)
@@ -162,7 +170,7 @@ def configured_member(config: Mapping[Any, Any], source: str) -> ConfiguredMembe
     scope = str(effective.get("scope") or "")
     return ConfiguredMember(
         name,
-        settings,
+        without_newer_keys(settings),
         frozenset(endpoint[0] for endpoint in map(parse_endpoint, addresses) if endpoint),
         f"{scope}/{effective['citus']['group']}" if "citus" in effective else scope,
         _configured_dcs(effective, source),
@@ -172,6 +180,7 @@ def configured_member(config: Mapping[Any, Any], source: str) -> ConfiguredMembe
         can_bootstrap="bootstrap" in config,
         login=login_settings(effective, is_dynamic=False),
         bootstrap_login=login_settings(bootstrap, is_dynamic=True),
+        site=str(settings.get("site", "")),
     )
 
 
@@ -236,7 +245,7 @@ def natural_order(name: str) -> list[str]:
 
 
 def one_cluster(members: Sequence[ConfiguredMember]) -> tuple[ConfiguredMember, ...]:
-    """Return members in the order of their names, so that the order of the sources never matters.
+    """Return members in the order of their names, which unlike that of the sources is always the same.
 
     Raises:
         UsageError: The members do not form one cluster.

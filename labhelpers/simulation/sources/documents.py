@@ -6,6 +6,7 @@ import re
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import nullcontext
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -57,8 +58,8 @@ def read_text(path: Path) -> str:
         UnusableSourceError: The file cannot be read, is too large or is not text.
     """
     try:
-        with nullcontext(sys.stdin.buffer) if str(path) == "-" else path.open("rb") as file:
-            content = file.read(LARGEST_BYTES + 1)
+        is_stream = str(path) == "-" or path.is_relative_to("/dev") or path.is_fifo()
+        content = _read_stream(path) if is_stream else _read_start(path)
         if len(content) > LARGEST_BYTES:
             raise UnusableSourceError(path, tr("it is larger than {size}.", size=bytes_text(LARGEST_BYTES)))
         return content.decode("utf-8-sig").replace("\r\n", "\n")
@@ -68,6 +69,15 @@ def read_text(path: Path) -> str:
         raise UnusableSourceError(path, tr("it cannot be read ({reason}).", reason=error.strerror)) from None
     except ValueError:
         raise UnusableSourceError(path, tr("it is not text in UTF-8.")) from None
+
+
+def _read_start(path: Path) -> bytes:
+    with nullcontext(sys.stdin.buffer) if str(path) == "-" else path.open("rb") as file:
+        return file.read(LARGEST_BYTES + 1)
+
+
+_read_stream = cache(_read_start)
+"""A source is read twice, first for the choice of Patroni's release, and a pipe gives its contents only once."""
 
 
 def parse_yaml(text: str, source: str) -> list[Any]:

@@ -1,9 +1,9 @@
 """Accounts for every key of a configuration: simulated, irrelevant, not simulated, or ignored by Patroni.
 
-The keys that Patroni reads are those of its own schema (``patroni/validator.py``), so they depend on the installed
-version, and those in ``_READ_WITHOUT_SCHEMA``. A key of Patroni's counts as not simulated unless a list here says
-otherwise, so a setting that a later version adds is never passed over in silence. A PostgreSQL parameter counts as
-irrelevant unless ``risks`` has a reason against it.
+The keys that Patroni reads are those of its own schema (``patroni/validator.py``), of ``_READ_WITHOUT_SCHEMA`` and of
+``ADDED_KEYS``. A key of Patroni's counts as not simulated unless a list here says otherwise, and so does an unknown
+one, so a setting that a later version adds is never passed over in silence. A PostgreSQL parameter counts as irrelevant
+unless ``risks`` has a reason against it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import Any, Literal
 from labhelpers.common.i18n import tr
 from labhelpers.common.patroni import allowlist, settings
 from labhelpers.common.patroni.allowlist import SIMULATED_PARAMETERS
-from labhelpers.simulation.patroni_versions import patroni_version
+from labhelpers.simulation.patroni_versions import patroni_version, version_key
 from labhelpers.simulation.sources.documents import UnusableSourceError
 from labhelpers.simulation.sources.hba import admits_replicas
 from labhelpers.simulation.sources.risks import is_safe_parameter, risk_of
@@ -31,7 +31,7 @@ type KeyStatus = Literal["simulated", "irrelevant", "not-simulated", "ignored"]
 simulated      its value shapes the simulated cluster
 irrelevant     if its value is valid, it cannot change how a healthy cluster reacts to a fault
 not-simulated  it takes effect in the real cluster and may change the result, but the simulation leaves it out
-ignored        it has no effect in the real cluster: it is misplaced or misspelt
+ignored        it has no effect in the real cluster: it is misplaced, misspelt, or newer than the simulated Patroni
 """
 
 DYNAMIC = "bootstrap.dcs."
@@ -86,12 +86,34 @@ _READ_WITHOUT_SCHEMA = {
     *_paths(_POSTGRESQL, "name scope replication superuser pg_rewind"),
     *_paths(_POSTGRESQL, (name for name in allowlist.OF_POSTGRESQL if name != "use_slots")),
     *_paths(_POSTGRESQL, "callbacks pre_promote before_stop recovery_conf custom_conf config_base_name database"),
-    *_paths(_POSTGRESQL, "create_replica_methods create_replica_method basebackup rewind krbsrvname bin_dir bin_name"),
+    *_paths(_POSTGRESQL, "create_replica_methods create_replica_method basebackup krbsrvname bin_dir bin_name"),
     *_paths(_POSTGRESQL, "use_unix_socket use_unix_socket_repl"),
     *_paths(_PARAMETERS, SIMULATED_PARAMETERS),
 }
 """Keys that Patroni 4 reads although its schema lacks them."""
+_ROLES = ("primary", "replica", "standby_leader")
+_ROLE_SECTIONS = _paths(_POSTGRESQL, (f"parameters_{role}" for role in _ROLES))
+_ADDED_IN = {
+    "4.0.8": _paths("", "thread_pool_size thread_stack_size restapi.thread_pool_size"),
+    "4.1.0": _paths("", "tags.sync_priority kubernetes.bootstrap_labels")
+    | _paths("", "log.deduplicate_heartbeat_logs restapi.server_tokens"),
+    "4.1.6": _paths(_POSTGRESQL, "pg_hosts") | _paths("restapi.", "handshake_timeout request_timeout"),
+    "5.0.0": {
+        *_paths("", "site citus.databases"),
+        *_paths(DYNAMIC, "synchronous_cross_site primary_race_backoff manage_synchronized_standby_slots"),
+        *_paths(DYNAMIC, "standby_cluster.application_name"),
+        *_ROLE_SECTIONS,
+        *_paths(_POSTGRESQL, (f"pg_{file}_{role}" for file in ("hba", "ident", "hosts") for role in _ROLES)),
+        *_paths(_POSTGRESQL, "rewind"),
+        *_paths(_ETCD, "verify verify_hostname hostname_checks_common_name"),
+        *_paths("raft.", "min_timeout max_timeout connection_timeout connection_retry_time"),
+        *_paths("raft.", "append_entries_period leader_fallback_timeout"),
+    },
+}
+ADDED_KEYS = {path: release for release, paths in _ADDED_IN.items() for path in sorted(paths)}
+"""The keys that the oldest supported Patroni does not know, each with the first release that does."""
 _SECTIONS = {
+    *_ROLE_SECTIONS,
     *_paths("", "log ctl restapi bootstrap bootstrap.dcs postgresql.authentication watchdog tags"),
     *_paths("", "consul etcd etcd3 exhibitor kubernetes raft zookeeper"),
     *_paths("postgresql bootstrap.dcs.postgresql", ("", ".parameters", ".recovery_conf")),
@@ -101,12 +123,13 @@ _PLAIN_VALUES = {
     *_paths(DYNAMIC, allowlist.SETTINGS),
     *_paths(_POSTGRESQL, allowlist.OF_POSTGRESQL),
     *_paths(_PARAMETERS, SIMULATED_PARAMETERS),
+    *_paths(_POSTGRESQL, (f"{name}.synchronous_commit" for name in allowlist.ROLE_PARAMETERS)),
     *_paths("tags.", allowlist.TAGS),
     *_paths("watchdog.", allowlist.WATCHDOG),
 }
 _SIMULATED = {
     *_PLAIN_VALUES,
-    *_paths("", "name postgresql.name restapi.connect_address postgresql.connect_address"),
+    *_paths("", "name site postgresql.name restapi.connect_address postgresql.connect_address"),
     *_paths(_ETCD, "host hosts url"),
     *_paths("consul.", "host url checks consistency"),
     *_paths("kubernetes.", "use_endpoints bypass_api_service"),
@@ -120,6 +143,8 @@ _IRRELEVANT = {
     *_paths("ctl.", "insecure cacert keyfile keyfile_password"),
     *_paths("bootstrap.", "initdb method post_bootstrap post_init users"),
     *_paths(DYNAMIC, "slots permanent_slots permanent_replication_slots ignore_slots"),
+    *_paths(DYNAMIC, "manage_synchronized_standby_slots"),
+    *_paths(_ETCD, "verify_hostname hostname_checks_common_name"),
     *_paths(f"{_ETCD} consul.", "port protocol scheme username password token verify cacert ca_cert cert key"),
     *_paths(f"{_ETCD} consul. kubernetes.", "namespace scope name"),
     *_paths("consul.", "dc service_*"),
@@ -127,7 +152,7 @@ _IRRELEVANT = {
     *_paths("postgresql. postgresql.authentication.", "replication superuser rewind"),
     *_paths("postgresql.", "listen proxy_address data_dir config_dir pgpass"),
     *_paths(_POSTGRESQL, "bin_dir bin_name config_base_name database krbsrvname use_unix_socket*"),
-    *_paths(_POSTGRESQL, "pg_ident pg_rewind rewind basebackup create_replica_method*"),
+    *_paths(_POSTGRESQL, "pg_ident* pg_rewind rewind basebackup create_replica_method*"),
 }
 """Patterns of logging, of what only creates or repairs a member, and of the addresses, credentials and paths that a
 healthy cluster uses all the time. Members check each other's certificates only with ``ctl.certfile`` or
@@ -137,7 +162,25 @@ _DERIVED_PARAMETERS = {"listen_addresses": "postgresql.listen", "port": "postgre
 
 @cache
 def _known_paths() -> frozenset[str]:
-    return settings.schema_paths() | _READ_WITHOUT_SCHEMA
+    return settings.schema_paths() | _READ_WITHOUT_SCHEMA | set(ADDED_KEYS)
+
+
+def is_newer(path: str, release: str) -> bool:
+    """Return whether a key was added to Patroni after a release."""
+    return version_key(ADDED_KEYS.get(path, "")) > version_key(release)
+
+
+def without_newer_keys(config: Mapping[str, Any], parent: str = "") -> dict[str, Any]:
+    """Return a configuration without the keys that the simulated Patroni does not know yet.
+
+    Args:
+        parent: The configuration's place in a member's file, such as ``DYNAMIC``.
+    """
+    return {
+        name: without_newer_keys(value, f"{parent}{name}.") if isinstance(value, Mapping) else value
+        for name, value in config.items()
+        if not is_newer(parent + name, patroni_version())
+    }
 
 
 def top_level_keys(dynamic: bool) -> set[str]:
@@ -208,10 +251,12 @@ class _Accountant:
 
     def walk(self, config: Mapping[Any, Any], parent: str) -> Iterator[KeyReport]:
         for key, value in config.items():
-            is_parameter = parent.endswith(("postgresql.parameters.", "postgresql.recovery_conf."))
+            is_parameter = matches(parent, ("*postgresql.parameters*.", "*postgresql.recovery_conf."))
             name = str(key).lower() if is_parameter else str(key)
             path = parent + name
-            if path in _SECTIONS and "." not in name:
+            if is_newer(path, patroni_version()):
+                yield self._report(path, "ignored", tr("new in Patroni {version}", version=ADDED_KEYS[path]))
+            elif path in _SECTIONS and "." not in name:
                 if not isinstance(value or {}, Mapping):
                     reason = tr("{key} must be a section with keys of its own.", key=self._written(path))
                     raise UnusableSourceError(self.source, reason)
@@ -224,7 +269,7 @@ class _Accountant:
             elif path in _known_paths() and "." not in name:
                 yield self._report(path, _status(path, value, config))
             else:
-                yield self._unknown(parent, name, value)
+                yield self._unknown(parent, name, value, config)
 
     def _written(self, path: str) -> str:
         return path.removeprefix(self.root)
@@ -237,6 +282,11 @@ class _Accountant:
         path, (parameters, recovery_parameters) = parent + name, settings.parameter_names()
         if path in _PLAIN_VALUES:
             return self._report(path, "simulated")
+        if parent.removesuffix(".") in _ROLE_SECTIONS:
+            if name in SIMULATED_PARAMETERS:
+                return self._report(path, "not-simulated")
+            if name in allowlist.SHARED_PARAMETERS:
+                return self._report(path, "ignored", tr("it cannot depend on the role"))
         if name in allowlist.SHARED_PARAMETERS and not parent.startswith(DYNAMIC):
             return self._report(path, "ignored", tr("read only from the dynamic configuration"))
         if name in _DERIVED_PARAMETERS:
@@ -248,21 +298,20 @@ class _Accountant:
             path = parent + printable_key(name, value)
         return self._report(path, "irrelevant" if is_safe_parameter(name, value) else "not-simulated")
 
-    def _unknown(self, parent: str, name: str, value: object) -> KeyReport:
+    def _unknown(self, parent: str, name: str, value: object, siblings: Mapping[Any, Any]) -> KeyReport:
         path = parent + printable_key(name, value)
         risk = tr("Patroni {version} does not know it, but the version that you run may.", version=patroni_version())
-        if parent == "tags." and name in allowlist.TAGS:
-            return self._report(path, "not-simulated", risk)
         if isinstance(value, Mapping) and "command" in value and parent.endswith(("bootstrap.", "postgresql.")):
             return self._report(path, "irrelevant")  # the user's own method for creating the cluster, or a replica
-        if matches(path, _paths("kubernetes.", "port port_* service_* bootstrap_labels")):
+        if matches(path, _paths("kubernetes.", "port port_* service_*")):
             return self._report(path, "irrelevant")  # Spilo copies a Pod's KUBERNETES_* variables into its file
         if parent in ("exhibitor.", "raft.", "zookeeper."):  # their clients read more keys than the schema has
             return self._report(path, "not-simulated")
         if reason := self._misplaced(parent, name) or _misspelt(name, _children(parent)):
             return self._report(parent + name, "ignored", reason)
         # A method's command defaults to its name. Patroni publishes any other tag, and does nothing else with it.
-        if parent in ("tags.", "bootstrap.", "log.") or (isinstance(value, Mapping) and parent.endswith("postgresql.")):
+        methods = siblings.get("create_replica_methods") or siblings.get("create_replica_method")
+        if parent in ("tags.", "bootstrap.", "log.") or (isinstance(methods, list) and name in methods):
             return self._report(path, "irrelevant")
         return self._report(path, "not-simulated", risk)
 

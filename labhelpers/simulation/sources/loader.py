@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Literal
 
@@ -17,6 +18,7 @@ from labhelpers.simulation.sources import keys, member_files
 from labhelpers.simulation.sources.conflicts import api_passwords_agree, conflicts
 from labhelpers.simulation.sources.containers import refuse_container_file
 from labhelpers.simulation.sources.deployment import (
+    PERSONAL_KEYS,
     Caveat,
     Deployment,
     configured_member,
@@ -27,7 +29,7 @@ from labhelpers.simulation.sources.documents import UnusableSourceError, parse_y
 from labhelpers.simulation.sources.hba import login_settings
 from labhelpers.simulation.sources.keys import KeyReport
 from labhelpers.simulation.sources.member_files import Fragment
-from labhelpers.simulation.sources.rest_api import TlsFiles, read_rest_api
+from labhelpers.simulation.sources.rest_api import TlsFiles, is_url, read_rest_api
 
 _ANSIBLE_PREFIXES = ("ansible_", "patroni_", "postgresql_", "postgres_", "etcd_")
 _FIRST_HBA = "bootstrap.pg_hba"
@@ -55,7 +57,7 @@ class _Sources:
 
 
 def read_sources(names: Sequence[str], tls: TlsFiles, read_as: Literal["member", "dynamic"] | None) -> Deployment:
-    """Read everything that the user's sources say about one cluster. Their order does not matter.
+    """Read everything that the user's sources say about one cluster. Their order only sets ``given_order``.
 
     Args:
         names: Paths of members' files, directories of fragments, environment files, or the output of
@@ -66,7 +68,7 @@ def read_sources(names: Sequence[str], tls: TlsFiles, read_as: Literal["member",
         UsageError: A source is of no supported kind, ambiguous or a template, or the sources are not one cluster.
         LabError: The REST API does not respond.
     """
-    urls = [name for name in names if re.match("https?://", name, re.IGNORECASE)]
+    urls = list(filter(is_url, names))
     paths = {Path(name) for name in names if name not in urls}
     if len(urls) > 1:
         raise UsageError(tr("Give the URL of one member only: its REST API lists the others."))
@@ -78,7 +80,7 @@ def read_sources(names: Sequence[str], tls: TlsFiles, read_as: Literal["member",
             _add_directory(sources, path)
         else:
             _add_file(sources, path)
-    deployment = _combine(sources)
+    deployment = _combine(sources, [str(Path(name)) for name in names])
     if urls:
         if sources.dynamic:
             reason = tr(
@@ -105,12 +107,13 @@ def _with_running_cluster(configured: Deployment, running: Deployment) -> Deploy
     members = []
     for member in running.members:
         file = files.get(member.name) or configured.members[0]
-        settings = {key: value for key, value in file.settings.items() if key != "tags"} | dict(member.settings)
+        common = {key: value for key, value in file.settings.items() if key not in PERSONAL_KEYS}
         members.append(
             replace(
                 file,
                 name=member.name,
-                settings=settings,
+                settings=common | dict(member.settings),
+                site=member.site or (file.site if member.name in files else ""),
                 hosts=member.hosts | (file.hosts if member.name in files else frozenset()),
                 unusable_addresses=member.unusable_addresses,
                 has_file=file.name in (member.name, ""),
@@ -219,7 +222,7 @@ def _why_foreign() -> str:
     )
 
 
-def _combine(sources: _Sources) -> Deployment:
+def _combine(sources: _Sources, names: Sequence[str]) -> Deployment:
     if len(sources.dynamic) > 1 or sources.fragments or sources.read_as == "member":
         # Beside another dynamic configuration, a document with nothing but a postgresql section is a fragment.
         for fragment in [fragment for fragment in sources.dynamic if set(fragment.config) == {"postgresql"}]:
@@ -246,8 +249,14 @@ def _combine(sources: _Sources) -> Deployment:
         keys=_superseded(reports, _FIRST_HBA) if all(_manages_hba(one, sources) for one in fragments) else reports,
         caveats=(*sources.caveats, *conflicts(files)),
         api_passwords_agree=api_passwords_agree([fragment.config for fragment in fragments]),
+        given_order=tuple(fragment.name for fragment in sorted(fragments, key=partial(_positions, names))),
     )
     return _with_dynamic(deployment, sources.dynamic[0]) if sources.dynamic else deployment
+
+
+def _positions(names: Sequence[str], member: Fragment) -> list[int]:
+    """Return where a member's sources stand among all that the user has named."""
+    return [position for position, name in enumerate(names) if f", {name}, " in f", {member.source}, "]
 
 
 def _manages_hba(member: Fragment, sources: _Sources) -> bool:

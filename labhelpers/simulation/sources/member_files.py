@@ -24,7 +24,7 @@ from labhelpers.simulation.sources.keys import (
 )
 
 _ASSIGNMENT = re.compile(r"""^[ \t]*(?:export +)?([A-Za-z_]\w*)=(?:"([^"]*)"|'([^']*)'|(.*?))(?: +#.*)?[ \t]*$""", re.M)
-_WHOLE_CONFIGURATION = "PATRONI_CONFIGURATION"
+WHOLE_CONFIGURATION = "PATRONI_CONFIGURATION"
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,7 +134,7 @@ def with_variables(base: Fragment | None, variables: Mapping[str, str], source: 
         UnusableSourceError: A variable cannot be parsed.
     """
     own_variables = {name: value for name, value in variables.items() if name.startswith("PATRONI_")}
-    if base is None and (text := own_variables.pop(_WHOLE_CONFIGURATION, "")):
+    if base is None and (text := own_variables.pop(WHOLE_CONFIGURATION, "")):
         reason = tr("not read beside PATRONI_CONFIGURATION")
         unread = tuple(KeyReport(source, printable_key(name, ""), "ignored", reason) for name in own_variables)
         return merged([_embedded_fragment(text, source), Fragment(source, {}, unread)])

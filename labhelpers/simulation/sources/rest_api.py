@@ -31,6 +31,7 @@ from labhelpers.simulation.sources.hba import login_settings
 
 RESPONSE_TIMEOUT_SECONDS = 5.0
 """The time limit for one request, from its start to its last byte."""
+_LEADER_ROLES = ("leader", "promoted", "standby_leader")
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +70,17 @@ class TlsFiles:
         return context
 
 
+def is_url(source: str) -> bool:
+    """Return whether a source is the address of a REST API, rather than a path."""
+    return bool(re.match("https?://", source, re.IGNORECASE))
+
+
+def reported_version(status: Mapping[str, Any]) -> str:
+    """Return Patroni's version from the answer to ``GET /patroni``; ``?`` if it has no valid one."""
+    version = str(section(status, "patroni").get("version"))
+    return version if re.fullmatch(r"[0-9.]{1,16}", version) else "?"
+
+
 def read_rest_api(url: str, tls: TlsFiles) -> Deployment:
     """Return what one member's REST API says about its cluster.
 
@@ -85,20 +97,20 @@ def read_rest_api(url: str, tls: TlsFiles) -> Deployment:
     )
     if not entries:
         raise _no_answer(api.address, tr("it lists no members"))
-    patroni = section(api.get("/patroni"), "patroni")
-    version, settings = str(patroni.get("version")), dynamic_settings(config, api.address)
+    status, settings = api.get("/patroni"), dynamic_settings(config, api.address)
     reports, members = keys.account_dynamic(config, api.address), []
     for entry in entries:
         local = {
-            "scope": patroni.get("scope"),
+            "scope": section(status, "patroni").get("scope"),
             "name": entry["name"],
+            "site": entry.get("site"),
             "tags": entry.get("tags"),
             "restapi": {"connect_address": str(entry.get("api_url", "")).rpartition("//")[2].partition("/")[0]},
             "postgresql": {"connect_address": entry.get("host") and f"{entry['host']}:{entry.get('port', 5432)}"},
         }
         members.append(replace(configured_member(local, api.address), has_file=False))
         reports += keys.account_local({"tags": local["tags"]}, api.address)
-    leader = next((str(entry["name"]) for entry in entries if entry.get("role") in ("leader", "standby_leader")), None)
+    leader = next((str(entry["name"]) for entry in entries if entry.get("role") in _LEADER_ROLES), None)
     problems = _health_problems(entries, leader, Settings.from_config(settings).maximum_lag_bytes)
     return Deployment(
         one_cluster(members),
@@ -107,7 +119,7 @@ def read_rest_api(url: str, tls: TlsFiles) -> Deployment:
         tuple(Caveat("unhealthy", text) for text in problems),
         lists_all_members=True,
         leader=leader,
-        patroni_version=version if re.fullmatch(r"[0-9.]{1,16}", version) else "?",
+        patroni_version=reported_version(status),
         login=login_settings(config, is_dynamic=True),
     )
 
@@ -122,7 +134,9 @@ def _health_problems(entries: Sequence[Mapping[str, Any]], leader: str | None, m
         lag = entry.get("lag")
         replica_state = "streaming" if streams(section(entry, "tags")) else "in archive recovery"
         expected = "running" if name == leader else replica_state
-        if state != expected:
+        if entry.get("role") == "promoted":
+            yield tr("The promotion of {member} has not ended, but a healthy cluster is simulated.", member=name)
+        elif state != expected:
             yield tr(
                 "{member} is in the state “{state}”, but is simulated as “{expected}”. It may be unable to lead: "
                 "repair it first.",

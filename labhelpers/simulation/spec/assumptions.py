@@ -23,9 +23,10 @@ from labhelpers.common.patroni.settings import (
     watchdog_mode,
 )
 from labhelpers.simulation.model import DcsSettings, Durations, HealthCheck, RestartPolicy, SimulatedCluster, Span
-from labhelpers.simulation.patroni_versions import install_command, patroni_version, supported_versions
+from labhelpers.simulation.patroni_versions import patroni_version
 from labhelpers.simulation.sources.deployment import Caveat, Deployment
 from labhelpers.simulation.sources.hba import missing_login_rule
+from labhelpers.simulation.sources.release import PatroniChoice
 from labhelpers.simulation.spec.options import Assumption, ClusterOptions, Topic, origin_of
 from labhelpers.simulation.spec.topology import standby_names
 
@@ -70,7 +71,7 @@ def _comparable(settings: Mapping[str, Any]) -> dict[str, str]:
 
 
 def choose_leader(deployment: Deployment, members: Members, options: ClusterOptions) -> tuple[str, Assumption]:
-    """Return the leader before the faults: by default, the first member whose tags allow promotion.
+    """Return the leader before the faults: by default, the member of the first file whose tags allow promotion.
 
     Raises:
         UnknownNodeError: The options name a leader that is not a member.
@@ -78,7 +79,8 @@ def choose_leader(deployment: Deployment, members: Members, options: ClusterOpti
     if options.leader and options.leader not in members:
         raise UnknownNodeError(options.leader, members)
     current = deployment.leader if deployment.leader in members else None
-    candidates = (name for name, config in members.items() if may_lead(section(config, "tags")))
+    names = (*deployment.given_order, *members)
+    candidates = (name for name in names if name in members and may_lead(section(members[name], "tags")))
     leader = options.leader or current or next(candidates, next(iter(members)))
     text = tr("{leader} is the leader before each fault.", leader=leader)
     summary = tr("{leader} as the leader", leader=leader)
@@ -188,7 +190,7 @@ def _span_text(span: Span) -> str:
     return "–".join(decimal(seconds, 1 if seconds % 1 else 0) for seconds in dict.fromkeys(span)) + " s"
 
 
-def software_assumptions(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[Assumption]:
+def software_assumptions(cluster: SimulatedCluster, patroni: PatroniChoice) -> Iterator[Assumption]:
     """Yield the assumptions about the DCS's own configuration and about Patroni's version."""
     if cluster.dcs.kind == "etcd":
         two_names = cluster.etcd_has_two_names
@@ -208,11 +210,8 @@ def software_assumptions(deployment: Deployment, cluster: SimulatedCluster) -> I
             "connect through a Service."
         )
         yield Assumption("dcs_model", "kubernetes", "assumed", "", text, tr("no Service and no eviction of Pods"))
-    version = patroni_version()
-    text = tr(
-        "Patroni is version {version}. For another: {command}", version=version, command=install_command("VERSION")
-    )
-    yield Assumption("patroni", version, origin_of(None, deployment.patroni_version == version), "", text)
+    origin = origin_of(patroni.release if patroni.reason == "option" else None, patroni.reason == "rest-api")
+    yield Assumption("patroni", patroni.release, origin, "--patroni", patroni.text)
 
 
 def _consul_agent(cluster: SimulatedCluster) -> Assumption:
@@ -310,15 +309,14 @@ def _unseen_caveats(deployment: Deployment) -> Iterator[Caveat]:
             real=deployment.patroni_version,
             simulated=patroni_version(),
         )
-        if deployment.patroni_version in supported_versions():
-            text += " " + tr("To simulate it: {command}", command=install_command(deployment.patroni_version))
         yield Caveat("other-patroni", text)
 
 
 def parameters_of(cluster: SimulatedCluster, member: str) -> dict[str, Any]:
-    """Return the PostgreSQL parameters that are configured for a member, whose own file overrides the DCS."""
-    configs = cluster.settings, cluster.members[member]
-    return {name: value for config in configs for name, value in section(config, "postgresql", "parameters").items()}
+    """Return the PostgreSQL parameters that are configured for a member as the primary. Its file overrides the DCS."""
+    shared, own = (section(config, "postgresql") for config in (cluster.settings, cluster.members[member]))
+    as_primary = section({**shared, **own}, "parameters_primary")
+    return {**section(shared, "parameters"), **section(own, "parameters"), **as_primary}
 
 
 def _replication_caveats(cluster: SimulatedCluster) -> Iterator[Caveat]:

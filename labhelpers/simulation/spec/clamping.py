@@ -8,7 +8,13 @@ from typing import Any
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.common.patroni.settings import TIMES, dynamic_configuration, unreadable_times
+from labhelpers.common.patroni.settings import (
+    TIMES,
+    cross_site_mode,
+    dynamic_configuration,
+    race_backoff_seconds,
+    unreadable_times,
+)
 from labhelpers.simulation.spec.cluster import ClusterSpec
 
 _MODES = ("synchronous_mode", "synchronous_mode_strict", "failsafe_mode", "pause", "check_timeline")
@@ -78,6 +84,10 @@ def effective_settings(spec: ClusterSpec) -> EffectiveSettings:
     }
     if global_settings.is_quorum_commit_mode:
         effective["synchronous_mode"] = "quorum"
+    if "synchronous_cross_site" in configured:
+        effective["synchronous_cross_site"] = cross_site_mode(configured)
+    if "primary_race_backoff" in configured:
+        effective["primary_race_backoff"] = str(race_backoff_seconds(configured))
     parameters = config["postgresql"]["parameters"]
     configured_parameters = (configured.get("postgresql") or {}).get("parameters", {})
     corrections = [
@@ -106,5 +116,7 @@ def _as_text(value: object) -> str:
     """Return a value as text, with ``on`` and ``off`` for Patroni's spellings of booleans other than numbers."""
     from patroni.utils import parse_bool
 
+    if value == "hot_standby":  # Patroni's default wal_level, under the name that it had before PostgreSQL 9.6
+        return "replica"
     truth = None if isinstance(value, int) and not isinstance(value, bool) else parse_bool(value)
     return str(value) if truth is None or str(value).isdigit() else "on" if truth else "off"

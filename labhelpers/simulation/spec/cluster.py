@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from labhelpers.common.errors import UnknownNodeError, UsageError
-from labhelpers.common.i18n import tr
 from labhelpers.simulation import SimulatedCluster
 from labhelpers.simulation.sources.deployment import Caveat, Deployment, one_cluster
 from labhelpers.simulation.sources.keys import API_PASSWORDS, KeyReport, irrelevant, matches
@@ -24,6 +22,7 @@ from labhelpers.simulation.spec.assumptions import (
     software_assumptions,
 )
 from labhelpers.simulation.spec.options import Assumption, ClusterOptions
+from labhelpers.simulation.spec.sites import choose_sites
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,11 +71,11 @@ def describe(sources: Sequence[str], options: ClusterOptions) -> ClusterSpec:
     """Read the description of a cluster from files or from its REST API.
 
     Args:
-        sources: See ``read_sources``. Their order does not matter.
+        sources: See ``read_sources``. The first member's file gives the default leader.
 
     Raises:
         UsageError: A source cannot be used, the sources do not belong together, the cluster lacks a node that
-            ``options`` names, or only some machines have a site.
+            ``options`` names, or the sites are incomplete or contradictory.
         LabError: The REST API does not respond.
         NotSimulatedError: The cluster cannot be simulated.
     """
@@ -150,39 +149,19 @@ def _build_spec(deployment: Deployment, options: ClusterOptions) -> ClusterSpec:
         health_check=health_check,
         restart=restart,
     )
-    _check_sites(cluster, options.sites)
+    cluster, sites, site_caveats = choose_sites(deployment, cluster, options.sites)
     all_assumptions = (
         *(settings_assumption, *member_assumptions, leader_assumption, dcs_assumption, *node_assumptions),
         *(watchdog_assumption, restart_assumption, *client_assumptions, *time_assumptions),
-        *software_assumptions(deployment, cluster),
+        *software_assumptions(cluster, options.patroni),
     )
     caveats = (
+        *(Caveat("newer-keys", text) for text in options.patroni.warnings()),
         *caveats_for(deployment, cluster),
         *dcs_caveats,
         *node_caveats,
+        *site_caveats,
         *settings_caveats,
         *deployment.caveats,
     )
-    return ClusterSpec(cluster, leader, options.sites, all_assumptions, tuple(dict.fromkeys(caveats)), deployment)
-
-
-def _check_sites(cluster: SimulatedCluster, sites: Mapping[str, tuple[str, ...]]) -> None:
-    """Refuse a machine without a site, because it would survive the loss of every site."""
-    placed = [name for machines in sites.values() for name in machines]
-    for name in placed:
-        if name not in cluster.machines:
-            raise UnknownNodeError(name, cluster.machines)
-    missing = [name for name in cluster.machines if name not in placed]
-    if sites and missing:
-        site, machines = next(iter(sites.items()))
-        raise UsageError(
-            tr(
-                "With --site, every member and {dcs} server needs a site. These have none: {names}. Add each to its "
-                "site, as in --site {extended}, or to a new one, as in --site SITE={name}. If these are not your "
-                "machines, name yours with --members and --dcs-nodes.",
-                dcs=cluster.dcs.name,
-                names=", ".join(missing),
-                extended=f"{site}={','.join([*machines, missing[0]])}",
-                name=missing[0],
-            )
-        )
+    return ClusterSpec(cluster, leader, sites, all_assumptions, tuple(dict.fromkeys(caveats)), deployment)

@@ -8,6 +8,8 @@ from pathlib import Path
 from typing import Literal
 
 from labhelpers.simulation.model import DcsKind, HealthCheck, RestartPolicy, Span
+from labhelpers.simulation.patroni_versions import patroni_version
+from labhelpers.simulation.sources.release import PatroniChoice
 
 type Topic = Literal[
     "settings", "members", "leader", "dcs", "dcs_nodes", "dcs_placement", "etcd_two_names", "watchdog", "restart",
@@ -59,6 +61,7 @@ class ClusterOptions:
         shutdown: See ``Durations``.
         promotion: See ``Durations``.
         read_as: The kind of a document that may be either a member's file or a dynamic configuration.
+        patroni: The release of Patroni that this process simulates, and why.
         cacert: See ``TlsFiles``.
         cert: See ``TlsFiles``.
         key: See ``TlsFiles``.
@@ -79,6 +82,7 @@ class ClusterOptions:
     shutdown: Span | None = None
     promotion: Span | None = None
     read_as: Literal["member", "dynamic"] | None = None
+    patroni: PatroniChoice = field(default_factory=lambda: PatroniChoice(patroni_version(), "default"))
     cacert: Path | None = None
     cert: Path | None = None
     key: Path | None = None

@@ -17,7 +17,14 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import plural, tr
 from labhelpers.common.patroni.allowlist import section
 from labhelpers.simulation.model import MOST_NODES, DcsSettings
-from labhelpers.simulation.sources.deployment import NAME, Caveat, ConfiguredMember, Deployment, natural_order
+from labhelpers.simulation.sources.deployment import (
+    NAME,
+    PERSONAL_KEYS,
+    Caveat,
+    ConfiguredMember,
+    Deployment,
+    natural_order,
+)
 from labhelpers.simulation.spec.options import Assumption, ClusterOptions, origin_of
 
 USUAL_NODES = 3
@@ -67,7 +74,7 @@ def choose_dcs(deployment: Deployment, options: ClusterOptions) -> tuple[DcsSett
 def choose_members(
     deployment: Deployment, settings: Mapping[str, Any], options: ClusterOptions
 ) -> tuple[dict[str, Mapping[str, Any]], list[Assumption]]:
-    """Return the members to simulate. One without a file copies the first file, except for its tags.
+    """Return the members to simulate. One without a file copies the first file, except for its tags and site.
 
     Args:
         settings: The dynamic configuration, which may mention other members.
@@ -94,7 +101,7 @@ def choose_members(
     if missing := [name for name in described if name not in names]:
         raise UsageError(tr("--members lacks {names}, which the configuration has.", names=", ".join(missing)))
     first_config = next(iter(configs.values()), {})
-    default = {key: value for key, value in first_config.items() if key != "tags"}
+    default = {key: value for key, value in first_config.items() if key not in PERSONAL_KEYS}
     members = {name: configs.get(name, default) for name in names}
     if "" in configs and not described:
         members[names[0]] = first_config
@@ -201,7 +208,8 @@ def choose_dcs_nodes(
     listed_hosts = _dcs_hosts(deployment)
     if dcs.kind == "consul" and len(listed_hosts) == 1 and (not owners or len(deployment.members) > 1):
         dcs = replace(dcs, consul_server=owners.get(listed_hosts[0], listed_hosts[0]))
-    return names, dcs, assumptions, _site_caveats(dcs, shared, owners, members, options)
+    has_sites = options.sites or any(member.site for member in deployment.members)
+    return names, dcs, assumptions, _site_caveats(dcs, shared, owners, members, options) if has_sites else []
 
 
 def _owners(hosts: Sequence[str], deployment: Deployment, members: Sequence[str]) -> dict[str, str]:
@@ -236,7 +244,7 @@ def _site_caveats(
     dcs: DcsSettings, shared: Sequence[str], owners: Mapping[str, str], members: Sequence[str], options: ClusterOptions
 ) -> list[Caveat]:
     is_guessed = not isinstance(options.dcs_nodes, tuple) and set(shared) - set(owners.values())
-    if not (options.sites and is_guessed and len(shared) < len(members)):
+    if not (is_guessed and len(shared) < len(members)):
         return []
     text = tr("Only some members' machines have a {dcs} server. Name them with --dcs-nodes.", dcs=dcs.name)
     return [Caveat("dcs-sites", text)]

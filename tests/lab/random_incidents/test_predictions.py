@@ -3,11 +3,12 @@
 
 from __future__ import annotations
 
-from importlib.resources import files
-
 import pytest
 
+from labhelpers import incidents
 from labhelpers.lab.lab import Lab
+from labhelpers.simulation import Fault
+from labhelpers.simulation.patroni_versions import code_directory
 from tests.lab.random_incidents.outcomes import judge
 from tests.lab.random_incidents.predictions import COPY, Trial, run_trial
 from tests.support.cluster_lab import inside
@@ -42,7 +43,9 @@ def test_slowness_factor_tolerates_a_client_pause_without_a_fault(monkeypatch: p
 
 def test_nodes_run_the_simulated_patroni_version(lab: Lab) -> None:
     """Predictions cite lines of this file."""
-    ours = files("patroni").joinpath("ha.py").read_text(encoding="utf-8")
+    query = incidents.engine(lab).lab_state().as_predicted_from().ask(Fault("freeze", ("pg-1",)))
+    assert query.nodes_patroni == inside(lab, "pg-1", "patroni --version").stdout.split()[-1]
+    ours = (code_directory(query.release) / "patroni/ha.py").read_text(encoding="utf-8")
     assert inside(lab, "pg-1", f"cat {SOURCE}/ha.py").stdout == ours
 
 

@@ -6,7 +6,6 @@ import json
 from pathlib import Path
 
 import pytest
-from patroni.version import __version__
 
 from labhelpers.common.state_files import decode
 from labhelpers.incidents import precompute
@@ -23,7 +22,7 @@ from labhelpers.incidents.prediction.query_builder import DEBIANS
 from labhelpers.incidents.prediction.worker import answer
 from labhelpers.simulation import Fault
 from labhelpers.simulation.model import RUNS
-from labhelpers.simulation.patroni_versions import supported_versions
+from labhelpers.simulation.patroni_versions import DEFAULT_RELEASE, MAIN_RELEASES, patroni_version
 from labhelpers.simulation.report.formatting import span_text
 from labhelpers.simulation.report.pool import Simulator
 from labhelpers.simulation.report.scenarios import scenario_named
@@ -37,17 +36,17 @@ REGENERATE_HINT = "make the table again: python -m labhelpers.incidents.precompu
 
 @pytest.mark.parametrize("every", [40, pytest.param(1, marks=pytest.mark.long)])
 def test_precomputed_predictions_match_the_simulation(every: int) -> None:
-    table, queries = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), precompute.questions()
+    table, queries = json.loads(TABLE.read_text(encoding="utf-8")).get(patroni_version()), precompute.questions()
     if table is None:
-        pytest.skip("the table has the lock's Patroni and the newest, and no other uses it")
+        pytest.skip("the table has only the releases that a new lab can run")
     assert table.keys() == queries.keys(), REGENERATE_HINT
     for key in list(queries)[::every]:
         assert decode(json.dumps(table[key]), Prediction) == answer(queries[key].text, RUNS), REGENERATE_HINT
 
 
-def test_table_has_every_query_for_the_patroni_of_the_lock_and_of_an_installer() -> None:
+def test_table_has_every_query_for_the_patroni_of_each_new_lab() -> None:
     table, queries = json.loads(TABLE.read_text(encoding="utf-8")), precompute.questions()
-    for version in (supported_versions()[0], supported_versions()[-1]):
+    for version in (DEFAULT_RELEASE, MAIN_RELEASES[-1]):
         assert table[version].keys() == queries.keys(), f"with Patroni {version}, {REGENERATE_HINT}"
 
 
@@ -67,7 +66,7 @@ def test_prediction_request_contains_no_password() -> None:
 def test_failed_prediction_is_reported_and_the_next_one_works() -> None:
     sound = healthy(MEMBERS, ETCD_MEMBERS).ask(FROZEN)
     assert sound is not None
-    failed, after = (decode(result, Prediction) for result in simulated([(SimQuery("[", ()), 1), (sound, 1)]))
+    failed, after = (decode(simulated(query, 1), Prediction) for query in (SimQuery("[", ()), sound))
     assert failed.mechanism == "unknown" and "JSONDecodeError" in failed.sentence()
     assert after.mechanism == "failover"
 

@@ -7,18 +7,20 @@ import sys
 from importlib import import_module
 
 import pytest
+from patroni.version import __version__
 
 import labhelpers.simulation  # noqa: F401 (lets the next imports find Patroni's copy)
 from labhelpers.simulation import Fault, InitialState, SimulatedCluster, simulate
 from labhelpers.simulation.engine import patroni_stubs
 from labhelpers.simulation.engine.world import SimulationError
-from labhelpers.simulation.patroni_versions import patroni_version, supported_versions
+from labhelpers.simulation.patroni_versions import MAIN_RELEASES
 
 LATER_PARTS = {
-    "pg_replication_slots_query", "replace_pg_hosts", "report_shutdown_timeout", "wait", "write_restore_command"
+    "pg_replication_slots_query", "replace_pg_hosts", "report_shutdown_timeout", "wait", "write_restore_command",
+    "handle_manage_sync_slots_toggle", "update_synchronized_standby_slots",
 }  # fmt: skip
 """The methods that the newest tested Patroni has, and the oldest lacks."""
-MAY_BE_MISSING = set() if patroni_version() == supported_versions()[-1] else LATER_PARTS
+MAY_BE_MISSING = set() if __version__ == MAIN_RELEASES[-1] else LATER_PARTS
 
 
 def of_patroni(module: str, name: str) -> type:

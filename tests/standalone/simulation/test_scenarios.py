@@ -6,10 +6,10 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from patroni.version import __version__
 
 from labhelpers.simulation import DcsSettings, Durations, Fault, HealthCheck, InitialState, SimulatedCluster, simulate
 from labhelpers.simulation.outcomes import OutcomeSummary
+from labhelpers.simulation.patroni_versions import patroni_version
 from labhelpers.simulation.report.pool import Simulator
 from labhelpers.simulation.report.results import ScenarioResult, surprises
 from labhelpers.simulation.report.scenarios import scenario_named
@@ -121,7 +121,7 @@ def test_a_paused_cluster_does_not_fail_over() -> None:
     assert effect(configured(pause=True), "primary-frozen").kind == "nobody"
 
 
-@pytest.mark.skipif(__version__.startswith("4.0."), reason="sync_priority is new in Patroni 4.1")
+@pytest.mark.skipif(patroni_version().startswith("4.0."), reason="sync_priority is new in Patroni 4.1")
 def test_the_standby_with_the_highest_sync_priority_takes_over_in_every_run() -> None:
     members = {"db1": {}, "db2": {"tags": {"sync_priority": 1}}, "db3": {"tags": {"sync_priority": 2}}}
     assert effect(replace(synchronous(), members=members), "primary-frozen", runs=16).writers == ("db3",)
@@ -181,7 +181,7 @@ def test_failsafe_mode_survives_a_dcs_outage_of_any_length() -> None:
 @pytest.mark.parametrize(("retry_timeout", "receives_error"), [(20, False), (21, True)])
 def test_long_retry_timeout_defeats_failsafe_mode_in_two_versions(retry_timeout: int, receives_error: bool) -> None:
     """The limit is the lab's, and the versions are those of Patroni's own client against a real etcd."""
-    is_demoted = receives_error and __version__ in ("4.0.7", "4.1.0")
+    is_demoted = receives_error and patroni_version() in ("4.0.7", "4.1.0")
     cluster = configured(failsafe_mode=True, ttl=70, retry_timeout=retry_timeout)
     loss = result(cluster, "dcs-majority-lost")
     assert [summary.kind for summary in loss.effects] == ["read-only" if is_demoted else "steady"]

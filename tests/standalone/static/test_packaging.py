@@ -16,8 +16,8 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 from labhelpers.cli.notebooks import notebooks
+from labhelpers.common.patroni.releases import RELEASES
 from labhelpers.course.authoring.catalogue import clone_root
-from labhelpers.simulation.patroni_versions import supported_versions
 
 ROOT = clone_root()
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
@@ -36,12 +36,12 @@ def test_environment_yml_and_pyproject_name_the_same_dependencies() -> None:
     pip = [item for group in dependencies if isinstance(group, dict) for item in group["pip"]]
     python = next(item for item in conda if item.startswith("python>") or item.startswith("python="))
     assert python.removeprefix("python") == PYPROJECT["project"]["requires-python"]
-    requirements = {str(Requirement(item)) for item in [*conda, *pip] if item not in (python, "pip")}
+    requirements = {str(Requirement(item)) for item in [*conda, *pip] if item != python}
     assert requirements == named_in_pyproject()
 
 
 def test_project_admits_patroni_from_the_oldest_to_the_newest_tested_version() -> None:
-    versions = supported_versions()
+    versions = list(RELEASES)
     [requirement] = [Requirement(item) for item in named_in_pyproject() if item.startswith("patroni")]
     assert requirement.specifier == f">={versions[0]},<={versions[-1]}"
 

@@ -28,6 +28,8 @@ SETTING = re.compile(rf"\b(\w[\w-]*(?= *[=:])|{'|'.join(NUMBERS + MODES)})[ =:]+
 
 def _setting_problem(name: str, value: str) -> str | None:
     """Say why a setting cannot be simulated. Ignoring it would judge another answer than the trainee's."""
+    if name == "synchronous_cross_site":
+        return tr("{name} needs Patroni 5.0; this task asks for an answer that also works with 4.0", name=name)
     if name not in NUMBERS + MODES:
         return tr("{name} is not a setting that this task simulates; check its spelling", name=name)
     if name in NUMBERS and not re.fullmatch(r"[1-9]\d{0,2}", value):  # three digits keep a simulation short
@@ -101,7 +103,7 @@ CHAPTER = ChapterSpec(
             LazyText("Find settings that survive the loss of either site"),
             "synchronous_node_count: 3",
             _site_problems,
-            LazyText("Patroni does not know the sites. How can you be sure that a synchronous standby is in Lyon?"),
+            LazyText("Patroni 4 does not know the sites. How can you be sure that a synchronous standby is in Lyon?"),
             "synchronous_node_count",
         ),
         _settings_question(

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from labhelpers.common.errors import UsageError
+from labhelpers.simulation.sources.keys import ADDED_KEYS
 from labhelpers.simulation.sources.risks import risk_of
 from labhelpers.simulation.spec.cluster import describe
 from labhelpers.simulation.spec.options import ClusterOptions
@@ -114,7 +115,7 @@ def test_the_commands_of_the_refusal_lead_to_a_simulated_cluster(
     assert [member.name for member in spec.deployment.members] == members
     assert (spec.cluster.settings["ttl"], spec.cluster.dcs.kind) == (50, "kubernetes")
     assert {caveat.topic for caveat in spec.caveats} <= {"merged-fragments"}
-    assert [key for key in spec.keys if key.status == "ignored"] == []
+    assert [key for key in spec.keys if key.status == "ignored" and key.path not in ADDED_KEYS] == []
     assert [path for path in spec.not_simulated if "pg_hba" in path or not risk_of(path)] == []
 
 

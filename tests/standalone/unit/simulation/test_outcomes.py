@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from patroni.version import __version__
 
 from labhelpers.simulation.outcomes import SimulationSummary, prediction_from
+from labhelpers.simulation.patroni_versions import patroni_version
 from labhelpers.simulation.prediction import Prediction
 from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
@@ -74,7 +74,7 @@ def test_prediction_gives_the_most_frequent_outcome_and_lists_the_alternatives()
         loses=True,
         old_leader="pg-1",
         reason=LogLine(27.7, "pg-2", PROMOTION, "ha.py:1331"),
-        url=f"https://github.com/patroni/patroni/blob/v{__version__}/patroni/ha.py#L1331",
+        url=f"https://github.com/patroni/patroni/blob/v{patroni_version()}/patroni/ha.py#L1331",
         runs=3,
         simulated=(24.3, 28.2, 33.7),
         seed=3,

@@ -14,10 +14,12 @@ import pytest
 from labhelpers.cli.simulate import description
 from labhelpers.cli.simulate.command import simulate
 from labhelpers.common.errors import UsageError
-from labhelpers.common.patroni.settings import schema_paths
 from labhelpers.simulation.model import Durations, HealthCheck
+from labhelpers.simulation.patroni_versions import patroni_version
 from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for, select_scenarios
 from labhelpers.simulation.sources.keys import KeyReport, account_local
+from labhelpers.simulation.sources.release import choose_release
+from labhelpers.simulation.sources.rest_api import TlsFiles
 from labhelpers.simulation.spec.clamping import effective_settings
 from labhelpers.simulation.spec.cluster import ClusterSpec, describe
 from labhelpers.simulation.spec.options import Assumption, ClusterOptions
@@ -84,9 +86,9 @@ def test_configuration_fragments_from_files_or_a_directory_are_merged_into_one_m
     assert describe(["."], ClusterOptions()).cluster == spec.cluster
 
 
-def test_the_order_of_the_files_changes_nothing() -> None:
+def test_the_order_of_the_files_changes_nothing_but_the_default_leader() -> None:
     texts = (MEMBER + "bootstrap: {dcs: {ttl: 50}}", "{name: n2, tags: {nosync: true}}", "{name: n10, scope: bank}")
-    first, *others = (spec_of(*ordered) for ordered in permutations(texts))
+    first, *others = (spec_of(*ordered, leader="n1") for ordered in permutations(texts))
     assert list(first.cluster.members) == ["n1", "n2", "n10"]
     assert all((other.cluster, other.assumptions) == (first.cluster, first.assumptions) for other in others)
 
@@ -111,9 +113,24 @@ def test_every_configuration_key_is_classified() -> None:
     assert "Patroni reads bootstrap.dcs.failsafe_mode" in warnings_of(spec) and spec.cluster.settings == {"ttl": 40}
 
 
-def test_tag_unknown_to_the_installed_patroni_causes_a_warning() -> None:
+def test_tag_that_is_newer_than_the_simulated_patroni_causes_a_warning() -> None:
     warnings = warnings_of(spec_of(MEMBER + "tags: {sync_priority: 2}"))
-    assert ("does not know it" in warnings) == ("tags.sync_priority" not in schema_paths())
+    assert ("tags.sync_priority (new in Patroni 4.1.0)" in warnings) == patroni_version().startswith("4.0.")
+
+
+def test_unknown_section_of_postgresql_is_reported_unless_it_is_a_method_for_creating_replicas() -> None:
+    text = "name: db1\nscope: s\npostgresql: {create_replica_methods: [wal_g], wal_g: {no_params: 1}, later: {a: 1}}"
+    assert spec_of(text).not_simulated == ("postgresql.later",)
+
+
+def test_member_of_the_first_file_is_the_leader() -> None:
+    assert spec_of("name: main1\nscope: s", "name: main2\nscope: s", "name: far\nscope: s").leader == "main1"
+
+
+@pytest.mark.parametrize(("level", "is_corrected"), [("replica", False), ("hot_standby", False), ("logical", True)])
+def test_wal_level_is_compared_under_its_present_name(level: str, is_corrected: bool) -> None:
+    warnings = warnings_of(spec_of(f"name: db1\nscope: s\npostgresql: {{parameters: {{wal_level: {level}}}}}"))
+    assert ("but Patroni uses" in warnings) == ("but Patroni uses replica." in warnings) == is_corrected
 
 
 @pytest.mark.parametrize(
@@ -150,9 +167,10 @@ def test_each_assumption_is_changed_by_the_option_that_it_names() -> None:
     words = shlex.split(
         "x --members a,b --leader b --dcs etcd --dcs-nodes 5 --dcs-placement shared --watchdog --restart always "
         "--clients haproxy --health-check 1,2,3 --recovery-time 10-30 --shutdown-time 4s --promotion-time 2 "
-        "--etcd-two-names"
+        f"--etcd-two-names --patroni {patroni_version()}"
     )
     values = simulate.make_context("simulate", list(words)).params
+    values["patroni"] = choose_release([], TlsFiles(), values["patroni"])
     spec = spec_of("ttl: 30", **{name: values[name] for name in ClusterOptions.__dataclass_fields__})
     assert {item.option for item in spec_of("ttl: 30").assumptions} - {""} <= set(words)
     assert {item.origin for item in spec.assumptions if item.option} == {"option"}

@@ -14,6 +14,7 @@ import pytest
 from labhelpers.cli.main import main
 from labhelpers.cli.simulate import description
 from labhelpers.common.errors import UsageError
+from labhelpers.simulation.patroni_versions import patroni_version
 from labhelpers.simulation.sources.rest_api import RestApi
 from labhelpers.simulation.spec.clamping import effective_settings
 from labhelpers.simulation.spec.cluster import ClusterSpec, describe, describe_other
@@ -38,8 +39,6 @@ def in_empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def api(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     """The responses of a healthy cluster's REST API, by endpoint."""
-    from patroni.version import __version__
-
     members = [
         {"name": "db1", "role": "leader", "state": "running", "api_url": "http://db1:8008/patroni", "host": "db1"},
         {"name": "db2", "role": "sync_standby", "state": "streaming", "api_url": "http://db2:8008/patroni", "lag": 0},
@@ -47,7 +46,7 @@ def api(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     responses = {
         "/config": {"synchronous_mode": True},
         "/cluster": {"members": members},
-        "/patroni": {"patroni": {"version": __version__, "scope": "shop"}},
+        "/patroni": {"patroni": {"version": patroni_version(), "scope": "shop"}},
     }
     monkeypatch.setattr(RestApi, "get", lambda _, path: responses[path])
     return responses
