@@ -10,8 +10,8 @@ from labhelpers.common.i18n import tr
 from labhelpers.recording.analysis.timeline import Row
 from labhelpers.recording.storage import Recording, between
 
-HIGH_PERCENT = 30.0
-"""At this pressure, the nodes' work takes almost half as long again as on an idle machine."""
+HIGH_PERCENT = 50.0
+"""From here on, commits take at least twice as long. A failover alone causes some pressure, and hardly slows them."""
 LEAST_SECONDS = 3.0
 """In a shorter period, the start of one process would pass for a busy machine."""
 

@@ -30,9 +30,9 @@ def session_with(*shares: float, first: str = "slow-disk") -> Any:
 @pytest.mark.parametrize(
     ("shares", "first", "percents", "is_busy"),
     [
-        ((0.05, 0.05, 0.1), "slow-disk", [5, 10], False),
+        ((0.05, 0.05, 0.35), "slow-disk", [5, 35], False),
         ((0.05, 0.05, 0.8), "slow-disk", [5, 80], True),
-        ((0.9, 0.1, 0.1), "slow-disk", [50, 10], True),
+        ((0.9, 0.3, 0.1), "slow-disk", [60, 10], True),
         ((0.05, 0.95, 0.1), "cpu-starved", [5, 10], False),
         ((0.7, 0.95, 0.1), "cpu-starved", [70, 10], True),
     ],
