@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 import sys
 from contextlib import closing
+from functools import partial
 from typing import TYPE_CHECKING
 
 import click
@@ -38,16 +39,18 @@ STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "
 @postgres_option
 def warmup(edition: Edition | None) -> None:
     from labhelpers.lifecycle.playbook import warm_up
+    from labhelpers.simulation.patroni_versions import MAIN_RELEASES, code_directory
     from labhelpers.trainer.slides.build import reveal_files
 
     ensure_packages()
     with steps() as report:
         image = warm_up(report, edition or lab_edition(default_lab()))
     click.echo(tr("The image {image} is ready ({took}).", image=image.name, took=duration(report.seconds)))
-    try:
-        reveal_files()
-    except HostError as error:  # only the slides need it: the lab is ready nevertheless
-        warn(error)
+    for download in (reveal_files, *(partial(code_directory, release) for release in MAIN_RELEASES)):
+        try:
+            download()
+        except HostError as error:  # only the slides or the simulator need it: the lab is ready nevertheless
+            warn(error)
 
 
 @workshop_command(
