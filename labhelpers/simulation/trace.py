@@ -11,11 +11,10 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
-from importlib.util import find_spec
-from pathlib import Path
 from typing import Literal
 
 from labhelpers.simulation.model import Fault
+from labhelpers.simulation.patroni_versions import code_directory, patroni_version
 
 WATCHDOG_RESET = "the watchdog resets the machine"
 """The one line of a trace that Patroni does not log itself."""
@@ -296,9 +295,8 @@ def source_of(text: str) -> str | None:
 @cache
 def _messages() -> tuple[tuple[list[str], int], ...]:
     """Return the texts between the placeholders, and the line number, for each message in ``ha.py``."""
-    patroni = find_spec("patroni")
-    assert patroni is not None and patroni.origin is not None
-    nodes = list(ast.walk(ast.parse(Path(patroni.origin).with_name("ha.py").read_text(encoding="utf-8"))))
+    source = code_directory(patroni_version()) / "patroni" / "ha.py"
+    nodes = list(ast.walk(ast.parse(source.read_text(encoding="utf-8"))))
     ignored = {part for node in nodes if isinstance(node, ast.JoinedStr) for part in node.values}
     ignored |= {node.value for node in nodes if isinstance(node, ast.Expr)}  # docstrings
     messages = []

@@ -124,6 +124,8 @@ def test_prediction_and_its_log_come_from_the_version_that_the_nodes_run(monkeyp
     upgraded = query_for("5.0.0", "5.0.0", "5.0.0")
     prediction = predict(upgraded)
     assert "/v5.0.0/" in prediction.url and not prediction.caveat()
+    source = (code_directory("5.0.0") / "patroni/ha.py").read_text(encoding="utf-8").splitlines()
+    assert prediction.reason.text in source[int(prediction.url.rpartition("#L")[2]) - 1]
     experiment.explain(Mock(question=lambda: upgraded))
     log = capsys.readouterr().out
     assert "run of Patroni 5.0.0" in log and f"{prediction.reason.member}  {prediction.reason.source}" in log
