@@ -48,7 +48,7 @@ def destroy(
             _end_watching(topology)
             play("teardown.yml", topology, report)
         if purge and existed:
-            as_root(["rm", "-rf", "--one-file-system", str(paths.root)])
+            as_root(["rm", "-rf", "--one-file-system", str(paths.root)], timeout=600)  # snapshots can have gigabytes
             _purge_machine(lab)
         as_root(["rm", "-f", str(paths.lock)])
     return existed
