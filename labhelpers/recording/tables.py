@@ -94,7 +94,7 @@ RESULTS: Columns = {
     "demotions": (
         "Int64",
         "The times that a primary stopped being one: it was demoted, its PostgreSQL or its node stopped, or it was "
-        "replaced while it did not answer.",
+        "replaced while it did not answer. A quick restart on the same timeline may not be seen.",
     ),
     "old_leader": ("string", "The holder of the leader key before the incident."),
     "new_leader": ("string", "Its holder at the next row's first incident, or at the end; NA if nobody held it."),

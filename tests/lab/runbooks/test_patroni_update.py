@@ -13,13 +13,13 @@ from labhelpers.course.execution import start_states
 from labhelpers.lab.edition import NEXT_EDITION
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.packages import DIRECTORY, NEWEST_PATRONI, provide
-from tests.lab.advice.cluster import TIMES, synchronous_standby
 from tests.lab.runbooks.execute import Runbook, install_functions
 from tests.support import cluster_lab
 from tests.support.instance import EDITION
 from tests.support.recount import lost_and_acknowledged
 from tests.support.this_machine import workshop
 
+TIMES = {"ttl": 20, "loop_wait": 2, "retry_timeout": 8}
 OLD, NEW = EDITION.patroni_version, NEXT_EDITION.patroni_version
 
 pytestmark = pytest.mark.skipif(OLD == NEW, reason="the lab has the newest Patroni")
@@ -48,7 +48,9 @@ def update(lab: Lab, node: str, package: str) -> str:
 def fail_over(lab: Lab) -> tuple[str, str]:
     """Cut the leader's power while a client writes, and heal. Return the old and the new leader's versions."""
     leader = lab.patroni.wait_for_leader()
-    wait_until(lambda: synchronous_standby(lab), goal="a synchronous standby", timeout=60)
+    wait_until(
+        lambda: any(member.is_synchronous for member in lab.patroni.cluster().replicas), goal="a standby", timeout=60
+    )
     old_version = running_version(lab, leader)
     with experiment.start(lab, f"from-{old_version}") as run:
         incidents.inject(lab, "primary-power-cut")

@@ -159,6 +159,7 @@ def _services(lab: Lab) -> dict[str, Any]:
         ),
         "etcd.members": (lab.etcd.members, (node,)),
         "etcd.leader_key": (lab.etcd.leader_key, (node,)),
+        "etcd.metrics": (lab.etcd.metrics, (node,)),
         "etcd.status": (lab.etcd.status, (node,)),
         "etcd.wants_password": (lab.etcd.wants_password, (node,)),
         "etcd.get": (lab.etcd.get, (raw_words, node)),
