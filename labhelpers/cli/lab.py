@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
+from collections.abc import Callable
 from contextlib import closing
 from functools import partial
 from typing import TYPE_CHECKING
@@ -46,7 +47,8 @@ def warmup(edition: Edition | None) -> None:
     with steps() as report:
         image = warm_up(report, edition or lab_edition(default_lab()))
     click.echo(tr("The image {image} is ready ({took}).", image=image.name, took=duration(report.seconds)))
-    for download in (reveal_files, *(partial(code_directory, release) for release in MAIN_RELEASES)):
+    downloads: list[Callable[[], object]] = [partial(code_directory, release) for release in MAIN_RELEASES]
+    for download in (reveal_files, *downloads):
         try:
             download()
         except HostError as error:  # only the slides or the simulator need it: the lab is ready nevertheless

@@ -144,7 +144,7 @@ def _experiment(prediction: Tag) -> list[Tag]:
     characters = 0
     for cell in prediction.find_all_next("section", class_="cell"):
         cells.append(cell)
-        if cell.find(class_="outcome", attrs={"data-question": str(prediction["data-question"])}):
+        if cell.find(True, class_="outcome", attrs={"data-question": str(prediction["data-question"])}):
             return [*cells, *takewhile(_has_no_text, cell.find_next_siblings(True))]
         characters += sum(len(paragraph.get_text()) for paragraph in cell.select(":scope.prose > p"))
         if characters > NEAR_CHARACTERS:
