@@ -6,6 +6,7 @@ The simulator runs their code, and the nodes' own package is built from one. To 
 from __future__ import annotations
 
 import hashlib
+import os
 import shutil
 import subprocess
 import sys
@@ -99,5 +100,7 @@ def _download(release: str, path: Path) -> None:
         Path(folder, "pin.txt").write_text(f"patroni=={release} --hash=sha256:{RELEASES[release]}", encoding="utf-8")
         options = ["--no-deps", "--only-binary=:all:", "--no-input", "--retries=1", "--disable-pip-version-check"]
         argv = [sys.executable, "-P", "-m", "pip", "download", *options, "--requirement=pin.txt"]
-        subprocess.run(argv, cwd=folder, capture_output=True, text=True, errors="replace", check=True, umask=0o022)
+        subprocess.run(
+            argv, env=os.environ, cwd=folder, capture_output=True, text=True, errors="replace", check=True, umask=0o022
+        )
         Path(folder, path.name).replace(path)
