@@ -17,7 +17,7 @@ from tests.support.course_files import read_course
 
 VARIABLE_PART = re.compile(
     r"…|[Ss]witchover|Failover|412|503|None|graceful|offline|immediate-nolock|Linux watchdog device|from leader"
-    r"|(?:standby_)?(?=leader to bootstrap)|(?= in progress)"
+    r"|(?:standby_)?(?=leader to bootstrap)|(?= in progress)|(?:failed|result unknown)(?=, details)"
 )
 """What Patroni inserts into a message. The page spells out the usual values, so that a search finds them."""
 
