@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shlex
-from importlib.resources import files
 from itertools import permutations
 from pathlib import Path
 from typing import Any
@@ -15,7 +14,7 @@ from labhelpers.cli.simulate import description
 from labhelpers.cli.simulate.command import simulate
 from labhelpers.common.errors import UsageError
 from labhelpers.simulation.model import Durations, HealthCheck
-from labhelpers.simulation.patroni_versions import patroni_version
+from labhelpers.simulation.patroni_versions import code_directory, patroni_version
 from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for, select_scenarios
 from labhelpers.simulation.sources.keys import KeyReport, account_local
 from labhelpers.simulation.sources.release import choose_release
@@ -281,15 +280,15 @@ def test_tuning_parameters_and_safe_values_are_classified_as_irrelevant_to_the_s
         ("dcs/etcd.py", "etcd3", "ttl retry_timeout"),
         ("dcs/consul.py", "consul", "ttl retry_timeout consul"),
         ("dcs/kubernetes.py", "kubernetes", "ttl retry_timeout"),
-        ("postgresql/__init__.py", "postgresql", "retry_timeout"),
-        ("postgresql/config.py", "postgresql", "authentication parameters"),
+        ("postgresql/__init__.py", "postgresql", "retry_timeout site"),
+        ("postgresql/config.py", "postgresql", "authentication parameters ttl loop_wait retry_timeout"),
         ("postgresql/rewind.py", "postgresql", ""),
     ],
 )
 def test_no_key_that_patronis_source_reads_is_called_ignored(
     module: str, section: str, not_from_the_section: str
 ) -> None:
-    source = files("patroni").joinpath(module).read_text(encoding="utf-8")
+    source = (code_directory(patroni_version()) / "patroni" / module).read_text(encoding="utf-8")
     names = set(re.findall(r"\b_?config(?:\.get\(|\.pop\(|\[)'([a-z_]+)'", source)) - set(not_from_the_section.split())
     reports = [report for name in names for report in account_local({section: {name: None}}, "")]
     assert names and [one.path for one in reports if one.status == "ignored" or "does not know" in one.reason] == []
