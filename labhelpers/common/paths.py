@@ -98,6 +98,11 @@ class LabPaths:
         return self.root / "baseline.json"
 
     @property
+    def sites(self) -> Path:
+        """The lab's sites. They belong to the nodes' present disks, and are replaced with them."""
+        return self.root / "current" / "sites.json"
+
+    @property
     def keys(self) -> Path:
         """The directory of the lab's SSH keys and secrets."""
         return self.root / "keys"

@@ -1,4 +1,4 @@
-"""A network namespace with its own address for the client, so that the client can be partitioned from one node.
+"""A network namespace with its own address for clients, so that they can be partitioned from nodes, or be in a site.
 
 Packets from this machine to a node do not pass the bridge's forward hook, but packets from a namespace through a veth
 pair do (ip-netns(8)). Creating and removing it may be repeated.
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from labhelpers.incidents.network_faults import client_link
+from labhelpers.incidents.network_faults import client_of, endpoints
 from labhelpers.lab.nodes.host import NETWORK_DEVICES, as_root
 from labhelpers.lab.nodes.topology import Topology
 
@@ -16,16 +16,20 @@ NAMESPACES = Path("/run/netns")
 
 
 class ClientNetwork:
-    """The network namespace of one lab's client.
+    """The network namespace of a lab's clients in one site, or of its client that is in none.
 
     Attributes:
         namespace: Its name in ``ip netns``.
     """
 
-    def __init__(self, topology: Topology) -> None:
-        self.namespace = f"{topology.group}-client"
+    def __init__(self, topology: Topology, site: str | None = None) -> None:
+        """Raise ``UsageError`` if the lab has no such site."""
+        if site is not None:
+            topology.site(site)
         self._topology = topology
-        self._link = client_link(topology)
+        self._endpoint = endpoints(topology)[client_of(site)]
+        self._link = self._endpoint.link
+        self.namespace = f"{topology.group}.{site}" if site else f"{topology.group}-client"
 
     @property
     def exists(self) -> bool:
@@ -50,7 +54,7 @@ class ClientNetwork:
         commands = (
             f"netns add {name}",
             f"link add {link} type veth peer name eth0 netns {name}",
-            f"-n {name} addr add {topology.client_address}/{topology.subnet.prefixlen} brd + dev eth0",
+            f"-n {name} addr add {self._endpoint.address}/{topology.subnet.prefixlen} brd + dev eth0",
             f"-n {name} link set dev lo up",
             f"-n {name} link set dev eth0 up",
             f"-n {name} route add default via {topology.gateway}",

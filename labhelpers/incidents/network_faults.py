@@ -16,7 +16,9 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from functools import cache, cached_property
+from ipaddress import IPv4Address
 from typing import Any
 
 from labhelpers.lab.nodes import firewall
@@ -39,9 +41,32 @@ SHOW_BRIDGED_TO_IP = (
 name (``dev_load`` in net/core/dev_ioctl.c)."""
 
 
-def client_link(topology: Topology) -> str:
-    """Return the name of this machine's end of the client's veth pair."""
-    return f"{topology.prefix}-{CLIENT}"
+@dataclass(frozen=True, slots=True)
+class Endpoint:
+    """A node or a client's namespace, as the lab's bridge sees it.
+
+    Attributes:
+        link: The name of this machine's end of its veth pair.
+        address: Its IPv4 address.
+    """
+
+    link: str
+    address: str
+
+
+def client_of(site: str | None) -> str:
+    """Return the name that stands for a site's clients where a node name is expected; ``CLIENT`` for no site."""
+    return f"{CLIENT}-{site}" if site else CLIENT
+
+
+def endpoints(topology: Topology) -> dict[str, Endpoint]:
+    """Return the nodes and the clients by name. The sites' clients have the addresses below that of ``CLIENT``."""
+    found = {node.name: Endpoint(node.interface, node.address) for node in topology.nodes}
+    found[CLIENT] = Endpoint(f"{topology.prefix}-{CLIENT}", topology.client_address)
+    for number, site in enumerate(topology.sites.nodes, 1):
+        address = IPv4Address(topology.client_address) - number
+        found[client_of(site)] = Endpoint(f"{topology.prefix}-{CLIENT}{number}", str(address))
+    return found
 
 
 @cache
@@ -61,9 +86,6 @@ class HostNetwork:
         self.name = topology.group.replace("-", "_")
         self._topology, self._bridge = topology, topology.bridge
         self._links = {node.name: node.interface for node in topology.nodes}
-        self._links[CLIENT] = client_link(topology)
-        self._addresses = {node.name: node.address for node in topology.nodes}
-        self._addresses[CLIENT] = topology.client_address
 
     @cached_property
     def table(self) -> str:
@@ -103,10 +125,10 @@ class HostNetwork:
 
     def _match(self, direction: Direction, *, both: bool) -> str:
         """Return the match expression for one direction; ``both``: the opposite direction is blocked too."""
-        sender, receiver = direction
+        sender, receiver = map(endpoints(self._topology).__getitem__, direction)
         if not self._is_of_bridge:  # the family ip never sees ARP
-            return f"ip saddr {self._addresses[sender]} ip daddr {self._addresses[receiver]}"
-        links = f'iifname "{self._links[sender]}" oifname "{self._links[receiver]}"'
+            return f"ip saddr {sender.address} ip daddr {receiver.address}"
+        links = f'iifname "{sender.link}" oifname "{receiver.link}"'
         return links if both else f"{links} ether type != arp"
 
     def unblock(self, tag: str) -> None:

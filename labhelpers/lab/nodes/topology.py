@@ -25,6 +25,7 @@ from labhelpers.common.paths import LONGEST_LAB_NAME, STATE, LabPaths, validate_
 from labhelpers.common.state_files import StateFileDamagedError, read, report_once
 from labhelpers.common.suggested_commands import MAIN, command_hint, default_lab
 from labhelpers.lab.edition import DEFAULT_EDITION, OLD_POSTGRES_VERSION, Edition, lab_edition
+from labhelpers.lab.nodes.sites import Sites, read_sites
 
 Role = Literal["etcd", "postgres", "backup"]
 ROLES: tuple[Role, ...] = get_args(Role)
@@ -271,11 +272,37 @@ class Topology:
         """Return the name of the node that has this name or address, or None if the lab has no such node."""
         return next((node.name for node in self.nodes if host in (node.name, node.address)), None)
 
+    @property
+    def sites(self) -> Sites:
+        """The lab's sites at this moment: any process may change them."""
+        return read_sites(self.lab)
+
+    def site(self, name: str) -> tuple[str, ...]:
+        """Look up a site.
+
+        Args:
+            name: The site's name.
+
+        Returns:
+            Its nodes, in node order.
+
+        Raises:
+            UsageError: The lab has no such site.
+        """
+        sites = self.sites.nodes
+        if not sites:
+            raise UsageError(tr("The lab has no sites. Define them: {sites}", sites=sites_hint(self.lab)))
+        if name not in sites:
+            raise UsageError(
+                tr("There is no site {name!r}. The sites are: {listed}.", name=name, listed=", ".join(sites))
+            )
+        return sites[name]
+
     def expand(self, names: Iterable[str]) -> list[str]:
         """Resolve names of nodes and groups to nodes.
 
         Args:
-            names: Node names, roles (``etcd``, ``postgres``, ``backup``) or ``all``.
+            names: Node names, roles (``etcd``, ``postgres``, ``backup``), sites or ``all``.
 
         Returns:
             The nodes' names, each once, in node order.
@@ -289,8 +316,12 @@ class Topology:
                 selection.update(self.names)
             elif name in ROLES:
                 selection.update(self._with_role(name))
+            elif name in self.names:
+                selection.add(name)
+            elif name in (sites := self.sites.nodes):
+                selection.update(sites[name])
             else:
-                selection.add(self.node(name).name)
+                raise UnknownNodeError(name, (*self.names, *sites))
         return [name for name in self.names if name in selection]
 
 
@@ -305,6 +336,11 @@ class Variables:
 
     network: str
     client_host: int
+
+
+def sites_hint(lab: str) -> str:
+    """Return a command that gives a lab two data centres and a witness."""
+    return command_hint("sites A=pg-1,pg-2,e1 B=pg-3,e2 C=e3", lab)
 
 
 def interface_prefix(network: str) -> str:
