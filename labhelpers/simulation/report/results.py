@@ -19,6 +19,7 @@ from labhelpers.simulation.trace import LogLine, Outcome, Trace
 _SETTINGS = {
     "nobody-leads": "synchronous_mode synchronous_node_count",
     "standbys-lost": "synchronous_node_count",
+    "left-behind": "synchronous_mode_strict",
     "two-writers": "watchdog.mode synchronous_mode synchronous_commit",
     "clients-hang": "watchdog.mode",
     "pod": "",
@@ -314,6 +315,11 @@ def _why_nobody_writes(result: ScenarioResult, synchronous: bool, dcs_nodes: Seq
             "A replica that lags by more than maximum_lag_on_failover is not promoted. This is the protection "
             "working: an operator decides whether to give up the missing WAL."
         )
+    if synchronous and trace and _commits_behind_partition(trace):
+        return "left-behind", tr(
+            "While the links are down, the leader acknowledges commits that the other sites do not receive. After its "
+            "loss, Patroni therefore promotes nobody, and a manual failover loses those commits."
+        )
     if synchronous and trace and _loses_standbys(trace) and result.has_logged("not the healthiest"):
         return "standbys-lost", tr(
             "The leader is lost together with a synchronous standby, and no other member is known to have every "
@@ -331,6 +337,12 @@ def _breaks_quorum(trace: Trace, dcs_nodes: set[str]) -> bool:
     running = dcs_nodes.difference(*(fault.nodes for fault in faults if fault.kind in MACHINE_LOSSES))
     sides = [running.difference(group) for fault in faults for group in fault.groups] or [running]
     return 2 * max(map(len, sides)) <= len(dcs_nodes)
+
+
+def _commits_behind_partition(trace: Trace) -> bool:
+    """Return whether a partition precedes the loss of the leader, which acknowledges commits in between."""
+    last_commit = max(trace.acknowledged.get(trace.leader or "", ()), default=0.0)
+    return [fault.kind for fault in trace.faults] == ["partition", "power-cut"] and last_commit > UNNOTICED_SECONDS
 
 
 def _loses_standbys(trace: Trace) -> bool:

@@ -24,6 +24,9 @@ SECONDS_BETWEEN = 10.0
 BURST_SECONDS = 6.0
 """The time in which the fault ``write-wal`` writes about 100 MB of WAL."""
 SLOW_STOP_SECONDS = 60.0
+CUT_BEFORE_LOSS_SECONDS = 90.0
+"""The time between a site's loss of its links and of its power: with the default timeouts, long enough for Patroni to
+give up on a synchronous standby behind those links."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -223,3 +226,20 @@ def _site_scenarios(spec: ClusterSpec) -> Iterator[Scenario]:
             rest = tuple(machine for machine in spec.cluster.machines if machine not in site_machines)
             partition = Fault("partition", groups=(site_machines, rest))
             yield Scenario(f"site-{name}-isolated", tr("A network partition isolates {site}.", site=name), (partition,))
+    yield from _loss_after_cut(spec)
+
+
+def _loss_after_cut(spec: ClusterSpec) -> Iterator[Scenario]:
+    """Yield the loss of the leader's site after that of its links. A witness stays in reach, as the worse case."""
+    members = set(spec.cluster.members)
+    for name, machines in spec.sites.items():
+        others = tuple(node for site in spec.sites.values() if site != machines and members & {*site} for node in site)
+        if spec.leader in machines and others:
+            title = tr(
+                "{site} loses its links to the other sites with members, and its power {seconds:g} s later.",
+                site=name,
+                seconds=CUT_BEFORE_LOSS_SECONDS,
+            )
+            partition = Fault("partition", groups=(machines, others))
+            power_cut = Fault("power-cut", machines, at=CUT_BEFORE_LOSS_SECONDS)
+            yield Scenario(f"site-{name}-lost-after-cut", title, (partition, power_cut))

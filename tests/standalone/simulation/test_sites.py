@@ -51,6 +51,21 @@ def test_rows_agree_with_the_lab(mode: str, is_strict: bool, measured: dict) -> 
         assert all(low <= seconds <= high + 1 and effect["lost_seconds"] == 0 for seconds in outages)
 
 
+def test_loss_after_a_cut_separates_the_replication_modes() -> None:
+    """On the lab, asynchronous mode lost the commits since the cut, and with ``remote_only`` nobody took over."""
+    remote = TIMES | {"synchronous_cross_site": "remote_only"}
+    asynchronous, synchronous, strict = (
+        simulate(settings, *SITES, "--scenario=site-*-lost-after-cut")
+        for settings in ({"ttl": 25}, remote, remote | {"synchronous_mode_strict": True})
+    )
+    [row] = asynchronous["scenarios"]
+    assert (row["name"], round(row["worst_lost_seconds"])) == ("site-A-lost-after-cut", 90)
+    for document, lost_seconds, finding in ((synchronous, "unknown", "left-behind"), (strict, 0, "commits-wait")):
+        [row] = document["scenarios"]
+        assert (row["worst_outage_seconds"], row["worst_lost_seconds"]) == (1e9, lost_seconds)
+        assert [one["kind"] for one in document["surprises"]] == [finding]
+
+
 def test_sites_in_the_files_and_in_the_option_give_the_same_rows(files) -> None:
     settings, scenario = TIMES | {"synchronous_cross_site": "remote_only"}, "--scenario=site-*-lost"
     from_option = simulate(settings, *SITES, scenario)
