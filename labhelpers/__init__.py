@@ -18,7 +18,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from labhelpers import chapter_tools, charts, experiment, incidents, simulation, widgets
+    from labhelpers import chapter_tools, charts, experiment, incidents, simulation, sites, widgets
     from labhelpers.common.errors import (
         BusyError,
         CommandFailedError,
@@ -52,6 +52,7 @@ __all__ = [
     "incidents",
     "open_lab",
     "simulation",
+    "sites",
     "widgets",
 ]
 

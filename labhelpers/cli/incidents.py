@@ -36,6 +36,7 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
         "break replica-frozen sync-standby": "",
         "break partition pg-1,e1 pg-2,pg-3,e2,e3": tr("pg-1 in the minority"),
         "break slow-disk e1 e2 --fsync-ms 15000": "",
+        "break site-power-cut A": "",
     },
     name="break",
 )
@@ -51,6 +52,9 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
 @click.option("--loss-percent", type=NUMBER, help=tr("For packet-loss: the share of packets lost in each direction."))
 @click.option("--fsync-ms", type=NUMBER, help=tr("For slow-disk: the time added to each fsync."))
 @click.option("--cpu-percent", type=NUMBER, help=tr("For cpu-starved: the share of one core that is left."))
+@click.option("--down-seconds", type=NUMBER, help=tr("For link-flaps: the duration of each cut."))
+@click.option("--up-seconds", type=NUMBER, help=tr("For link-flaps: the time between two cuts."))
+@click.option("--times", type=NUMBER, help=tr("For link-flaps: the number of cuts."))
 @click.argument(
     "incident", required=False, shell_complete=complete_incidents, help=tr("The incident's name, as in the list.")
 )
@@ -59,7 +63,7 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
     nargs=-1,
     metavar="[NODE]...",
     shell_complete=complete_nodes,
-    help=tr("The target node; for a network partition, its sides, such as pg-1,e1 pg-2,pg-3,e2,e3."),
+    help=tr("The target node or site; for a network partition, its sides, such as pg-1,e1 pg-2,pg-3,e2,e3."),
 )
 def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...], **options: float | None) -> None:
     from labhelpers import incidents
@@ -72,7 +76,7 @@ def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...
         _list_incidents()
         return
     kind = incidents.kind_of(incident)
-    groups_of(load_topology(lab), nodes)
+    groups_of(load_topology(lab), nodes, kind.target)
     checked_minutes(minutes)
     given = {name: value for name, value in options.items() if value is not None}
     strength = kind.checked_strength(given, lambda name: "--" + name.replace("_", "-"))
@@ -84,7 +88,7 @@ def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...
         "{title}: {where}. It is undone in {minutes:g} min, or at once by: {undo}",
         title=kind.title,
         where=active_incident.summary,
-        minutes=minutes,
+        minutes=min(minutes, round(active_incident.act.duration_seconds / 60, 2)),
         undo=command_hint("heal", lab),
     )
     click.echo(message)
@@ -106,7 +110,7 @@ def _list_incidents() -> None:
     from labhelpers.incidents.targets import TARGETS
 
     targets = {key: str(target.description) for key, target in TARGETS.items()}
-    targets |= {"groups": tr("two groups"), "sites": tr("three sites")}
+    targets |= {"groups": tr("two groups"), "site": tr("the leader's site"), "sites": tr("three sites")}
     rows = [(name, str(kind.title), targets[kind.target]) for name, kind in CATALOGUE.items()]
     print_table((tr("Incident"), tr("What it does"), tr("Where")), rows)
     click.echo(tr("\nInject one: {one}", one=command_hint(f"break {next(iter(CATALOGUE))}")))

@@ -290,11 +290,18 @@ def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:
     nodes = Table(tr("Node"), tr("Role"), tr("Address"), tr("Container"), title=title, title_justify="left")
     if any(node.service for node in lab_status.nodes):
         nodes.add_column(tr("Service"))
-    for node in lab_status.nodes:
-        container = Text(state_text(node.state), STYLES[node.state])
-        service = [Text(*_service_state(node))] if node.service else []
-        nodes.add_row(node.name, node.role, node.address, container, *service)
+    for site in (*lab_status.sites.nodes, None):
+        own = [node for node in lab_status.nodes if node.site == site]
+        if lab_status.sites and own:
+            nodes.add_section()
+            nodes.add_row(tr("Site {site}", site=site) if site else tr("No site"), style="bold")
+        for node in own:
+            container = Text(state_text(node.state), STYLES[node.state])
+            service = [Text(*_service_state(node))] if node.service else []
+            nodes.add_row(node.name, node.role, node.address, container, *service)
     console.print(nodes)
+    if lab_status.sites:
+        console.print(lab_status.sites.round_trips_text(), soft_wrap=True)
     console.print(tr("Built for these versions: {edition}.", edition=lab_status.edition))
     if lab_status.cluster is None:
         console.print(lab_status.refusal or tr("Patroni does not answer on any node."), soft_wrap=True)
@@ -353,6 +360,6 @@ def incident_text(incident: Incident, lab: str) -> str:
         title=title,
         where=incident.summary,
         since=since,
-        left=duration(max(0.0, incident.remaining_seconds)),
+        left=duration(max(0.0, min(incident.remaining_seconds, incident.effective_seconds))),
         undo=undo,
     )

@@ -45,6 +45,7 @@ GROUPS = {
         "down": "lab:down",
         "status": "lab:status",
         "labs": "lab:labs",
+        "sites": "sites:sites",
         "ssh": "ssh:ssh",
         "ssh-config": "ssh:ssh_config",
     },

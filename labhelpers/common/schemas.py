@@ -177,6 +177,7 @@ class StatusJson(TypedDict):
         edition: Its versions: an object of the class ``labhelpers.lab.edition.Edition``.
         subnet: The lab's network.
         nodes: Objects of the class ``labhelpers.lifecycle.status.NodeStatus``.
+        sites: Its sites: an object of the class ``labhelpers.lab.nodes.sites.Sites``.
         cluster: The Patroni cluster; None if Patroni does not answer.
         other_clusters: Further clusters, by their scope.
         incidents: The active incidents.
@@ -188,6 +189,7 @@ class StatusJson(TypedDict):
     edition: object
     subnet: str
     nodes: Sequence[object]
+    sites: object
     cluster: ClusterJson | None
     other_clusters: dict[str, ClusterJson]
     incidents: list[IncidentJson]

@@ -69,13 +69,14 @@ def inject(
         kind: The incident's id in ``CATALOGUE``, such as ``"primary-frozen"``.
         *nodes: The target nodes; suitable ones are chosen if there is none. For a partition or a distance, its groups
             instead, each as one word: ``"pg-1,e1", "pg-2,pg-3,e2,e3"``. ``"sync-standby"`` stands for the member that
-            is the only synchronous standby at this moment.
+            is the only synchronous standby at this moment, and a site's name for its nodes.
         minutes: The longest duration of the incident, at most 120. By default an owned incident has no time limit, so
             that nothing is undone under a trainee who is still working on it. Any other lasts five minutes.
         owned: If true, the incident belongs to this process, and is undone within 10 s after the process ends.
             Incidents from the command line have no owner, and end after their time.
         **strength: ``round_trip_ms`` for ``distance``, ``loss_percent`` for ``packet-loss``, ``fsync_ms`` for
-            ``slow-disk``, or ``cpu_percent`` (of one core) for ``cpu-starved``. Each has a default.
+            ``slow-disk``, ``cpu_percent`` (of one core) for ``cpu-starved``, and ``down_seconds``, ``up_seconds`` and
+            ``times`` for ``link-flaps``. Each has a default.
 
     Returns:
         The running incident.

@@ -135,7 +135,7 @@ class AutoUndo:
             self._heal()
 
     def _adopt(self, notebook: Owner) -> None:
-        nodes_with_incident = {node for entry in self.engine.active() for node in entry.nodes}
+        nodes_with_incident = {node for entry in self.engine.active() for node in entry.occupied}
         for node, state in self.engine.driver.containers.states().items():
             if state == "frozen" and node not in nodes_with_incident:
                 self.engine.adopt(node, notebook)

@@ -14,18 +14,19 @@ from typing import Literal
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.incidents.actions import Action, action_for
-from labhelpers.incidents.actions.network import Distance, PacketLoss
+from labhelpers.incidents.actions import Action, Partition, action_for
+from labhelpers.incidents.actions.machines import SitePowerCut
+from labhelpers.incidents.actions.network import Distance, LinkFlaps, PacketLoss
 from labhelpers.incidents.actions.resources import SlowDisk, StarveCpu
 from labhelpers.incidents.journal import DISTANCE, HEALING_STEP, Group, Incident
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import SimQuery
-from labhelpers.incidents.strength import CPU, FSYNC, LOSS, ROUND_TRIP, Strength
+from labhelpers.incidents.strength import CPU, FLAPS, FSYNC, LOSS, ROUND_TRIP, Strength
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.incidents import NAMED_INCIDENTS, TargetKind
 
-type LabTarget = TargetKind | Literal["sites", "nodes-or-leader", "nodes-or-etcd-followers"]
-"""The simulation's targets, the sites of a distance, and any nodes, with the default after ``nodes-or-``."""
+type LabTarget = TargetKind | Literal["site", "sites", "nodes-or-leader", "nodes-or-etcd-followers"]
+"""The simulation's targets, one site, those of a distance, and any nodes, with the default after ``nodes-or-``."""
 
 _WATCH = {
     "leader-key": LazyText("the leader key"),
@@ -44,14 +45,13 @@ class LabOnly:
 
     Attributes:
         target: The nodes that it affects.
-        action: Returns its action. It is called with the name of each target node; for an incident with a strength,
-            with the tuple of nodes or sites, and the strength.
-        strength: Its parameter, if it has one.
+        action: Returns its action. It is called with the tuple of nodes or of groups, and the strengths.
+        strengths: Its parameters.
     """
 
     target: LabTarget
     action: Callable[..., Action]
-    strength: Strength | None = None
+    strengths: tuple[Strength, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,9 +82,9 @@ class IncidentSpec:
         return (self.lab_only or NAMED_INCIDENTS[self.id]).target
 
     @property
-    def strength(self) -> Strength | None:
-        """The number that says how severe the incident is; None if it has none."""
-        return self.lab_only.strength if self.lab_only else None
+    def strengths(self) -> tuple[Strength, ...]:
+        """The numbers that say how severe the incident is. Most incidents have none."""
+        return self.lab_only.strengths if self.lab_only else ()
 
     def checked_strength(self, given: Mapping[str, object], spell: Callable[[str], str] = str) -> dict[str, float]:
         """Validate the strength that a user has given.
@@ -99,15 +99,14 @@ class IncidentSpec:
         Raises:
             UsageError: The incident takes no such name, or the value is out of range.
         """
-        own = self.strength
+        own = {strength.name: strength for strength in self.strengths}
         for name in given:
-            if own is None:
+            if not own:
                 raise UsageError(tr("{kind} has no strength, so it takes no {name}.", kind=self.id, name=spell(name)))
-            if name != own.name:
-                raise UsageError(
-                    tr("{kind} takes {own}, not {name}.", kind=self.id, own=spell(own.name), name=spell(name))
-                )
-        return {own.name: own.checked(given.get(own.name, own.default), spell(own.name))} if own else {}
+            if name not in own:
+                names = ", ".join(map(spell, own))
+                raise UsageError(tr("{kind} takes {own}, not {name}.", kind=self.id, own=names, name=spell(name)))
+        return {name: one.checked(given.get(name, one.default), spell(name)) for name, one in own.items()}
 
     @property
     def freezes(self) -> bool:
@@ -139,13 +138,13 @@ class IncidentSpec:
         Returns:
             The action, not yet injected.
         """
-        if self.lab_only and self.strength:
-            return self.lab_only.action(
-                groups if self.target == "sites" else groups[0], **self.checked_strength(strength)
-            )
         if self.lab_only:
-            return self.lab_only.action(*groups[0])
-        return action_for(NAMED_INCIDENTS[self.id].fault(topology.postgres, topology.etcd, *groups))
+            targets = groups if self.target in ("sites", "groups") else groups[0]
+            return self.lab_only.action(targets, **self.checked_strength(strength))
+        fault = NAMED_INCIDENTS[self.id].fault(topology.postgres, topology.etcd, *groups)
+        if self.target == "groups":
+            return Partition(fault.groups, fault.one_way, divides_clients=bool(topology.sites))
+        return action_for(fault)
 
     def question(self, before: LabState, *groups: Group) -> SimQuery | None:
         """Return the simulation query that predicts the effect of the incident.
@@ -315,20 +314,36 @@ _KINDS = (
         ("leader-key", "leader", "etcd", "members", "client"),
     ),
     IncidentSpec(
+        "link-flaps",
+        LazyText("Flapping link"),
+        LazyText("{nodes}: the link between the sides fails and comes back, several times."),
+        LazyText("Let the link flap"), LazyText("Restore the network"),
+        ("leader-key", "leader", "lag", "client"),
+        LabOnly("groups", LinkFlaps, FLAPS),
+    ),
+    IncidentSpec(
+        "site-power-cut",
+        LazyText("Power cut of a site"),
+        LazyText("A site loses its power, with its clients: {nodes}."),
+        LazyText("Cut the power of {nodes}"), _RESTORE_POWER,
+        ("leader-key", "leader", "etcd", "timeline", "client"),
+        LabOnly("site", SitePowerCut),
+    ),
+    IncidentSpec(
         DISTANCE,
         LazyText("Distance"),
-        LazyText("{nodes}: packets between these sites are delayed. The clients stay near every site."),
+        LazyText("{nodes}: packets between these sites are delayed. A client in no site stays near all."),
         LazyText("Move the sites apart"), LazyText("Remove the distance"),
         ("lag", "client"),
-        LabOnly("sites", Distance, ROUND_TRIP),
+        LabOnly("sites", Distance, (ROUND_TRIP,)),
     ),
     IncidentSpec(
         "packet-loss",
         LazyText("Packet loss"),
-        LazyText("Packets between {nodes} and the other nodes are lost at random. The clients lose none."),
+        LazyText("Packets between {nodes} and the other nodes are lost at random. A client in no site loses none."),
         LazyText("Drop packets of {nodes}"), LazyText("Stop dropping packets"),
         ("leader-key", "leader", "lag", "client"),
-        LabOnly("nodes-or-leader", PacketLoss, LOSS),
+        LabOnly("nodes-or-leader", PacketLoss, (LOSS,)),
     ),
     IncidentSpec(
         "slow-disk",
@@ -336,7 +351,7 @@ _KINDS = (
         LazyText("Each fsync of etcd, PostgreSQL and pgBackRest on {nodes} is delayed."),
         LazyText("Slow the disk of {nodes}"), LazyText("Restore the disk of {nodes}"),
         ("leader-key", "leader", "etcd", "client"),
-        LabOnly("nodes-or-etcd-followers", SlowDisk, FSYNC),
+        LabOnly("nodes-or-etcd-followers", SlowDisk, (FSYNC,)),
     ),
     IncidentSpec(
         "cpu-starved",
@@ -344,15 +359,15 @@ _KINDS = (
         LazyText("All processes of {nodes} share a fraction of one core."),
         LazyText("Limit the CPU of {nodes}"), LazyText("Restore the CPU of {nodes}"),
         ("leader-key", "leader", "timeline", "client"),
-        LabOnly("nodes-or-leader", StarveCpu, CPU),
+        LabOnly("nodes-or-leader", StarveCpu, (CPU,)),
     ),
 )  # fmt: skip
 
 CATALOGUE = MappingProxyType({kind.id: kind for kind in _KINDS})
 """Every incident by its id, in the order of the panel's menu."""
 
-STRENGTHS = tuple(kind.strength.name for kind in _KINDS if kind.strength)
-"""The names of the incidents' strengths."""
+STRENGTHS = tuple(kind.strengths[0].name for kind in _KINDS if len(kind.strengths) == 1)
+"""The strengths that describe an incident alone. Each is a column of the results, and a parameter of a batch."""
 
 BY_HAND = "frozen-by-hand"
 """A node that a cell froze by a plain ``lxc-freeze``: it is not in the menu, but is undone like the others."""

@@ -6,10 +6,12 @@ pair do (ip-netns(8)). Creating and removing it may be repeated.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from pathlib import Path
 
-from labhelpers.incidents.network_faults import client_of, endpoints
+from labhelpers.incidents.network_faults import CLIENT, client_of, endpoints
 from labhelpers.lab.nodes.host import NETWORK_DEVICES, as_root
+from labhelpers.lab.nodes.network import link_is_up
 from labhelpers.lab.nodes.topology import Topology
 
 NAMESPACES = Path("/run/netns")
@@ -36,6 +38,11 @@ class ClientNetwork:
         """True if the namespace exists."""
         return (NAMESPACES / self.namespace).exists()
 
+    @property
+    def is_whole(self) -> bool:
+        """True if the namespace exists, and its link is up."""
+        return self.exists and bool(link_is_up(self._link))
+
     def ensure(self) -> str:
         """Create the namespace if necessary.
 
@@ -48,7 +55,7 @@ class ClientNetwork:
         name = self.namespace
         link = self._link
         topology = self._topology
-        if self.exists and (NETWORK_DEVICES / link).exists():
+        if self.is_whole:
             return name
         self.remove()
         commands = (
@@ -74,9 +81,24 @@ class ClientNetwork:
         """Return whether the namespace exists but contains no process."""
         return self.exists and not as_root(["ip", "netns", "pids", self.namespace], check=False).stdout.strip()
 
+    def kill_processes(self) -> None:
+        """Kill every process in the namespace, also one that is forked meanwhile."""
+        if self.exists:
+            script = 'while pids=$(ip netns pids "$0") && [ -n "$pids" ]; do kill -KILL $pids; done'
+            as_root(["sh", "-c", script, self.namespace], check=False)  # a process may end by itself
+
     def remove(self) -> None:
         """Remove the namespace and its link, if they exist."""
-        if (NETWORK_DEVICES / self._link).exists():
-            as_root(["ip", "link", "del", "dev", self._link], check=False)
-        if self.exists:
-            as_root(["ip", "netns", "del", self.namespace], check=False)
+        _remove(NETWORK_DEVICES.glob(self._link), NAMESPACES.glob(self.namespace))
+
+
+def remove_site_namespaces(topology: Topology) -> None:
+    """Remove the namespaces and links of all sites that a lab has, or has had."""
+    _remove(NETWORK_DEVICES.glob(f"{topology.prefix}-{CLIENT}[0-9]"), NAMESPACES.glob(f"{topology.group}.*"))
+
+
+def _remove(links: Iterable[Path], namespaces: Iterable[Path]) -> None:
+    for link in list(links):
+        as_root(["ip", "link", "del", "dev", link.name], check=False)
+    for namespace in list(namespaces):
+        as_root(["ip", "netns", "del", namespace.name], check=False)

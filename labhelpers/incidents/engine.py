@@ -14,7 +14,7 @@ from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.processes import Owner
 from labhelpers.common.suggested_commands import command_hint
-from labhelpers.incidents import errors, watchdog_device
+from labhelpers.incidents import errors, site_network, watchdog_device
 from labhelpers.incidents.actions import Freeze, Partition, PowerCut
 from labhelpers.incidents.catalogue import BY_HAND, IncidentSpec, kind_of, label_of, title_of
 from labhelpers.incidents.deferred_signals import signals_blocked
@@ -90,7 +90,7 @@ class Engine:
             UsageError: The nodes are never right for this incident.
             IncidentNotPossibleError: The incident is not possible now.
         """
-        return choose(kind.id, kind.target, lab_state, groups_of(lab_state.topology, nodes))
+        return choose(kind.id, kind.target, lab_state, groups_of(lab_state.topology, nodes, kind.target))
 
     def inject(
         self,
@@ -124,7 +124,7 @@ class Engine:
         strength = kind.checked_strength(strength or {})
         if minutes is None and owner is None:
             minutes = DEFAULT_MINUTES
-        requested = groups_of(self.driver.topology, nodes)  # an unknown node is refused before anything else
+        requested = groups_of(self.driver.topology, nodes, kind.target)  # an unknown node is refused first
         with self.journal.injecting(tr("injecting {name}", name=name)):
             before = self.lab_state()
             targets = choose(kind.id, kind.target, before, requested)
@@ -133,6 +133,7 @@ class Engine:
             entry = replace(
                 new_incident(name, targets, action, minutes=minutes, owner=owner),
                 strength=strength,
+                sites=before.topology.sites.names_of(targets) if kind.target in ("site", "sites", "groups") else (),
                 fault=fault,
                 before=before.cluster,
                 question=before.question(fault),
@@ -181,7 +182,7 @@ class Engine:
             JournalUnwritableError: The incident could not be written to the disk.
         """
         with self.journal.locked("adopt"):
-            has_incident = any(node in entry.nodes for entry in self.active())
+            has_incident = any(node in entry.occupied for entry in self.active())
             if has_incident or self.driver.containers.states().get(node) != "frozen":
                 return None
             entry = new_incident(BY_HAND, [(node,)], Freeze((node,)), minutes=None, owner=owner)
@@ -292,11 +293,11 @@ class Engine:
             Whether the entry was removed from the journal.
         """
         driver = self.driver.of_instance(entry.instance)
-        if not entry.act.gone(driver, entry.id, entry.since):
+        if entry.effective_seconds > 0 and not entry.act.gone(driver, entry.id, entry.since):
             return False
         with self.journal.locked("close"):
             current = self.journal.find(entry.id)
-            if current is None or not current.act.gone(driver, current.id, current.since):
+            if current is None or (current.effective_seconds > 0 and not entry.act.gone(driver, entry.id, entry.since)):
                 return False
             if entry.act.is_slowdown:
                 entry.act.undo(driver, entry.id)
@@ -330,6 +331,7 @@ class Engine:
             for entry in self.active():
                 if entry.act.is_slowdown:
                     self.undo_locked(entry)
+            site_network.remove(self.driver)
             for tag in self.driver.helpers.running():  # its entry is lost
                 self.driver.helpers.stop(tag)
             if watchdog_device.stop_processes(self.driver) and keep_data:

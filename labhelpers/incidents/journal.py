@@ -32,16 +32,20 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents.actions import POWEROFF_SECONDS, REACH_SECONDS, Action
 from labhelpers.incidents.errors import JournalUnwritableError
 from labhelpers.incidents.prediction import Prediction, SimQuery, predict
+from labhelpers.incidents.site_network import DISTANCE as DISTANCE
 from labhelpers.incidents.strength import BY_NAME
 from labhelpers.lab.cluster import Cluster
 from labhelpers.simulation import Fault
+from labhelpers.simulation.incidents import NAMED_INCIDENTS
 
 ORDER_WAIT_SECONDS = 300.0
 LOCK_WAIT_SECONDS = POWEROFF_SECONDS + REACH_SECONDS + 30.0
 """The time to wait for the journal's lock. The longest undo is that of a shutdown: the node stops and starts again."""
 
-DISTANCE = "distance"
-"""The kind of the only incident that is a condition of the lab: it combines with every other."""
+LINK_FAULTS = frozenset(
+    [DISTANCE, "packet-loss", "link-flaps", *(name for name, one in NAMED_INCIDENTS.items() if one.kind == "partition")]
+)
+"""The kinds of incident that affect the links between nodes, and occupy no node."""
 HEALING_STEP = "healing-step"
 """The kind of the entry with which a healing isolates the members from etcd, while it compares their data."""
 
@@ -68,7 +72,7 @@ class Incident:
     Attributes:
         id: The kind with a random suffix, such as ``primary-frozen-1a2b3c``.
         kind: The incident's id in the catalogue.
-        nodes: The affected nodes; for a partition, those of all sides. A distance occupies no node, and has none.
+        nodes: The affected nodes; for a partition, those of all sides. A distance has none.
         act: The action, which also knows its inverse.
         since: The time of the entry, before the automatic undo started and before the action.
         since_monotonic: The beginning of the action; until then, the time of the entry.
@@ -82,6 +86,7 @@ class Incident:
         question: The simulation query that predicts the outcome; None if there is none.
         instance: The name and the port of the affected instance, because any process may have to undo the incident.
         strength: The strength by its name, such as ``{"fsync_ms": 15000.0}``; empty for an incident that has none.
+        sites: The site of each side, or the site that has lost its power; empty if these are not exactly sites.
     """
 
     id: str
@@ -100,6 +105,7 @@ class Incident:
     question: SimQuery | None = None
     instance: tuple[str, int] | None = None
     strength: dict[str, float] = field(default_factory=dict)
+    sites: tuple[str, ...] = ()
 
     @property
     def prediction(self) -> Prediction:
@@ -115,9 +121,19 @@ class Incident:
         return self.kind == HEALING_STEP
 
     @property
+    def occupied(self) -> tuple[str, ...]:
+        """The nodes that can have no other incident meanwhile, except for a fault of their links."""
+        return () if self.kind in LINK_FAULTS else self.nodes
+
+    @property
     def where(self) -> str:
-        """The affected nodes, as text for a message."""
-        return named(*(self.sides or (self.nodes,)))
+        """The affected sites or nodes, as text for a message."""
+        return " | ".join(self.sites) or named(*(self.sides or (self.nodes,)))
+
+    @property
+    def effective_seconds(self) -> float:
+        """The time until an action with a duration of its own is over; infinite for any other."""
+        return (self.acted_monotonic or math.inf) + self.act.duration_seconds - time.monotonic()
 
     @property
     def summary(self) -> str:

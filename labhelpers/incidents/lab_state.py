@@ -75,12 +75,12 @@ class LabState:
         return leader.node if leader else None
 
     def entry_on(self, node: str) -> Incident | None:
-        """Return the running incident that affects a node.
+        """Return the running incident that occupies a node.
 
         Returns:
             The oldest such incident, or None.
         """
-        return next((entry for entry in self.active if node in entry.nodes), None)
+        return next((entry for entry in self.active if node in entry.occupied), None)
 
     def running(self, nodes: Sequence[str]) -> list[str]:
         """Return the nodes that are running.

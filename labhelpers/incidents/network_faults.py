@@ -24,6 +24,7 @@ from typing import Any
 from labhelpers.lab.nodes import firewall
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.network import link_is_detached, link_is_up
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.lab.nodes.topology import Topology
 
 CHAIN = "cuts"
@@ -57,6 +58,11 @@ class Endpoint:
 def client_of(site: str | None) -> str:
     """Return the name that stands for a site's clients where a node name is expected; ``CLIENT`` for no site."""
     return f"{CLIENT}-{site}" if site else CLIENT
+
+
+def with_clients(sites: Sites, nodes: Sequence[str]) -> tuple[str, ...]:
+    """Return some nodes, and the clients of each site that has all its nodes among them."""
+    return *nodes, *map(client_of, sites.within(nodes))
 
 
 def endpoints(topology: Topology) -> dict[str, Endpoint]:
@@ -100,7 +106,9 @@ class HostNetwork:
     def _is_of_bridge(self) -> bool:
         return self.table.startswith("bridge ")
 
-    def block(self, tag: str, directions: Iterable[Direction], percent: float = 100) -> None:
+    def block(
+        self, tag: str, directions: Iterable[Direction], percent: float = 100, periods: Sequence[tuple[int, int]] = ()
+    ) -> None:
         """Block traffic between nodes, in one transaction. Repeating this changes nothing.
 
         If the opposite direction stays open, ARP still passes, because otherwise that direction would fail too.
@@ -109,6 +117,7 @@ class HostNetwork:
             tag: The incident's id, which becomes the rules' comment.
             directions: The directions to block, each as (sender, receiver).
             percent: The share of the packets that is dropped, at random.
+            periods: The start and the end of each period in which the rules apply, as Unix time; by default always.
         """
         blocked = set(directions)
         if not self._is_of_bridge:
@@ -118,14 +127,16 @@ class HostNetwork:
             f"add chain {self.table} {CHAIN} {{ type filter hook forward priority 0; policy accept; }}",
         ]
         lines += [self._delete(handle) for handle, comment in self._rules() if comment == tag]
-        matches = (self._match(direction, both=direction[::-1] in blocked) for direction in sorted(blocked))
+        ends = endpoints(self._topology)
+        matches = [self._match(ends[one], ends[other], both=(other, one) in blocked) for one, other in sorted(blocked)]
         chance = f"numgen random mod 10000 < {round(percent * 100)}" if round(percent * 100) < 10000 else ""
-        lines += [f'add rule {self.table} {CHAIN} {match} {chance} counter drop comment "{tag}"' for match in matches]
+        for when in [f"meta time >= {begin} meta time < {end}" for begin, end in periods] or [""]:
+            rule = f'{when} {chance} counter drop comment "{tag}"'
+            lines += [f"add rule {self.table} {CHAIN} {match} {rule}" for match in matches]
         self._load(lines)
 
-    def _match(self, direction: Direction, *, both: bool) -> str:
+    def _match(self, sender: Endpoint, receiver: Endpoint, *, both: bool) -> str:
         """Return the match expression for one direction; ``both``: the opposite direction is blocked too."""
-        sender, receiver = map(endpoints(self._topology).__getitem__, direction)
         if not self._is_of_bridge:  # the family ip never sees ARP
             return f"ip saddr {sender.address} ip daddr {receiver.address}"
         links = f'iifname "{sender.link}" oifname "{receiver.link}"'
@@ -227,6 +238,11 @@ class HostNetwork:
         """
         if self.is_up(node) == (not up):
             as_root(["ip", "link", "set", "dev", self._links[node], "up" if up else "down"])
+
+    def unplug(self, names: Sequence[str]) -> None:
+        """Take the links of nodes and clients down with one command. A link that does not exist is left out."""
+        links = (end.link for name, end in endpoints(self._topology).items() if name in names and link_is_up(end.link))
+        as_root(["ip", "-batch", "-"], input="".join(f"link set dev {link} down\n" for link in links))
 
     def run(self, scripts: Mapping[str, str]) -> str:
         """Run shell scripts on this machine as root, each with its node's interface in ``$link``.

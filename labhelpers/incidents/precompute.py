@@ -59,6 +59,8 @@ def questions() -> dict[str, SimQuery]:
 
 def _all_queries(topology: Topology) -> Iterator[SimQuery | None]:
     for changes, etcd_leader, kind in product(SETTINGS, topology.etcd, CATALOGUE.values()):
+        if kind.lab_only:
+            continue
         lab_state = replace(in_health(topology, changes), etcd_leader=etcd_leader)
         requests = [[(node,)] for node in topology.postgres[1:]] if kind.target == "replica" else [[]]
         for nodes in requests:

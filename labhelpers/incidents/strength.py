@@ -1,4 +1,4 @@
-"""Defines ``Strength``, the number that says how severe an incident is, and the four that exist."""
+"""Defines ``Strength``, the number that says how severe an incident is, and those that exist."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ class Strength:
         highest: The highest valid value.
         default: The value if none is given.
         smallest: The smallest value above zero that has an effect.
+        is_whole: Whether it must be a whole number.
     """
 
     name: str
@@ -30,6 +31,7 @@ class Strength:
     highest: float
     default: float
     smallest: float = 0.0
+    is_whole: bool = False
 
     def words(self, value: float) -> str:
         """Describe a value in the user's language, such as ``2.5 % lost``."""
@@ -51,6 +53,8 @@ class Strength:
         if 0 < float(value) < self.smallest:
             message = LazyText("{name} must be 0 or at least {smallest}: a smaller value would have no effect.")
             raise UsageError(message.translate(name=called, smallest=short_decimal(self.smallest)))
+        if self.is_whole and not float(value).is_integer():
+            raise UsageError(tr("{name} must be a whole number, not {value}.", name=called, value=short_decimal(value)))
         return float(value)
 
     def from_field(self, text: str) -> float:
@@ -76,4 +80,9 @@ ROUND_TRIP = Strength("round_trip_ms", LazyText("Round trip (ms)"), LazyText("ro
 LOSS = Strength("loss_percent", LazyText("Packets lost (%)"), LazyText("{value} % lost"), 0, 100, 20, smallest=0.01)
 FSYNC = Strength("fsync_ms", LazyText("Delay of fsync (ms)"), LazyText("{value} ms per fsync"), 0, 60_000, 15_000)
 CPU = Strength("cpu_percent", LazyText("Share of a core (%)"), LazyText("{value} % of a core"), 0.1, 100, 0.2)
-BY_NAME = {strength.name: strength for strength in (ROUND_TRIP, LOSS, FSYNC, CPU)}
+FLAPS = (
+    Strength("down_seconds", LazyText("Down (s)"), LazyText("down for {value} s"), 1, 300, 15, is_whole=True),
+    Strength("up_seconds", LazyText("Up (s)"), LazyText("up for {value} s"), 1, 300, 20, is_whole=True),
+    Strength("times", LazyText("Times"), LazyText("{value} \N{MULTIPLICATION SIGN}"), 1, 50, 3, is_whole=True),
+)
+BY_NAME = {strength.name: strength for strength in (ROUND_TRIP, LOSS, FSYNC, CPU, *FLAPS)}

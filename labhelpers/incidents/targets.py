@@ -14,9 +14,9 @@ from labhelpers.common.i18n import LazyText, state_text, time_of_day, tr
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents.catalogue import LabTarget, title_of
 from labhelpers.incidents.errors import IncidentNotPossibleError
-from labhelpers.incidents.journal import DISTANCE, Group, Incident
+from labhelpers.incidents.journal import DISTANCE, LINK_FAULTS, Group, Incident
 from labhelpers.incidents.lab_state import LabState
-from labhelpers.lab.nodes.topology import Role, Topology
+from labhelpers.lab.nodes.topology import Role, Topology, sites_hint
 
 TOGETHER = frozenset({"small-disk", "wal-writer"})
 """The only two incidents that one node can have at the same time: the WAL writer fills the small disk."""
@@ -24,17 +24,18 @@ SYNC_STANDBY = "sync-standby"
 """Stands for the synchronous standby wherever an incident takes the name of a node."""
 
 
-def groups_of(topology: Topology, groups: Sequence[str | Group]) -> tuple[Group, ...]:
+def groups_of(topology: Topology, groups: Sequence[str | Group], target: LabTarget | None = None) -> tuple[Group, ...]:
     """Expand groups of nodes, as a user types them, to node names.
 
     Args:
-        groups: Each group as a tuple of names, or as one word: ``pg-1,e1`` or ``etcd``.
+        groups: Each group as a tuple of names, or as one word: ``pg-1,e1``, ``etcd`` or a site.
+        target: The incident's kind of target. For ``site``, a word must be a site.
 
     Returns:
         The nodes of each group, in node order. ``SYNC_STANDBY`` is left for ``choose``, which knows the roles.
 
     Raises:
-        UsageError: A name is missing, or is neither a node nor a role.
+        UsageError: A name is missing, or is no node, role or site.
     """
 
     def expanded(names: Sequence[str]) -> Group:
@@ -44,10 +45,13 @@ def groups_of(topology: Topology, groups: Sequence[str | Group]) -> tuple[Group,
             raise UnknownNodeError(error.name, [*error.known, SYNC_STANDBY]) from None
         return (*nodes, SYNC_STANDBY) if SYNC_STANDBY in names else tuple(nodes)
 
-    return tuple(expanded(_names_in(group)) for group in groups)
+    if target == "site":
+        groups = [topology.site(group) if isinstance(group, str) else group for group in groups]
+    return tuple(expanded(names_in(group)) for group in groups)
 
 
-def _names_in(group: str | Group) -> Sequence[str]:
+def names_in(group: str | Sequence[str]) -> Sequence[str]:
+    """Split a word such as ``pg-1,e1`` into names, or raise ``UsageError`` if one is missing."""
     names = [name.strip() for name in group.split(",")] if isinstance(group, str) else group
     if not names or "" in names:
         message = LazyText("A node's name is missing in {group!r}. Write a group without spaces, such as pg-1,e1.")
@@ -73,16 +77,20 @@ def choose(
     _refuse_dead_lab(kind, lab_state)
     named = [tuple(_sync_standby(kind, lab_state) if n == SYNC_STANDBY else n for n in group) for group in requested]
     requested = groups_of(lab_state.topology, named)
-    if target_kind == "sites":
-        return _sites(kind, lab_state, requested)
-    if target_kind == "groups":
-        groups = tuple(requested) or _leaders_side(kind, lab_state)
+    if target_kind in ("sites", "groups"):
+        groups = tuple(requested) or (
+            _all_sites(lab_state) if target_kind == "sites" else _leaders_side(kind, lab_state)
+        )
         _refuse_wrong_groups(kind, groups)
+    elif target_kind == "site":
+        groups = (_one_site(kind, lab_state, requested),)
     else:
         nodes = lab_state.topology.expand(node for group in requested for node in group)
         groups = (_chosen(kind, TARGETS[target_kind], lab_state, nodes),)
-    for group in groups:
-        for node in group:
+    if kind in LINK_FAULTS:
+        _refuse_repetition(kind, groups, lab_state)
+    else:
+        for node in groups[0]:
             _refuse_unavailable(kind, node, lab_state)
     return groups
 
@@ -114,20 +122,40 @@ def _sync_standby(kind: str, lab_state: LabState) -> str:
 
 
 def _leaders_side(kind: str, lab_state: LabState) -> tuple[Group, ...]:
-    """Return the default partition: the leader and one etcd member, without a quorum, against all others."""
-    etcd_member, leader = lab_state.topology.etcd[0], _leader(kind, lab_state)
-    cluster = (*lab_state.topology.etcd, *lab_state.topology.postgres)
-    return (etcd_member, leader), tuple(node for node in cluster if node not in (etcd_member, leader))
+    """Return the default partition: the leader's site against the next one, or the leader in etcd's minority."""
+    topology, leader = lab_state.topology, _leader(kind, lab_state)
+    sites = sorted(topology.sites.nodes.values(), key=lambda nodes: leader not in nodes)
+    if sites and leader in sites[0]:
+        return tuple(sites[:2])
+    minority = (topology.etcd[0], leader)
+    return minority, tuple(node for node in (*topology.etcd, *topology.postgres) if node not in minority)
 
 
-def _sites(kind: str, lab_state: LabState, requested: Sequence[Group]) -> tuple[Group, ...]:
-    """Return the sites of a distance, whose nodes may be in any state: by default each member with an etcd node."""
-    sites = tuple(requested) or tuple(zip(lab_state.topology.etcd, lab_state.topology.postgres, strict=False))
-    _refuse_wrong_groups(kind, sites)
+def _all_sites(lab_state: LabState) -> tuple[Group, ...]:
+    """Return the default sites of a distance: the lab's, or else each member with an etcd node."""
+    topology = lab_state.topology
+    return tuple(topology.sites.nodes.values() or zip(topology.etcd, topology.postgres, strict=False))
+
+
+def _one_site(kind: str, lab_state: LabState, requested: Sequence[Group]) -> Group:
+    """Return the nodes of the requested site, by default the leader's."""
+    sites = lab_state.topology.sites
+    if not sites:
+        remedy = tr("Define them: {sites}", sites=sites_hint(lab_state.topology.lab))
+        raise IncidentNotPossibleError(kind, tr("the lab has no sites"), remedy)
+    if not requested:
+        return sites.nodes[sites.site_of(_leader(kind, lab_state)) or next(iter(sites.nodes))]
+    if len(sites.names_of(requested)) != 1:
+        raise UsageError(tr("{kind} takes one site of {among}.", kind=kind, among=", ".join(sites.nodes)))
+    return requested[0]
+
+
+def _refuse_repetition(kind: str, groups: Sequence[Group], lab_state: LabState) -> None:
+    """Refuse a fault of links that is already in force, a second distance, and any during an ordered start."""
     for entry in lab_state.active:
-        if entry.kind == DISTANCE:
-            raise _occupied(kind, tr("the lab"), entry, lab_state)
-    return sites
+        is_same = entry.kind == kind and (kind == DISTANCE or set(groups) == set(entry.sides or (entry.nodes,)))
+        if is_same or (entry.is_healing_step and kind != DISTANCE):
+            raise _occupied(kind, tr("the lab") if len(groups) > 1 else groups[0][0], entry, lab_state)
 
 
 def _refuse_wrong_groups(kind: str, groups: Sequence[Group]) -> None:
@@ -160,7 +188,7 @@ def _refuse_incomplete_etcd(kind: str, lab_state: LabState) -> None:
 
 def _refuse_unavailable(kind: str, node: str, lab_state: LabState) -> None:
     """Refuse nodes that do not run or already have an incident."""
-    others = (incident for incident in lab_state.active if node in incident.nodes and {kind, incident.kind} != TOGETHER)
+    others = (entry for entry in lab_state.active if node in entry.occupied and {kind, entry.kind} != TOGETHER)
     entry = next(others, None)
     if entry is not None:
         raise _occupied(kind, node, entry, lab_state)
@@ -256,7 +284,7 @@ TARGETS: Mapping[LabTarget, Target] = {
     "nodes-or-leader": Target(LazyText("the leader"), None, _any_or_the_leader),
     "nodes-or-etcd-followers": Target(LazyText("etcd's followers"), None, _any_or_etcds_followers),
 }
-"""The rule for each kind of target except ``groups`` and ``sites``, which have several groups."""
+"""The rule for each kind of target except ``groups``, ``site`` and ``sites``."""
 
 
 def _leader(kind: str, lab_state: LabState) -> str:

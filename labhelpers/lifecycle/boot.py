@@ -14,6 +14,7 @@ from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.incidents import site_network
 from labhelpers.incidents.cluster import LiveCluster
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.healing.ordered_start import OrderedStart, WrongLeaderError, held_back, needs_order
@@ -45,10 +46,18 @@ def boot(lab: Lab, report: ProgressCallback, former_leader: str | None = None) -
     """
     engine = incidents.engine(lab)
     driver = replace(engine.driver, nodes=lab.nodes, cluster=LiveCluster(lab, lab.nodes))  # one set of connections
+
+    def boot_nodes(without_patroni: bool) -> None:
+        start_nodes(lab, without_patroni=without_patroni)
+        try:
+            site_network.ensure(driver)
+        except LabError as error:  # the data matters more, and status repeats this
+            warn(tr("The sites could not be set up: {reason}.", reason=error))
+
     with allow_for_pressure_of(lab.name):
         return boot_with(
             replace(engine, driver=driver),
-            lambda without_patroni: start_nodes(lab, without_patroni=without_patroni),
+            boot_nodes,
             lambda step: report(step[0].upper() + step[1:], lab.containers.states()),
             former_leader,
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from itertools import compress
 from typing import Literal
 
@@ -16,9 +16,13 @@ from labhelpers.common.errors import (
     PatroniRefusedError,
     PatroniUnreachableError,
 )
+from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import LabPaths
+from labhelpers.common.suggested_commands import command_hint
+from labhelpers.incidents import site_network
 from labhelpers.incidents.actions import Distance, Partition
+from labhelpers.incidents.driver import driver_of
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.network_faults import HostNetwork
 from labhelpers.lab.clients.etcd import Etcd
@@ -29,6 +33,7 @@ from labhelpers.lab.diagnosis.etcd_membership import statuses_of
 from labhelpers.lab.edition import Edition
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.cgroups import State
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.lab.nodes.topology import Topology
 
 type Service = Literal["answering", "unreachable"]
@@ -47,6 +52,7 @@ class NodeStatus:
         state: The state of its container.
         service: The state of its etcd or Patroni. None if the container does not run, the course has not set that
             service up yet, or it was not asked.
+        site: Its site; None if it is in none.
     """
 
     name: str
@@ -54,6 +60,7 @@ class NodeStatus:
     address: str
     state: State
     service: Service | None = None
+    site: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +77,7 @@ class LabStatus:
         problems: The problems that the diagnosis found.
         refusal: The error message if Patroni refused to list the cluster; otherwise empty.
         others: The clusters other than the course's.
+        sites: Its sites.
     """
 
     lab: str
@@ -81,6 +89,7 @@ class LabStatus:
     problems: tuple[Problem, ...] = ()
     refusal: str = ""
     others: tuple[Cluster, ...] = ()
+    sites: Sites = field(default_factory=Sites)
 
     @property
     def is_absent(self) -> bool:
@@ -98,6 +107,7 @@ class LabStatus:
             "edition": asdict(self.edition),
             "subnet": self.subnet,
             "nodes": [asdict(node) for node in self.nodes],
+            "sites": asdict(self.sites),
             "cluster": _document(self.cluster) if self.cluster else None,
             "other_clusters": {other.scope: _document(other) for other in self.others},
             "incidents": [incident.to_json() for incident in self.incidents],
@@ -115,7 +125,7 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
         find_problems: Also run the diagnosis, which queries the nodes and makes a test commit.
     """
     lab = Lab(topology)
-    states, patroni = lab.containers.states(), lab.patroni
+    states, patroni, sites = lab.containers.states(), lab.patroni, topology.sites
     cluster, refusal = None, ""
     running = [name for name in topology.postgres if states[name] == "running"]
     if running:
@@ -130,13 +140,18 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
     if find_problems and "running" in states.values():
         with closing(lab):
             problems, services = _examine(lab, cluster, others, states)
+        if sites and not site_network.is_in_place(driver_of(lab)):
+            text = tr("the sites' network is not set up: packets may flow without their delay")
+            problems.append(Problem("sites-down", None, text, remedy=command_hint("heal", lab.name), is_warning=True))
         incidents = [incident for incident in incidents if not _is_lifted(incident, topology)]
     return LabStatus(
         lab=topology.lab,
         edition=topology.edition,
         subnet=str(topology.subnet),
         nodes=tuple(
-            NodeStatus(node.name, node.role, node.address, states[node.name], services.get(node.name))
+            NodeStatus(
+                node.name, node.role, node.address, states[node.name], services.get(node.name), sites.site_of(node.name)
+            )
             for node in topology.nodes
         ),
         cluster=cluster,
@@ -144,6 +159,7 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
         problems=tuple(_without_remedies_for(incidents, problems)),
         refusal=refusal,
         others=others,
+        sites=sites,
     )
 
 

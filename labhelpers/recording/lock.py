@@ -23,7 +23,7 @@ LOCK = ".lock"
 END_TIMEOUT_SECONDS = 20.0
 """Seconds to wait for a recording to end: clients and sampler stop within 10 s, then the nodes' logs are read."""
 
-type Command = Literal["goto", "snapshot", "down", "stop"]
+type Command = Literal["goto", "snapshot", "down", "stop", "sites"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +43,8 @@ class LabChange:
             return tr("The recording ended when the lab was taken down (down).")
         if self.command == "stop":
             return tr("The recording ended when the lab's nodes were stopped (stop).")
+        if self.command == "sites":
+            return tr("The recording ended when the lab's sites were changed.")
         if self.command == "snapshot":
             return tr("The recording ended when the lab's nodes were restarted for a snapshot (snapshot).")
         return tr("The recording ended when the lab was put into another state (goto).")

@@ -20,8 +20,8 @@ from labhelpers.incidents.actions.base import (
     start_or_thaw,
     wait_until_reachable,
 )
-from labhelpers.incidents.actions.machines import Freeze, PowerCut, Shutdown
-from labhelpers.incidents.actions.network import Distance, PacketLoss, Partition, SlowLink
+from labhelpers.incidents.actions.machines import Freeze, PowerCut, Shutdown, SitePowerCut
+from labhelpers.incidents.actions.network import Distance, LinkFlaps, PacketLoss, Partition, SlowLink
 from labhelpers.incidents.actions.processes import (
     RESTARTED_AFTER_SIGKILL,
     CrashPatroni,
@@ -50,6 +50,7 @@ __all__ = [
 Action = (
     Freeze
     | PowerCut
+    | SitePowerCut
     | Shutdown
     | CrashPostgres
     | CrashPatroni
@@ -60,6 +61,7 @@ Action = (
     | WriteWal
     | SlowLink
     | Partition
+    | LinkFlaps
     | PacketLoss
     | Distance
     | SlowDisk

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -134,6 +135,11 @@ class BaseAction(msgspec.Struct, frozen=True, tag_field="do"):
             True if there is nothing left to undo; always False for actions that cannot tell.
         """
         return False
+
+    @property
+    def duration_seconds(self) -> float:
+        """The time after which it has no further effect; infinite for most actions."""
+        return math.inf
 
     @property
     def fault(self) -> Fault | None:

@@ -1,20 +1,25 @@
-"""The actions on a whole node: a freeze, a power cut and a shutdown."""
+"""The actions on whole nodes: a freeze, a power cut and a shutdown."""
 
 from __future__ import annotations
 
 import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 from labhelpers.common.errors import CommandFailedError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
+from labhelpers.incidents import site_network
 from labhelpers.incidents.actions.base import (
     POWEROFF_SECONDS,
     BaseAction,
     NodeAction,
     start_or_thaw,
+    wait_until_reachable,
 )
+from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.incidents.driver import LabDriver
+from labhelpers.incidents.network_faults import with_clients
 from labhelpers.simulation import Fault
 
 
@@ -76,6 +81,42 @@ class PowerCut(NodeAction, frozen=True, tag="power-cut"):
     def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
         """Return whether the node runs and its link is not down."""
         return self._runs(driver) and driver.network.is_up(self.node) is not False
+
+
+class SitePowerCut(BaseAction, frozen=True, tag="site-power-cut"):
+    """An action that cuts the power of a site's nodes and clients. All links go down first, as in ``PowerCut``."""
+
+    detection = None
+
+    nodes: tuple[str, ...]
+
+    @property
+    def fault(self) -> Fault:
+        """The equivalent fault in the simulation."""
+        return Fault("power-cut", self.nodes)
+
+    def inject(self, driver: LabDriver, tag: str) -> float:
+        """Take the links down, kill the clients and the nodes, and return the monotonic time of their silence."""
+        sites = driver.topology.sites
+        driver.network.unplug(with_clients(sites, self.nodes))
+        silent_since = time.monotonic()
+        clients = ClientNetwork(driver.topology, sites.site_of(self.nodes[0]))
+        clients.kill_processes()
+        clients.remove()  # or its closed sockets would send their FIN when the power is back
+        with ThreadPoolExecutor(len(self.nodes)) as pool:
+            list(pool.map(driver.containers.kill, self.nodes))
+        return silent_since
+
+    def undo(self, driver: LabDriver, tag: str) -> None:
+        """Start the nodes, and wait until they accept commands. The clients stay dead."""
+        start_or_thaw(driver, self.nodes)
+        site_network.ensure(driver)
+        wait_until_reachable(driver.nodes, *self.nodes)
+
+    def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
+        """Return whether all nodes run, and no link of theirs is down."""
+        states = driver.containers.states()
+        return all(states[node] == "running" and driver.network.is_up(node) is not False for node in self.nodes)
 
 
 class Shutdown(NodeAction, frozen=True, tag="shutdown"):

@@ -13,7 +13,7 @@ from functools import partial
 from typing import get_args
 
 from labhelpers.common.i18n import LazyText
-from labhelpers.incidents import actions, watchdog_device
+from labhelpers.incidents import actions, site_network, watchdog_device
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.journal import Journal
 from labhelpers.lab.clients.transport import yaml_document
@@ -100,6 +100,7 @@ KINDS: Mapping[str, LeftoverKind] = {
     "namespace": LeftoverKind(LazyText("unused network namespace"), lambda driver, _: driver.client_network.remove()),
     "relay-rules": LeftoverKind(LazyText("nftables rules"), lambda driver, _: driver.network.drop_relay_rules()),
     "helper": LeftoverKind(LazyText("helper program"), lambda driver, leftover: driver.helpers.stop(leftover.detail)),
+    "sites": LeftoverKind(LazyText("the sites' network not set up"), lambda driver, _: site_network.ensure(driver)),
     "cpu-limited": LeftoverKind(LazyText("processor time limited")),
     "frozen": LeftoverKind(LazyText("frozen")),
     "stopped": LeftoverKind(LazyText("stopped")),
@@ -204,9 +205,14 @@ def _outside_nodes(driver: LabDriver, states: Mapping[str, str]) -> Iterator[Lef
         yield from (Leftover("other-rules", None, tag) for tag in sorted(driver.network.tags() - isolations))
     elif driver.network.table_exists():
         yield Leftover("rules", None, driver.network.table)
-    if driver.network.has_relay_rules():
+    helpers = driver.helpers.running()
+    if site_network.RELAY in helpers and driver.topology.sites:
+        helpers.remove(site_network.RELAY)
+    elif driver.network.has_relay_rules():
         yield Leftover("relay-rules", None, f"netdev {driver.network.name}")
-    yield from (Leftover("helper", None, tag) for tag in driver.helpers.running())
+    yield from (Leftover("helper", None, tag) for tag in helpers)
+    if not site_network.is_in_place(driver):
+        yield Leftover("sites", None)
     yield from (Leftover("cpu-limited", node) for node in states if driver.cpu.is_limited(node))
     if driver.network.lacks_lab_rules():
         yield Leftover("firewall", None)

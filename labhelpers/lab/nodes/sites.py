@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
+from labhelpers.common.i18n import short_decimal, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import try_read
 
@@ -27,6 +28,11 @@ class Sites:
     def __bool__(self) -> bool:
         return bool(self.nodes)
 
+    @property
+    def are_apart(self) -> bool:
+        """True if a link has a round trip above zero."""
+        return any(milliseconds for _, _, milliseconds in self.links)
+
     def site_of(self, node: str) -> str | None:
         """Return the name of a node's site, or None if it is in none."""
         return next((site for site, nodes in self.nodes.items() if node in nodes), None)
@@ -38,6 +44,16 @@ class Sites:
     def round_trip_ms(self, site: str | None, other: str | None) -> float:
         """Return the round trip between two sites in milliseconds; 0 within a site, and for None."""
         return next((ms for one, two, ms in self.links if {one, two} == {site, other}), 0.0)
+
+    def names_of(self, groups: Sequence[Collection[str]]) -> tuple[str, ...]:
+        """Return the site of each group of nodes; nothing unless each group is exactly one site."""
+        names = tuple(site for group in groups for site, own in self.nodes.items() if set(own) == set(group))
+        return names if len(names) == len(groups) else ()
+
+    def round_trips_text(self) -> str:
+        """Return a sentence with the round trip of each link, in the user's language."""
+        links = (f"{site}\N{EN DASH}{other} {short_decimal(ms)} ms" for site, other, ms in self.links)
+        return tr("Round trips between the sites: {links}.", links=", ".join(links))
 
 
 def read_sites(lab: str) -> Sites:

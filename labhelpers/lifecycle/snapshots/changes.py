@@ -76,6 +76,8 @@ def fingerprint(lab: Lab) -> str | None:
         return None
     digests = {node: scan["digest"] for node, scan in files.items()}
     facts = {"files": digests, "expected": asdict(expected), "etcd": etcd, "database": database}
+    if sites := lab.topology.sites:  # a lab without sites keeps the fingerprint that an earlier release stored
+        facts["sites"] = asdict(sites)
     return hashlib.sha256(json.dumps(facts, sort_keys=True).encode()).hexdigest()
 
 
@@ -99,7 +101,7 @@ def is_fresh(lab: Lab) -> bool:
     Returns:
         False also if the disks cannot be scanned.
     """
-    if present_layers(lab):
+    if present_layers(lab) or lab.topology.sites:
         return False
     try:
         scans = call(lab.paths, "scan", {"nodes": list(lab.topology.names)})

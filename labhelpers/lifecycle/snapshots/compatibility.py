@@ -23,6 +23,7 @@ from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.edition import EDITIONS
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.host import as_root
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.lab.nodes.topology import LabConfig, read_lab_config
 from labhelpers.lifecycle.snapshots import generations, records
 from labhelpers.lifecycle.snapshots.records import FRESH, Expected, Snapshot, SnapshotKind
@@ -143,6 +144,7 @@ def new_snapshot(
         before=before,
         id_base=config.id_base,
         edition=lab.topology.edition.name,
+        sites=lab.topology.sites,
     )
 
 
@@ -152,7 +154,7 @@ def fresh(lab: Lab) -> Snapshot:
     Returns:
         The record named ``fresh``.
     """
-    return replace(new_snapshot(lab, FRESH, "state", records.NOTHING_EXPECTED, layers=()), id=FRESH)
+    return replace(new_snapshot(lab, FRESH, "state", records.NOTHING_EXPECTED, layers=()), id=FRESH, sites=Sites())
 
 
 def _secrets(paths: LabPaths) -> dict[str, str]:

@@ -6,6 +6,7 @@ A link names the one in use, as in OSTree (https://ostreedev.github.io/ostree/at
     generations/ID/layers       its read-only layers, the uppermost first, and the image below them
     generations/ID/keys         the host keys and the secrets that belong to these disks
     generations/ID/state.json   the snapshot at which it began
+    generations/ID/sites.json   the lab's sites
     snapshots/disks/ID/NODE     what the node has written since
     snapshots/layers/LAYER      a link to the disks that a snapshot keeps; a directory, if merged
 """

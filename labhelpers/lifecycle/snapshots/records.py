@@ -8,7 +8,7 @@ import re
 import secrets
 import unicodedata
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
@@ -19,6 +19,7 @@ from labhelpers.common.state_files import StateFileTooNewError, report_once, try
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.lab.edition import DEFAULT_EDITION
 from labhelpers.lab.lock import is_held
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.lifecycle.snapshots.generations import current
 
 SnapshotKind = Literal["named", "automatic", "state"]
@@ -77,6 +78,7 @@ class Snapshot:
             (``labhelpers.course.execution.start_states``).
         before: For an automatic snapshot, the target of the ``goto`` that took it.
         edition: The name of the lab's edition. A named snapshot outlives its lab, and the next may have another.
+        sites: The lab's sites.
     """
 
     id: str
@@ -94,6 +96,7 @@ class Snapshot:
     state: str | None = None
     before: str | None = None
     edition: str = DEFAULT_EDITION.name
+    sites: Sites = field(default_factory=Sites)
 
     def __post_init__(self) -> None:
         valid_time(datetime.datetime.fromisoformat(self.created_at))

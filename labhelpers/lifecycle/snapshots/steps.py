@@ -225,7 +225,9 @@ class Transition:
             if new:
                 write(record, new, mode=0o600, owner=paths.snapshots.stat() if os.geteuid() == 0 else None)
             position = Position(target.id, target.name, target.state, False, None, target.expected, command)
-            write(generations.begin(paths.root, generation) / "state.json", position)
+            directory = generations.begin(paths.root, generation)
+            write(directory / "state.json", position)
+            write(directory / paths.sites.name, target.sites)
             order = {
                 "generation": generation,
                 "name": target.name,

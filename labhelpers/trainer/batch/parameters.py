@@ -66,8 +66,7 @@ def require_in_range(parameters: Mapping[str, Any]) -> None:
     if "pace" in parameters:
         ordinary_client(parameters["pace"])
     for spec in CATALOGUE.values():
-        if spec.strength is not None and spec.strength.name in parameters:
-            spec.checked_strength({spec.strength.name: parameters[spec.strength.name]})
+        spec.checked_strength({one.name: parameters[one.name] for one in spec.strengths if one.name in parameters})
     etcd_nodes = load_topology().etcd
     if target and target not in etcd_nodes:
         message = tr(

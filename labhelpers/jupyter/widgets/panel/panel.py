@@ -101,7 +101,7 @@ class Panel:
         return self._submit(kind, lambda: self._inject(kind, nodes, strength))
 
     def _inject(self, kind: str, nodes: Sequence[str], strength: dict[str, float]) -> Incident:
-        if not strength and (own := incidents.kind_of(kind).strength):
+        if not strength and (own := next(iter(incidents.kind_of(kind).strengths), None)):
             strength = {own.name: own.from_field(self.view.fields[kind].value)}
         return incidents.inject(self.lab, kind, *nodes, owned=True, **strength)
 

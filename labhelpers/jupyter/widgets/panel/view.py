@@ -48,7 +48,7 @@ class PanelView:
         self.buttons: dict[str, w.Button] = {}
         self.menu_buttons = {kind: self._new_button(kind) for kind in CATALOGUE}
         self._menu_texts = {kind: w.HTML() for kind in CATALOGUE}
-        self.fields = {kind: _new_field(spec.strength) for kind, spec in CATALOGUE.items() if spec.strength}
+        self.fields = {kind: _new_field(spec.strengths[0]) for kind, spec in CATALOGUE.items() if spec.strengths}
         self._pairs = {kind: w.HBox([field, self._new_button(kind)]) for kind, field in self.fields.items()}
         columns = (self._menu_texts, self.fields, self.menu_buttons)
         entries = [w.HBox([column[kind] for column in columns if kind in column]) for kind in CATALOGUE]

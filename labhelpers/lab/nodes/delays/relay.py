@@ -17,29 +17,33 @@ import struct
 import subprocess
 import sys
 import time
-from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from heapq import heappop, heappush
 
 from labhelpers.lab.nodes.delays.daemon import POLL_SECONDS, serve, start_child
 
 type Sites = Sequence[Mapping[str, str]]
-"""For each site, the addresses of its nodes by their links on this machine."""
+"""For each site, the addresses of its nodes and clients by their links on this machine."""
 
 TUNSETIFF, IFF_TAP, IFF_NO_PI, IFF_VNET_HDR = 0x400454CA, 0x0002, 0x1000, 0x4000
 TUNSETOFFLOAD, TUN_F_CSUM, TUN_F_TSO4 = 0x400454D0, 0x01, 0x02
 LARGEST_FRAME_BYTES = 70_000
+ADDRESSES = slice(36, 44)
+"""A frame's IPv4 source and destination: after 10 bytes for virtio, 14 for Ethernet, and 12 of the IP header."""
 DELAYED = 0x51
 """The mark of a packet that has been through the relay."""
 
 
-def relay(table: str, tap: str, sites: Sites, delay_seconds: float) -> Iterator[None]:
-    """Delay each packet from one site to another, with a new tap device and a new table of the family ``netdev``."""
+def relay(table: str, tap: str, sites: Sites, delay_seconds: Sequence[Sequence[float]]) -> Iterator[None]:
+    """Delay the packets from site i to site j by ``delay_seconds[i][j]``, with a new tap device and a new table."""
     # Without real-time priority, which some containers refuse, the delay grows with the machine's load.
     with suppress(PermissionError):
         os.sched_setscheduler(0, os.SCHED_FIFO | os.SCHED_RESET_ON_FORK, os.sched_param(1))
     device, cleaner = _create_tap(tap), _start_cleaner(table)
-    frames: deque[tuple[float, bytes]] = deque()
+    addresses = [(number, socket.inet_aton(one)) for number, site in enumerate(sites) for one in site.values()]
+    delays = {source + target: delay_seconds[i][j] for i, source in addresses for j, target in addresses}
+    frames: list[tuple[float, bytes]] = []
     loaded = None
     while cleaner.poll() is None:
         if (links := _links(sites)) != loaded:  # a node has a new link after each boot
@@ -51,9 +55,10 @@ def relay(table: str, tap: str, sites: Sites, delay_seconds: float) -> Iterator[
         end = time.monotonic() + POLL_SECONDS
         while (now := time.monotonic()) < end:
             while frames and frames[0][0] <= now:
-                device.write(frames.popleft()[1])
+                device.write(heappop(frames)[1])
             if select.select([device], [], [], (min(frames[0][0], end) if frames else end) - now)[0]:
-                frames.append((time.monotonic() + delay_seconds, device.read(LARGEST_FRAME_BYTES)))
+                frame = device.read(LARGEST_FRAME_BYTES)
+                heappush(frames, (time.monotonic() + delays.get(frame[ADDRESSES], 0.0), frame))
     subprocess.run(["nft", _removal(table)], check=True)
     sys.exit("nft was killed")
 

@@ -88,9 +88,9 @@ down() {
     done
   fi
   ! command -v nft >/dev/null || firewall close
-  # An incident may have created a network namespace and a link for the client.
-  ip link del dev "$PREFIX-client" 2>/dev/null || true
-  ip netns del "workshop-$LAB-client" 2>/dev/null || true
+  # The clients have network namespaces and links of their own, in a site or for an incident.
+  for link in "/sys/class/net/$PREFIX-client"*; do ip link del dev "${link##*/}" 2>/dev/null || true; done
+  for space in "workshop-$LAB-client" "/run/netns/workshop-$LAB".*; do ip netns del "${space##*/}" 2>/dev/null || true; done
   ip route del unreachable "$subnet" metric 4294967294 2>/dev/null || true
   ip link del dev "$unfinished" 2>/dev/null || true
   if bridge_is_ours; then ip link del dev "$BRIDGE"; fi
