@@ -18,7 +18,7 @@ from labhelpers.incidents.strength import BY_NAME
 from labhelpers.recording.analysis.results import IncidentResult, results_of, total_lost
 from labhelpers.recording.analysis.summary import nodes_words, title_of_fault
 from labhelpers.recording.analysis.timeline import Timeline
-from labhelpers.recording.analysis.wording import Outage, exit_words
+from labhelpers.recording.analysis.wording import Outage, death_words, exit_words
 from labhelpers.recording.analysis.writable import RECENT_COMMIT_SECONDS, first_repair, recent_commits, writers_at
 from labhelpers.recording.records import PROGRAM, SWITCHOVER, Mark, client_label
 from labhelpers.recording.storage import Recording
@@ -171,6 +171,8 @@ def _durations(outage: Outage | None) -> dict[str, str]:
 def _wait(outage: Outage) -> str:
     if outage.is_damaged:
         return tr("damaged recording")
+    if outage.died_with_site:
+        return death_words(outage.died_with_site)
     if outage.is_inherited:
         return tr("see above")
     if not outage.is_over:

@@ -13,6 +13,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Collection
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -34,7 +35,7 @@ from labhelpers.recording.comparison import compare, writers
 from labhelpers.recording.explanation import explain
 from labhelpers.recording.impact import Cost, await_commit
 from labhelpers.recording.parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
-from labhelpers.recording.records import Mark
+from labhelpers.recording.records import ORDINARY_CLIENT, Mark
 from labhelpers.recording.session import Session, latest_session
 from labhelpers.recording.storage import NoRecordingError, latest_file
 from labhelpers.recording.tables import results
@@ -83,6 +84,8 @@ def start(
     pinned_to: str | None = None,
     waiting_at: Collection[str] = (),
     others: Collection[ClientSpec | Program] = (),
+    *,
+    site: str | None = None,
 ) -> Session:
     """Start a recording, show its chart, and wait until its clients commit.
 
@@ -95,7 +98,9 @@ def start(
         name: The name of the recording in tables and in its file name.
         pinned_to: A node for an additional client that keeps its connection to that node and has no timeout.
         waiting_at: Replicas at each of which an additional client retries until the replica is promoted.
-        others: Further clients: built-in ones, or programs of your own.
+        others: Further clients: built-in ones, or programs of your own. Each may have a ``site``.
+        site: The site of the client that is always started. It then has that site's distances, losses and partitions,
+            and dies with it. By default it is near all nodes.
 
     Returns:
         The running recording. Call its ``stop`` method, or use it as a context manager.
@@ -103,10 +108,13 @@ def start(
     Raises:
         BusyError: Another process is recording this lab.
         UnknownNodeError: A client names a node that does not exist.
+        UsageError: A client names a site that does not exist.
         WaitTimeoutError: A client has not made ten commits after 60 seconds. The message quotes its last error.
         LabError: A program has exited or prints other keys than UUIDs, or its query ``stored`` fails or lacks a key.
+            Or a client's site has no power.
     """
-    specs = [_ordinary] + ([ClientSpec(pinned_to=pinned_to, rate=PINNED_CLIENT_RATE)] if pinned_to else [])
+    specs = [replace(_ordinary, name=ORDINARY_CLIENT, site=site)]
+    specs += [ClientSpec(pinned_to=pinned_to, rate=PINNED_CLIENT_RATE)] if pinned_to else []
     specs += [ClientSpec(pinned_to=node, rate=RATE) for node in waiting_at]
     if earlier_session := latest_session(lab.name):  # of a cell that failed or was interrupted
         earlier_session.stop()

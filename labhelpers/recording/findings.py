@@ -85,6 +85,7 @@ def _client_fields(
     remarks = []
     if result and outage:
         is_plain = not result.client.is_program and outage.is_over and (outage.outages or 0) < 2
+        is_plain = is_plain and not outage.died_with_site
         remarks = [*([] if is_plain else [outage.client_sentence()]), *outage.recovery_sentences()]
     return {
         "seconds": outage.outage_seconds if outage else None,

@@ -22,7 +22,6 @@ from labhelpers.recording.analysis.manual_freezes import manual_mark
 from labhelpers.recording.analysis.timeline import last_holder
 from labhelpers.recording.records import EtcdSample, Mark, MemberSample
 from labhelpers.recording.storage import Recording
-from labhelpers.simulation.model import CLIENT
 
 ROLE_SECONDS = 5.0
 """An older sample does not tell a node's role."""
@@ -156,7 +155,6 @@ def _mark_of(entry: Incident, recording: Recording) -> Mark:
         is_incident=entry.kind != DISTANCE or mark.at >= recording.begin,
         roles=_roles(mark, recording, entry.before),
         strength=entry.strength,
-        cuts_only_client=len(entry.sides) == 2 and (CLIENT,) in entry.sides,
     )
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections import deque
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents
@@ -34,6 +35,8 @@ class Monitor:
     def __init__(self, lab: Lab) -> None:
         topology = lab.topology
         header = Header(time.monotonic(), time.time(), "", lab.name, topology.scope, topology.postgres, topology.etcd)
+        header = replace(header, sites=topology.sites or None)
+        self._sites, self._topology = topology.sites, topology
         self._unread: deque[Record] = deque([header])
         self._events = Recording([header])
         self._seen_nodes: set[str] = set()
@@ -72,8 +75,8 @@ class Monitor:
 
     @property
     def is_outdated(self) -> bool:
-        """True if a command such as ``goto`` has replaced the lab's state since the monitor began."""
-        return self._lab_changes.change() is not None
+        """True if a command such as ``goto`` has replaced the lab's state, or its sites, since the monitor began."""
+        return self._lab_changes.change() is not None or self._topology.sites != self._sites
 
     def stop(self) -> None:
         """Stop sampling. May be called twice."""

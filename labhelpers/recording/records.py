@@ -22,6 +22,7 @@ from typing import Any, ClassVar, Literal, get_args
 import msgspec
 
 from labhelpers.common.i18n import Language, LazyText, language, time_of_day, tr
+from labhelpers.lab.nodes.sites import Sites
 
 FORMAT = 1
 """The number of the file format. It grows when an earlier release would misread a recording."""
@@ -39,6 +40,9 @@ FIRST_COMMITS = 10
 
 SWITCHOVER = "switchover"
 """The name with which chapters mark a switchover, which is not an incident of the catalogue."""
+
+SITE_POWER_CUT, LINK_FLAPS = "site-power-cut", "link-flaps"
+"""The incident that kills a site's clients, and the one that comes and goes on a schedule."""
 
 NO_ANSWER = "no answer in time"
 """The error of an attempt that a built-in client has abandoned."""
@@ -72,6 +76,7 @@ class Header:
         retry_timeout_seconds: Patroni's ``retry_timeout`` when the recording began.
         version: The version of the file format.
         max_slot_wal_keep_size: That parameter in the dynamic configuration; ``-1``, its default, if it is not set.
+        sites: The lab's sites when the recording began; None if it had none.
     """
 
     kind: ClassVar[str] = "header"
@@ -87,6 +92,7 @@ class Header:
     retry_timeout_seconds: float | None = None
     version: int = FORMAT
     max_slot_wal_keep_size: str | None = None
+    sites: Sites | None = None
 
     def wall_of(self, at: float) -> float:
         """Convert a time stamp of this recording to wall-clock time.
@@ -297,6 +303,7 @@ class ClientInfo:
         namespace: The network namespace in which it runs, if any.
         usual_pause: The seconds for which a program pauses by itself, as between batches.
         prints_failures: Whether a program has a pattern for its failed attempts.
+        site: The site in which it runs, if any.
     """
 
     kind: ClassVar[str] = "client"
@@ -307,6 +314,7 @@ class ClientInfo:
     namespace: str | None = None
     usual_pause: float | None = None
     prints_failures: bool | None = None
+    site: str | None = None
 
     @property
     def is_program(self) -> bool:
@@ -321,16 +329,18 @@ class ClientInfo:
 
 @dataclass(frozen=True, slots=True)
 class ClientEnd:
-    """The request to a client to stop, after which its silence is not an outage.
+    """The request to a client to stop, or its death with its site. After either, its silence is not an outage.
 
     Attributes:
-        at: The time of the request, in monotonic seconds.
+        at: The time of the request, or the start of the power cut, in monotonic seconds.
         client: The client's name.
+        died_with_site: The site whose power cut has killed the client, if any.
     """
 
     kind: ClassVar[str] = "client-end"
     at: float
     client: str
+    died_with_site: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -475,7 +485,6 @@ class Mark:
         unmodelled: The translated names of what bears on the prediction and was not simulated.
         roles: The role of each of ``nodes`` just before, such as ``synchronous standby``; None if it is unknown.
         strength: The incident's strength by its name, such as ``{"fsync_ms": 15000.0}``, if it has one.
-        cuts_only_client: Whether it is a partition with nothing but the built-in client on one of its two sides.
     """
 
     kind: ClassVar[str] = "mark"
@@ -495,7 +504,6 @@ class Mark:
     unmodelled: tuple[str, ...] = ()
     roles: tuple[str | None, ...] = ()
     strength: dict[str, float] = field(default_factory=dict, hash=False)
-    cuts_only_client: bool = False
 
     @property
     def begun_at(self) -> float:
@@ -521,13 +529,16 @@ def client_label(name: str, language: Language | None = None) -> str:
         language: The label's language; by default the reader's.
 
     Returns:
-        A program's own name; ``multi-host`` or ``pinned to pg-1`` for a default prefix; else the prefix.
+        A program's own name; ``multi-host``, ``multi-host in A`` or ``pinned to pg-1`` for a default prefix; else the
+        prefix.
     """
     if name.startswith(PROGRAM):
         return name.removeprefix(PROGRAM)
     prefix = re.sub("-[0-9a-f]{6}$", "", name)
     if prefix.startswith("at-"):
         return LazyText("pinned to {node}").translate(language, node=prefix.removeprefix("at-"))
+    if prefix.startswith(in_site := f"{ORDINARY_CLIENT}-in-"):
+        return LazyText("multi-host in {site}").translate(language, site=prefix.removeprefix(in_site))
     return LazyText("multi-host").translate(language) if prefix == ORDINARY_CLIENT else prefix
 
 
@@ -537,7 +548,7 @@ Record = Header | _LabRecord | _ClientRecord | Awake | Mark
 
 _KINDS: dict[str, type[Any]] = {cls.kind: cls for cls in get_args(Record)}
 _FIELDS: dict[str, tuple[str, ...]] = {kind: tuple(f.name for f in fields(cls)) for kind, cls in _KINDS.items()}
-_encode = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
+_encode = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, default=msgspec.to_builtins).encode
 
 
 def to_dict(record: Record) -> dict[str, Any]:

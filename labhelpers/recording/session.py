@@ -40,7 +40,14 @@ from labhelpers.recording.collectors.leader_key import KeyLog
 from labhelpers.recording.collectors.node_logs import read_events
 from labhelpers.recording.collectors.program import Program, ProgramClient
 from labhelpers.recording.collectors.sampler import Sampler
-from labhelpers.recording.collectors.workload_launcher import Client, ClientSpec, leave_client_network, make_client
+from labhelpers.recording.collectors.workload_launcher import (
+    Client,
+    ClientProcess,
+    ClientSpec,
+    leave_client_network,
+    make_client,
+    power_cut_of,
+)
 from labhelpers.recording.findings import note_outage, outage_finding
 from labhelpers.recording.lock import LabChange, LabChangeWatch, take_lock
 from labhelpers.recording.marks import Marks, question_by_hand
@@ -80,7 +87,8 @@ class Session:
 
     Raises:
         BusyError: Another recording of this lab is running.
-        UsageError: Two programs have the same name.
+        UsageError: Two programs have the same name, or a client names a site that the lab does not have.
+        LabError: A client's site has no power.
     """
 
     def __init__(
@@ -121,6 +129,7 @@ class Session:
             timings = (timing.ttl_seconds, timing.loop_wait_seconds, timing.retry_timeout_seconds)
             nodes = (topology.postgres, topology.etcd)
             header = Header(*_both_clocks(), self.name, lab.name, recorded_cluster.scope, *nodes, *timings)
+            header = replace(header, sites=topology.sites or None)
             self.header = replace(header, max_slot_wal_keep_size=slot_limit(settings) if settings else None)
             self._writer.write(self.header)
             save_audit(self.path, self.settings, [])  # the settings outlive a killed kernel
@@ -144,6 +153,7 @@ class Session:
         self.stopped = False
         self._ending = threading.RLock()
         self._ended_by: LabChange | None = None
+        self._noting_death = threading.Lock()
 
     # Starting and stopping
 
@@ -199,6 +209,7 @@ class Session:
     def _end(self) -> None:
         try:
             for client in self.clients:
+                self._note_death(client)
                 self._writer.write(ClientEnd(time.monotonic(), client.name))
                 client.ask_to_stop()
             for client in self.clients:
@@ -243,10 +254,19 @@ class Session:
     def _poll_changes(self) -> None:
         with suppress_and_log(LabError, OSError):
             self._incidents.poll()
+            for client in self.clients:
+                self._note_death(client)
         if self._ended_by is None and not self.stopped:
             self._ended_by = self._lab_changes.change()
             if self._ended_by is not None:  # in a new thread, because this one belongs to the sampler, which has to end
                 threading.Thread(target=self.stop, name="workshop-recording-end", daemon=True).start()
+
+    def _note_death(self, client: ClientProcess) -> None:
+        """Record the end of a client that has died with its site. An incident is in the journal before it acts."""
+        with self._noting_death:
+            if client.site and client.has_died and (cut := power_cut_of(self.lab, client.site)):
+                self._writer.write(ClientEnd(cut.since_monotonic, client.name, client.site))
+                client.ask_to_stop()
 
     def check(self) -> None:
         """Verify that the recording has not ended unexpectedly.
@@ -257,7 +277,9 @@ class Session:
         if self._ended_by is not None:
             raise LabError(tr("{change} Start the chapter again.", change=self._ended_by))
         for client in self.clients:
-            client.check()
+            if client.has_died:
+                self._note_death(client)
+                client.check()
         if self.sampler.error is not None and not self.stopped:
             raise LabError(
                 tr("The sampler stopped unexpectedly ({error!r}). Start the recording again.", error=self.sampler.error)

@@ -17,7 +17,7 @@ from bisect import bisect_left, bisect_right, insort
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from operator import attrgetter
 from pathlib import Path
 from typing import Any
@@ -27,6 +27,7 @@ import msgspec
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import StateFileTooNewError
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.recording.primaries import Primaries
 from labhelpers.recording.records import (
     FORMAT,
@@ -169,6 +170,8 @@ class Recording:
         records: All records, in order of writing; likewise ``samples``, ``attempts`` and ``readings``.
         commits: Each client's acknowledged attempts, by the time at which they finished.
         failures: Its other attempts, likewise.
+        client_ends: The time at which each client was asked to stop, or died with its site.
+        deaths: The end of each client that died with its site.
         pressure: The sampler's heartbeats that have the lab's processor pressure, in time order.
         primaries: The promotions and the demotions.
         marks: The incidents and other marks, each in its latest state, in order of their beginning.
@@ -185,6 +188,7 @@ class Recording:
         self.events: list[NodeEvent] = []
         self._clients: dict[str, ClientInfo] = {}
         self.client_ends: dict[str, float] = {}
+        self.deaths: dict[str, ClientEnd] = {}
         self.program_ends: dict[str, ProgramEnd] = {}
         self.stalls = Stalls()
         self.pressure: list[Awake] = []
@@ -239,7 +243,7 @@ class Recording:
             case ClientInfo():
                 self._clients[record.client] = record
             case ClientEnd():
-                self.client_ends[record.client] = record.at
+                self._end_client(record)
             case ProgramEnd():
                 self.program_ends[record.client] = record
             case Awake():
@@ -253,12 +257,25 @@ class Recording:
                 self.marks = sorted(self._marks.values(), key=AT)
                 self.faults = [mark for mark in self.marks if mark.is_incident]
 
+    def _end_client(self, end: ClientEnd) -> None:
+        self.client_ends.setdefault(end.client, end.at)
+        exit_ = self.program_ends.get(end.client)
+        if end.died_with_site and not (exit_ and exit_.at < end.at):
+            self.deaths[end.client] = end
+            if exit_:  # the relay has outlived its program by an instant
+                self.program_ends[end.client] = replace(exit_, status=None)
+
     @property
     def begin(self) -> float:
         """The start in monotonic seconds: the time of the header, or else of the earliest record."""
         if self.header is not None:
             return self.header.at
         return min((record.at for record in self.records), default=0.0)
+
+    @property
+    def sites(self) -> Sites:
+        """The lab's sites when the recording began; false if it had none."""
+        return (self.header and self.header.sites) or Sites()
 
     @property
     def clients(self) -> list[ClientInfo]:

@@ -34,7 +34,15 @@ RESULTS: Columns = {
         f"`{UNMARKED}` for a fault that only the nodes or the leader key show, or a pause of over 2 s; NA if "
         "there was none.",
     ),
-    "client": ("string", "A program's `name`; `multi-host` for the built-in client, or `pinned to pg-1`."),
+    "client": (
+        "string",
+        "A program's `name`; `multi-host` for the built-in client, `multi-host in A` or `pinned to pg-1` for others.",
+    ),
+    "site": (
+        "string",
+        "The client's site; NA if it is in none. From the row in which it died with its site, it has no outage and no "
+        "rates: they are NA, and its commits are still audited.",
+    ),
     "nodes": ("string", "The nodes that its faults hit, such as `e1, e2`."),
     "roles": (
         "string",
@@ -111,7 +119,8 @@ RESULTS: Columns = {
     ),
     "round_trip_ms": (
         "Float64",
-        "That of the `distance` in force; 0 without one. NA if it changed between the previous incident and the undo.",
+        "That of the `distance` in force, or else that between the lab's sites; 0 without either. NA if the sites' "
+        "round trips differ, or if it changed between the previous incident and the undo.",
     ),
     "loss_percent": ("Float64", "The strength of `packet-loss`; NA without that incident."),
     "fsync_ms": ("Float64", "Likewise of `slow-disk`."),
@@ -235,7 +244,7 @@ def _result_rows(session: Recorded) -> Iterator[dict[str, Any]]:
         fields["cpu_pressure_percent"] = pressure
         for result in incident.clients:
             client = result.client.client
-            own = {"client": names[client], "duplicate_keys": duplicates.get(client)}
+            own = {"client": names[client], "site": result.client.site, "duplicate_keys": duplicates.get(client)}
             yield fields | own | figures_of(incident, result)
         if not incident.clients:
             yield fields | figures_of(incident, None)

@@ -12,6 +12,7 @@ from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.analysis.pauses import LONGEST_BASELINE_SECONDS
 from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
 from labhelpers.recording.analysis.wording import Outage
+from labhelpers.recording.records import LINK_FLAPS
 from labhelpers.recording.session import Session
 from labhelpers.recording.storage import Recording
 
@@ -33,6 +34,9 @@ def wait_for_writes(
     A program that has resumed is then observed until it has recovered, which takes at least 8 seconds, or for 20
     seconds; longer if it commits in batches. One that hangs, exits or does not recover is a result, and no error: this
     function prints what happened, and returns. With a program, it also waits for the built-in client.
+
+    A client that has died with its site is not waited for: this function prints that. Under ``link-flaps``, the wait
+    lasts until the link has gone down and up for the last time, and ``timeout`` counts from then.
 
     Args:
         session: The running recording. It goes on after a timeout.
@@ -57,6 +61,7 @@ def wait_for_writes(
         return all(condition(recording, name) for name in clients)
 
     awaited = [*names, None] if programs else names
+    timeout += _flapping_seconds(session.recording)
     try:
         wait_until(
             lambda: are_all(_is_settled, awaited), goal=tr("a commit after the fault"), timeout=timeout, every=0.5
@@ -70,9 +75,21 @@ def wait_for_writes(
         wait_until(lambda: are_all(_is_judged, programs), goal="the programs' recovery", timeout=longest, every=0.5)
     outages = {name: outage for name in names if (outage := session.outage(client=name))}
     for name, outage in outages.items():
-        if name in programs and (not outage.is_over or outage.recovered is False or not outage.was_observed):
+        has_problem = not outage.is_over or outage.recovered is False or not outage.was_observed
+        if outage.died_with_site or (name in programs and has_problem):
             print(outage.sentence())
-    return max(outages.values(), key=lambda outage: (not outage.is_over, outage.bounds[0]), default=None)
+    return max(outages.values(), key=lambda one: (not one.died_with_site, not one.is_over, one.bounds[0]), default=None)
+
+
+def _flapping_seconds(recording: Recording) -> float:
+    """Return the time until all links stay up. A commit between two cuts says nothing about the next one."""
+    ends = [recording.end]
+    for mark in recording.faults:
+        if mark.what == LINK_FLAPS and mark.until is None:
+            ends.append(
+                mark.at + mark.strength["times"] * (mark.strength["down_seconds"] + mark.strength["up_seconds"])
+            )
+    return max(ends) - recording.end
 
 
 def _is_judged(recording: Recording, client: str | None) -> bool:
@@ -89,8 +106,10 @@ def _is_judged(recording: Recording, client: str | None) -> bool:
 def _is_settled(recording: Recording, client: str | None) -> bool:
     """Return whether the latest fault has had its effect on a client, and the client has resumed or exited."""
     outage = measure_outage(recording, client=client)
-    if outage is None or outage.exit_status is not None or outage.is_pattern_slow:
+    if outage is None or outage.exit_status is not None or outage.is_pattern_slow or outage.died_with_site:
         return outage is not None
+    if _flapping_seconds(recording):
+        return False
     if not outage.is_over or outage.is_waiting_again or not _all_write_on(outage.new_leader, recording):
         return False
     if outage.first_commit_at is not None and recording.end - outage.first_commit_at < MARK_DELAY_SECONDS:

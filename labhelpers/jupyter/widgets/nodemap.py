@@ -1,4 +1,4 @@
-"""A map of the seven nodes: three groups, with each node's name, state and address.
+"""A map of the seven nodes: grouped by role or by site, with each node's name, state and address.
 
 The map is one HTML output, so it can be read without a kernel. In JupyterLab it follows the lab for a while.
 """
@@ -8,15 +8,17 @@ from __future__ import annotations
 import contextvars
 import threading
 import time
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from markupsafe import Markup
 
 from labhelpers.common.batch import in_batch
-from labhelpers.common.i18n import state_text, tr
+from labhelpers.common.i18n import short_decimal, state_text, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.jupyter.widgets import display
 from labhelpers.jupyter.widgets.display import BAD, GOOD, LINE, markup
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.lifecycle.status import LabStatus, NodeStatus, lab_status
 
@@ -34,6 +36,17 @@ def group_titles() -> dict[str, tuple[str, str]]:
         "postgres": (tr("PostgreSQL nodes"), tr("PostgreSQL and Patroni")),
         "backup": (tr("Backups"), tr("pgBackRest: backups")),
     }
+
+
+def _groups(status: LabStatus, sites: Sites) -> Iterator[tuple[str, str, list[NodeStatus]]]:
+    """Yield the title, the subtitle and the nodes of each site, and then of each role for the nodes in no site."""
+    for site, names in sites.nodes.items():
+        others = (other for other in sites.nodes if other != site)
+        trips = (tr("{ms} ms to {site}", ms=short_decimal(sites.round_trip_ms(site, one)), site=one) for one in others)
+        yield tr("Site {site}", site=site), ", ".join(trips), [node for node in status.nodes if node.name in names]
+    for role, (title, purpose) in group_titles().items():
+        if nodes := [node for node in status.nodes if node.role == role and not sites.site_of(node.name)]:
+            yield title, purpose, nodes
 
 
 def state_words() -> dict[str, tuple[str, str, str]]:
@@ -91,20 +104,20 @@ def map_html(status: LabStatus, topology: Topology) -> Markup:
 
     Args:
         status: The state of the lab's nodes and cluster.
-        topology: The lab's nodes, which determine the colours.
+        topology: The lab's nodes, which determine the colours, and its sites.
 
     Returns:
-        The three groups of nodes, and a line about the lab.
+        The groups of nodes, and a line about the lab.
     """
     groups = Markup()
-    for role, (title, purpose) in group_titles().items():
+    for title, purpose, nodes in _groups(status, topology.sites):
         groups += markup(
             '<div style="background-color:{FAINT};border-radius:8px;padding:8px 3px 2px 10px;margin:0 9px 9px 0">'
             '<div style="margin:0 0 6px 0"><b>{}</b> <span style="{MUTED};font-size:0.9em">{}</span></div>'
             '<div style="display:flex;flex-wrap:wrap">{}</div></div>',
             title,
             purpose,
-            Markup().join(_node_html(node, status, topology) for node in status.nodes if node.role == role),
+            Markup().join(_node_html(node, status, topology) for node in nodes),
         )
     foot = tr(
         "lab {lab} · {subnet} · {running} of {total} nodes running",
@@ -118,23 +131,23 @@ def map_html(status: LabStatus, topology: Topology) -> Markup:
     )
 
 
-def map_text(status: LabStatus) -> str:
+def map_text(status: LabStatus, sites: Sites | None = None) -> str:
     """Render the map as plain text.
 
     Args:
         status: The state of the lab's nodes and cluster.
+        sites: The lab's sites, if it has any.
 
     Returns:
         A title for each group, and a line for each node.
     """
     lines = []
-    for role, (title, _) in group_titles().items():
+    for title, _, nodes in _groups(status, sites or Sites()):
         lines.append(title)
-        for node in status.nodes:
-            if node.role == role:
-                words = _member_words(status, node.name)
-                state = state_words()[node.state][1]
-                lines.append(f"  {node.name:<7} {node.address:<13} {state}{'  ' + words if words else ''}")
+        for node in nodes:
+            words = _member_words(status, node.name)
+            state = state_words()[node.state][1]
+            lines.append(f"  {node.name:<7} {node.address:<13} {state}{'  ' + words if words else ''}")
     return "\n".join(lines)
 
 
@@ -156,7 +169,7 @@ def show(lab: Lab) -> None:
 
     def draw() -> None:
         status = lab_status(lab.topology, find_problems=False)
-        canvas.draw(map_html(status, lab.topology), map_text(status))
+        canvas.draw(map_html(status, lab.topology), map_text(status, lab.topology.sites))
 
     draw()
     if not in_batch():

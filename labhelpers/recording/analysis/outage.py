@@ -82,7 +82,11 @@ def outage_in(timeline: Timeline, row: Row, client: ClientInfo | None) -> Outage
     )
     if client:
         outage = _with_writes(outage, timeline, row, client)
-        failures = None if outage.is_out_of_reach else failures_of(recording, client, row.begin, row.end)
+        failures = (
+            None
+            if outage.is_out_of_reach or outage.died_with_site
+            else failures_of(recording, client, row.begin, row.end)
+        )
         if failures is not None:
             outage = replace(outage, failed_attempts=len(failures), own_limit_seconds=_own_limit(outage, failures))
     return _with_first_effect(_with_leaders(outage, recording, row), timeline, row)
@@ -179,14 +183,16 @@ def _with_writes(outage: Outage, timeline: Timeline, row: Row, client: ClientInf
     writes, ended = timeline.writes[name], recording.program_ends.get(name)
     end = min(outage.observed_until, recording.client_ends.get(name, inf))
     outage = replace(outage, observed_until=end, program_end=ended if ended and ended.at <= row.end else None)
+    if (death := recording.deaths.get(name)) and death.at < row.end:
+        return replace(outage, died_with_site=death.died_with_site, observed_until=min(row.end, recording.end))
     if not writes.commits or writes.commits[0].finished > outage.fault_at:
         return replace(outage, is_damaged=recording.is_damaged(recording.begin, outage.fault_at))
     pauses, gap = _pauses(outage, timeline, row, client)
     since, until = (gap.before.finished, gap.end) if gap else (row.begin, min(end, row.latest_pause_at))
-    is_cut_off = all(mark.cuts_only_client or mark.what == "primary-cut-from-client" for mark in row.marks)
+    is_cut_off = bool(row.marks) and all(mark.what == "primary-cut-from-client" for mark in row.marks)
     outage = replace(outage, wrote_before=True, is_damaged=recording.is_damaged(min(since, row.begin), until))
     if client.is_program and outage.was_observed:
-        outage = replace(outage, is_out_of_reach=bool(row.marks) and is_cut_off)
+        outage = replace(outage, is_out_of_reach=is_cut_off and not client.site)
         outage = replace(outage, is_contradicted=bool(impossible_commit(recording, name, row.begin, end)))
     if not outage.was_observed:
         return outage

@@ -56,7 +56,7 @@ class IncidentResult:
         split_brain_seconds: The time in which two nodes both acknowledged commits.
         two_primaries_seconds: The time in which two nodes were primaries, which includes that.
         demotions: The number of times that a primary stopped being one.
-        strengths: The strengths of the faults by their names, and the round trip of any distance.
+        strengths: The strengths of the faults by their names, and the round trip of any distance, or of the sites.
     """
 
     row: Row
@@ -145,7 +145,9 @@ def _strengths(recording: Recording, faults: Sequence[Mark], since: float, until
     changes = (at for mark in distances for at in (mark.at, mark.until) if at is not None)
     in_force = (mark.strength[ROUND_TRIP] for mark in distances if mark.at <= since and lasts(mark, since))
     has_changed = any(since < at < until - MARK_DELAY_SECONDS for at in changes)
-    return strengths | {ROUND_TRIP: None if has_changed else next(in_force, 0.0)}
+    between_sites = {ms for _, _, ms in recording.sites.links} or {0.0}
+    usual = between_sites.pop() if len(between_sites) == 1 else None
+    return strengths | {ROUND_TRIP: None if has_changed else next(in_force, usual)}
 
 
 def credible(recording: Recording, accounts: Sequence[Account]) -> list[Account]:

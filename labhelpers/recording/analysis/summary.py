@@ -13,7 +13,7 @@ from labhelpers.recording.analysis.outage import demotions_between, failures_of
 from labhelpers.recording.analysis.recovery import slow_stretch
 from labhelpers.recording.analysis.results import IncidentResult, credible, lost_elsewhere, result_of, results_of
 from labhelpers.recording.analysis.wording import Outage, exit_sentence, first_few, slow_sentence
-from labhelpers.recording.records import SWITCHOVER, Mark, client_label
+from labhelpers.recording.records import SITE_POWER_CUT, SWITCHOVER, Mark, client_label
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -56,8 +56,7 @@ def summary_sentences(session: EndedSession) -> list[str]:
     leaders = [name for name, _ in groupby(key.holder or "" for key in recording.keys if key.state == "held")]
     if leaders[1:] and not (outage and outage.leaders == leaders and outage.leadership() in sentences[0]):
         sentences.append(tr("The leader key passed in this order: {leaders}.", leaders=" → ".join(leaders)))
-    if nodes := nodes_words(mark for mark in latest.row.marks if mark.what != SWITCHOVER):
-        sentences.append(tr("The incident hit {nodes}.", nodes=nodes))
+    sentences += _targets(recording, [mark for mark in latest.row.marks if mark.what != SWITCHOVER])
     for program in latest.programs:
         if program.outage is not None:
             sentences.append(program.outage.sentence())
@@ -65,6 +64,7 @@ def summary_sentences(session: EndedSession) -> list[str]:
             sentences.append(exit_sentence(end))
     for other in latest.clients:
         if other.outage and not other.client.is_program and other.client is not recording.main_client:
+            sentences += [other.outage.client_sentence()] if other.client.site else []
             sentences += other.outage.recovery_sentences()
     sentences += [*_other_pauses(results), *_before_incidents(recording, results[0])]
     sentences += [account.sentence() for account in credible(recording, session.accounts)]
@@ -112,6 +112,14 @@ def _before_incidents(recording: Recording, first: IncidentResult) -> Iterator[s
         if stretch := slow_stretch(recording, row.writes, recording.begin, until if first.outage else recording.end):
             sentence = slow_sentence(row.client.client, stretch)
             yield tr("Before the first incident: {events}.", events=sentence[:-1]) if first.outage else sentence
+
+
+def _targets(recording: Recording, faults: Sequence[Mark]) -> Iterator[str]:
+    """Name the sites that lost their power, and the nodes that incidents hit, in sentences."""
+    unpowered = recording.sites.within([node for one in faults if one.what == SITE_POWER_CUT for node in one.nodes])
+    yield from (tr("Site {site} lost its power.", site=site) for site in unpowered)
+    if nodes := nodes_words(faults):
+        yield tr("The incident hit {nodes}.", nodes=nodes)
 
 
 def nodes_words(faults: Iterable[Mark]) -> str:

@@ -157,6 +157,7 @@ class OutageTimes:
         holders: The members that acquired the leader key, in order.
         is_inherited: Whether the wait began in an earlier row, in which alone it counts.
         has_committed: Whether the client has committed since the last of the row's faults.
+        died_with_site: The site with which the client died in this row or an earlier one, so that it has no outage.
     """
 
     fault_at: float
@@ -193,12 +194,13 @@ class OutageTimes:
     holders: tuple[str, ...] = ()
     is_inherited: bool = False
     has_committed: bool = True
+    died_with_site: str | None = None
 
     @property
     def was_observed(self) -> bool:
         """True if the records show what the fault did to the client."""
         is_unknown = self.is_damaged or self.is_contradicted or self.is_pattern_slow or self.is_out_of_reach
-        return self.wrote_before and not is_unknown
+        return self.wrote_before and not is_unknown and not self.died_with_site
 
     @property
     def is_pattern_slow(self) -> bool:

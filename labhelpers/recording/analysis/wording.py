@@ -34,7 +34,7 @@ class Outage(OutageTimes):
         """Return a translated summary of the outage and, once it is over, of how it compares with the prediction."""
         if self.is_damaged:
             return tr("The recording is damaged here, so the outage is unknown.")
-        if self._is_program:
+        if self._is_program or self.died_with_site:
             return " ".join([self.client_sentence(), *self.recovery_sentences(), *self._resolution(), *self._log()])
         return " ".join([self._built_in_sentence(), *self._demotions(), *self.recovery_sentences(), *self._own_limit()])
 
@@ -110,7 +110,9 @@ class Outage(OutageTimes):
     def client_sentence(self) -> str:
         """Return a translated sentence that names the client, and says only what happened to it."""
         waited = self.waits_text
-        if reason := self._reason_for_unknown():
+        if self.died_with_site:
+            text = death_words(self.died_with_site)
+        elif reason := self._reason_for_unknown():
             text = tr("its outage is unknown, because {reason}", reason=reason)
         elif not self.was_observed:
             text = tr("its outage was not measured")
@@ -279,6 +281,11 @@ def exit_words(status: int) -> str:
     if status < 0:
         return tr("killed by signal {number}", number=-status)
     return tr("exited with status {status}", status=status)
+
+
+def death_words(site: str) -> str:
+    """Say that a client was killed by the power cut of its site."""
+    return tr("died with site {site}", site=site)
 
 
 def exit_sentence(end: ProgramEnd) -> str:

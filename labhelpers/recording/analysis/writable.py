@@ -20,7 +20,7 @@ def first_repair(recording: Recording, row: Row) -> float:
     Faults older than the recording are preconditions, and their repair does not count.
     """
     faults, latest = row.lasting, min(row.end, recording.end)
-    ends = [latest, *recording.client_ends.values()]
+    ends = [latest, *(at for client, at in recording.client_ends.items() if client not in recording.deaths)]
     if faults:
         new_faults = [fault for fault in faults if fault.at >= recording.begin] or faults[-1:]
         nodes = {node for fault in new_faults for node in fault.nodes}

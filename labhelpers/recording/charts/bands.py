@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from html import escape
+from itertools import pairwise
 from math import ceil
 from typing import Any
 
@@ -54,6 +55,7 @@ class Band:
         bars: The bars of all lanes.
         ticks: The labels of the vertical axis, by value, from 0 up.
         lines: The scatter traces.
+        borders: The positions on the vertical axis at which the lanes of a site end.
     """
 
     yaxis: str
@@ -63,6 +65,7 @@ class Band:
     bars: Sequence[traces.Bar] = ()
     ticks: Mapping[float, str] = field(default_factory=dict)
     lines: Sequence[traces.Trace] = ()
+    borders: Sequence[float] = ()
 
     def axis_layout(self, pixels: float) -> dict[str, Any]:
         """Build Plotly's ``yaxis`` for a height, with the ticks for which there is room."""
@@ -85,20 +88,28 @@ def bands_of(chart_data: ChartData, axis: TimeAxis) -> list[Band]:
         From the top: the roles, the lease, the lag, the virtual IP addresses, the clients, and their latency if it
         changes markedly. Only the roles and the lag are there without any data.
     """
-    lanes = [*chart_data.shown_members, tr("leader key")]
-    bands = [_lanes(ROLES, tr("Role and timeline"), lanes, traces.lane_bars(chart_data, axis))]
+    sites = [chart_data.sites.site_of(member) for member in chart_data.shown_members]
+    lanes = [*map(_in_site, chart_data.shown_members, sites), tr("leader key")]
+    roles = _lanes(ROLES, tr("Role and timeline"), lanes, traces.lane_bars(chart_data, axis))
+    borders = [row + 0.5 for row, (site, following) in enumerate(pairwise([*sites, None])) if site != following]
+    bands = [replace(roles, borders=borders)]
     if ttl := chart_data.lease.granted_seconds:
         ticks, lines = {0.0: "0", ttl: in_seconds(ttl, 0)}, traces.lease_traces(chart_data, axis, LEASE)
         bands.append(Band(LEASE, tr("Time left on the leader's lease"), LEASE_CURVE, ticks=ticks, lines=lines))
     bands.append(_lag(chart_data, axis))
     if lanes := list(map(client_label, chart_data.addresses)):
         bands.append(_lanes(ADDRESSES, tr("Who has the address"), lanes, traces.address_bars(chart_data, axis)))
-    if lanes := list(map(client_label, chart_data.clients)):
+    if lanes := [_in_site(client_label(name), strip.info.site) for name, strip in chart_data.clients.items()]:
         bands.append(_lanes(CLIENTS, tr("Client writes"), lanes, traces.client_bars(chart_data, axis)))
     clients = sorted(chart_data.clients.values(), key=lambda client: client.info.precedence)
     if changing := next((client for client in clients if client.latency.changes_markedly(axis.end)), None):
         bands.append(_latency(changing, axis, is_alone=len(clients) == 1))
     return bands
+
+
+def _in_site(label: str, site: str | None) -> str:
+    """Put a lane's site before its name. A further built-in client has it in its name already."""
+    return f"{site}{traces.SEPARATOR}{label}" if site and not label.endswith(f" {site}") else label
 
 
 def _latency(client: ClientStrip, axis: TimeAxis, *, is_alone: bool) -> Band:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.recording import stalls
 from labhelpers.recording.analysis.audit import Account
 from labhelpers.recording.analysis.episodes import Events
@@ -65,10 +66,17 @@ class ChartData(Events):
 
     @property
     def shown_members(self) -> tuple[str, ...]:
-        """The members that have a lane. A second instance may exist on some nodes only: those that have answered."""
+        """The members that have a lane, site by site. A second instance may exist only on those that have answered."""
+        order = [*self.sites.nodes, None]
+        members = sorted(self.members, key=lambda member: order.index(self.sites.site_of(member)))
         if self.header is None or self.header.scope.endswith("-main"):
-            return self.members
-        return tuple(member for member in self.members if member in self._answering)
+            return tuple(members)
+        return tuple(member for member in members if member in self._answering)
+
+    @property
+    def sites(self) -> Sites:
+        """The lab's sites; false if it has none."""
+        return (self.header and self.header.sites) or Sites()
 
     def feed(self, records: Iterable[Record]) -> None:
         """Add several records."""
@@ -105,7 +113,7 @@ class ChartData(Events):
             case ProgramEnd():
                 self._strip(record.client).exit = record
             case ClientEnd():
-                self._strip(record.client).ended_at = record.at
+                self._strip(record.client).end(record)
             case Awake():
                 self._stalls.add(record)
             case Attempt():

@@ -11,7 +11,7 @@ from labhelpers.recording.analysis.results import ClientResult, IncidentResult, 
 from labhelpers.recording.analysis.split_brain import WRITABLE
 from labhelpers.recording.analysis.timeline import AFTERMATH_SECONDS
 from labhelpers.recording.analysis.times import BRIEF_SECONDS, LEAST_GAP_SECONDS, MARK_DELAY_SECONDS
-from labhelpers.recording.analysis.wording import Outage, hiccup_sentence, lost_elsewhere_sentences
+from labhelpers.recording.analysis.wording import Outage, death_words, hiccup_sentence, lost_elsewhere_sentences
 from labhelpers.recording.charts.data import ChartData
 from labhelpers.recording.charts.markers import mark_words
 from labhelpers.recording.charts.strips import WAITING_SECONDS
@@ -70,6 +70,9 @@ def live_headline(chart_data: ChartData) -> Headline:
     elif latest and chart_data.end - latest[0].end < AFTERMATH_SECONDS / 2:
         writes = writes or tr("Writes succeed.")
     writes = writes and _with_client(writes, chart_data, since)
+    if client and client.died_with_site:
+        label, death = client_label(client.info.client), death_words(client.died_with_site)
+        writes = tr("Client {client}: {audit}.", client=label, audit=death)
     return Headline((*filter(None, (leader, writes)), *_lease(chart_data)), details)
 
 
@@ -92,7 +95,9 @@ def final_headline(
         leader = _final_leader(chart_data, outage, since, until)
         writes = _final_writes(chart_data, outage, since, fault)
         client = outage.client if outage else None
-        findings = list(filter(None, (leader, writes and _with_client(writes, chart_data, since, until, client))))
+        if writes and not (outage and outage.died_with_site):
+            writes = _with_client(writes, chart_data, since, until, client)
+        findings = list(filter(None, (leader, writes)))
     if findings and fault is not None and (not is_last or _has_earlier_effects(chart_data, since)):
         findings.insert(0, mark_words(fault) + tr(":"))
     split_brain = _split_brain(chart_data, since) if result is None else _final_split_brain(result)
@@ -114,7 +119,7 @@ def _other_clients(result: IncidentResult, described: Outage | None) -> Iterator
     for other in result.clients:
         if other.outage is None or described is None or other.outage.client == described.client:
             continue
-        if other.client.is_program or (described.is_over and not other.outage.is_over):
+        if other.client.is_program or other.client.site or (described.is_over and not other.outage.is_over):
             yield other.outage.client_sentence()
 
 
@@ -246,6 +251,8 @@ def _longest_pause(chart_data: ChartData, since: float, fault: Mark | None) -> s
 def _final_writes(chart_data: ChartData, outage: Outage | None, since: float, fault: Mark | None) -> str | None:
     if chart_data.main_client is None:
         return None
+    if outage is not None and outage.died_with_site:
+        return outage.client_sentence()
     if outage is not None and not outage.was_observed:
         return tr("The outage was not measured") + "."
     if any(pause.what == "waiting" for pause in chart_data.pauses) if outage is None else not outage.is_over:

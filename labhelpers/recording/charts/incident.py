@@ -123,6 +123,7 @@ def figure_of(chart_data: ChartData, axis: TimeAxis, headline: Headline, size: S
         "shapes": [*_shapes(markers, axis, bands), *_split_brain_frames(chart_data, axis, bands)],
         "barmode": "overlay",
     }
+    layout["shapes"] += [line(ends, (y, y), band.yaxis, FAINT, 1) for band in bands for y in band.borders]
     if size.usual_width:
         layout["uniformtext"] = {"mode": "hide", "minsize": FONT_PIXELS}
     else:  # the labels were chosen to fit, and Plotly would shrink them in a low bar

@@ -10,9 +10,9 @@ from operator import attrgetter
 
 from labhelpers.recording.analysis.lanes import LIMIT, Stretch
 from labhelpers.recording.analysis.pauses import NEIGHBOURS, SLOW_SHARE, find_gaps, least_gap_seconds
-from labhelpers.recording.analysis.wording import exit_words
+from labhelpers.recording.analysis.wording import death_words, exit_words
 from labhelpers.recording.charts.latency import LatencyCurve
-from labhelpers.recording.records import Attempt, ClientInfo, ProgramEnd
+from labhelpers.recording.records import Attempt, ClientEnd, ClientInfo, ProgramEnd
 from labhelpers.recording.stalls import Stall, notable, parts_outside
 
 WAITING_SECONDS = 1.0
@@ -23,13 +23,15 @@ class ClientStrip:
     """The strip of one client, built from its attempts.
 
     Attributes:
-        ended_at: The time at which the client was asked to stop, in monotonic seconds; None while it runs.
+        ended_at: The time at which the client was asked to stop or died, in monotonic seconds; None while it runs.
+        died_with_site: The site with which it died, if any.
         exit: The end of a user's program that exited by itself.
         latency: The duration of its commits.
     """
 
     def __init__(self, info: ClientInfo) -> None:
         self.ended_at: float | None = None
+        self.died_with_site: str | None = None
         self.exit: ProgramEnd | None = None
         self.latency = LatencyCurve()
         self._began_at: float | None = None
@@ -44,6 +46,11 @@ class ClientStrip:
         earlier, self._commits = self._commits, []
         for stretch in earlier:
             self._append(stretch)
+
+    def end(self, end: ClientEnd) -> None:
+        """Record the client's end, unless it has died before."""
+        if self.ended_at is None:
+            self.ended_at, self.died_with_site = end.at, end.died_with_site
 
     def attempted(self, attempt: Attempt, *, is_lost: bool = False) -> None:
         """Record the client's next attempt.
@@ -90,13 +97,17 @@ class ClientStrip:
 
         Returns:
             In time order: ``writing`` and ``lost``, with the acknowledging node as their note; ``interrupted``, for a
-            pause that has ended; ``waiting``, for one that has not; and ``exited``, with the words for it as its note.
+            pause that has ended; ``waiting``, for one that has not; and ``exited`` or ``died``, with the words for it
+            as its note.
         """
         if self._began_at is None:
             return []
         end = now if self.ended_at is None else self.ended_at
         exited = []
-        if self.exit is not None and self.exit.status is not None:
+        if self.died_with_site and not (self.exit and self.exit.at < end):
+            end = max([end, *(stretch.end for stretch in self._commits[-1:])])
+            exited = [Stretch(end, max(now, end), "died", note=death_words(self.died_with_site))]
+        elif self.exit is not None and self.exit.status is not None:
             exited = [Stretch(self.exit.at, max(end, self.exit.at), "exited", note=exit_words(self.exit.status))]
             end = self.exit.at
         pauses = self._pauses(stalls, end)

@@ -134,7 +134,7 @@ def client_bars(chart_data: ChartData, axis: TimeAxis) -> list[Bar]:
     """Build the bars of the clients' strips.
 
     Returns:
-        The bars: green for commits, red for a time without any, purple for lost ones, and empty after an exit.
+        The bars: green for commits, red for a time without any, purple for lost ones, and empty after its end.
     """
     return [
         _client_bar(row, stretch)
@@ -152,6 +152,8 @@ def _client_bar(row: int, stretch: Stretch) -> Bar:
     if stretch.what == "lost":
         labels = [loss_words(node), tr("lost")]
         return Bar(row, stretch, Style(palette.PLUM, ON_SOLID, line=ON_SOLID), labels)
+    if stretch.what == "died":
+        return Bar(row, stretch, Style(CLEAR, line=HATCH), [stretch.note, tr("died")])
     if stretch.what == "exited":
         return Bar(row, stretch, Style(CLEAR, line=RED), [stretch.note, tr("exited")])
     waited = in_seconds(stretch.seconds, 0) if stretch.what == "waiting" else seconds(stretch.seconds)

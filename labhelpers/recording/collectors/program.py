@@ -9,9 +9,9 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from labhelpers.common.environment import for_python, python_argv
+from labhelpers.common.environment import for_python
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.lab.clients.postgres import CLIENT_DATABASE, CLIENT_ROLE, Postgres, SqlError
@@ -19,8 +19,9 @@ from labhelpers.recording.analysis.audit import Account, account_for, duplicates
 from labhelpers.recording.analysis.contradictions import impossible_commit
 from labhelpers.recording.analysis.wording import contradiction_words, slow_pattern_words
 from labhelpers.recording.collectors.relay import RelaySettings
+from labhelpers.recording.collectors.resolver import Resolver
 from labhelpers.recording.collectors.workload import UNDEFINED_TABLE
-from labhelpers.recording.collectors.workload_launcher import ClientProcess
+from labhelpers.recording.collectors.workload_launcher import ClientProcess, namespace_of
 from labhelpers.recording.records import PROGRAM, Attempt, ClientInfo
 from labhelpers.recording.storage import Recording
 
@@ -55,6 +56,8 @@ class Program:
             nothing but UUIDs counts. Other lines are the program's log.
         failed: A regular expression that finds a failed attempt in a line of that log. Without it, their number is
             unknown.
+        site: The site in which it runs. It then has that site's distances, losses and partitions, and dies with it.
+            ``localhost`` is the site's; its account, files, environment and DNS stay yours.
 
     Raises:
         UsageError: ``argv`` is not a list of words, ``name`` is empty or too long, ``pattern`` has no group ``key``, or
@@ -68,6 +71,7 @@ class Program:
     env: Mapping[str, object] = field(default_factory=dict, repr=False)
     pattern: str | None = None
     failed: str | None = None
+    site: str | None = None
 
     def __post_init__(self) -> None:
         if isinstance(self.argv, str | bytes) or not isinstance(self.argv, Sequence) or not self.argv:
@@ -110,6 +114,12 @@ def _groups(pattern: object) -> Collection[str] | None:
         return None
 
 
+def _umask() -> int:
+    """Return this process's umask, which ``sudo`` changes. ``os.umask`` would set it for all threads meanwhile."""
+    status = Path("/proc/self/status").read_bytes()
+    return int(status.partition(b"\nUmask:")[2].split()[0], 8)
+
+
 class UnknownLossError(LabError):
     """A program's keys cannot show which of its commits were lost."""
 
@@ -131,6 +141,9 @@ class ProgramClient(ClientProcess):
         self.program = program
         self._lab = lab
         self._stored_before: Collection[str] = ()
+        self._resolver: Resolver | None = None
+        if program.site is not None:
+            self.namespace, self.site = namespace_of(lab, program.site), program.site
         topology = lab.topology
         libpq = {
             "PGHOST": ",".join(topology.node(member).address for member in topology.postgres),
@@ -145,12 +158,15 @@ class ProgramClient(ClientProcess):
         variables = {**inherited, **PLAIN_OUTPUT, **libpq, **program.env}
         environment = {name: str(value) for name, value in variables.items() if value is not None}
         argv = [str(word) for word in program.argv]
-        self._settings = RelaySettings(self.name, argv, environment, program.pattern, program.failed)
+        self._settings = RelaySettings(self.name, argv, environment, program.pattern, program.failed, _umask())
         self.postgres = Postgres(topology, lambda _: environment.get("PGPASSWORD") or lab.secret(CLIENT_ROLE))
 
     def info(self) -> ClientInfo:
         """Return the record that describes this client, stamped with the current time."""
-        return ClientInfo(time.monotonic(), self.name, prints_failures=self.program.failed is not None)
+        prints_failures = self.program.failed is not None
+        return ClientInfo(
+            time.monotonic(), self.name, namespace=self.namespace, prints_failures=prints_failures, site=self.site
+        )
 
     def start(self, log: Path) -> None:
         """Note the keys that are stored already, and start the program.
@@ -164,8 +180,17 @@ class ProgramClient(ClientProcess):
         if self.program.stored is not None:
             self._stored_before = self._stored_keys(self._lab.patroni.wait_for_leader(), may_lack_table=True)
         # In its own session, because Jupyter kills the kernel's whole process group, and the relay must clean up.
-        argv = python_argv("labhelpers.recording.collectors.relay")
-        self._spawn(argv, self._settings.to_line(), log, env=for_python(), start_new_session=True)
+        apart: dict[str, Any] = {"start_new_session": True}
+        if self.namespace:
+            self._resolver = Resolver(self.namespace)
+            apart = {"process_group": 0}  # sudo remembers a password only within a session
+        self._spawn("labhelpers.recording.collectors.relay", self._settings.to_line(), log, env=for_python(), **apart)
+
+    def stop(self) -> None:
+        """Stop the program, its children and its resolver. May be called twice, or before ``start``."""
+        super().stop()
+        if self._resolver is not None:
+            self._resolver.close()
 
     def check_keys(self, commits: Sequence[Attempt]) -> None:
         """Verify, before any incident, that ``stored`` returns everything that the program has printed.

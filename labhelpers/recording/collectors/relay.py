@@ -38,13 +38,14 @@ PR_SET_CHILD_SUBREAPER = 36
 
 @dataclass(frozen=True, slots=True)
 class RelaySettings:
-    """The client's name in the records, and the program's command line, whole environment and patterns."""
+    """The client's name in the records, and the program's command line, whole environment, patterns and umask."""
 
     client: str
     argv: list[str]
     environment: dict[str, str]
     pattern: str | None
     failed: str | None = None
+    umask: int = -1
 
     def to_line(self) -> str:
         """Return the settings as one line of JSON, with its newline."""
@@ -75,6 +76,7 @@ class Relay:
             process = subprocess.Popen(
                 settings.argv,
                 env=settings.environment,
+                umask=settings.umask,
                 stdin=subprocess.DEVNULL,
                 stdout=self._terminal,
                 stderr=self._stderr_end,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import secrets
 import subprocess
 import time
@@ -14,14 +13,17 @@ from typing import TYPE_CHECKING, Any
 
 from psycopg.conninfo import make_conninfo
 
-from labhelpers.common.environment import PYTHON, as_child, for_python, python_argv
+from labhelpers import incidents
+from labhelpers.common.environment import as_child, for_python, python_argv
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents.client_namespace import ClientNetwork
-from labhelpers.lab.nodes.host import root_argv
+from labhelpers.incidents.journal import Incident
+from labhelpers.recording.collectors.namespace import argv_in
 from labhelpers.recording.collectors.workload import GRACE_SECONDS, ClientSettings
-from labhelpers.recording.records import ORDINARY_CLIENT, ClientInfo
+from labhelpers.recording.records import ORDINARY_CLIENT, SITE_POWER_CUT, ClientInfo
 from labhelpers.recording.storage import RecordingWriter
 
 if TYPE_CHECKING:
@@ -53,10 +55,11 @@ class ClientSpec:
 
     Attributes:
         pinned_to: The only node to connect to; None to connect to whichever node accepts writes.
-        name: The prefix of the client's name; by default ``app``, or ``at-NODE`` for a pinned client.
+        name: The prefix of the client's name; by default ``app``, ``app-in-SITE``, or ``at-NODE`` for a pinned client.
         rate: Commits a second; by default 20, or 50 for a pinned client.
         own_network: Whether to run in the lab's client network namespace, which can be partitioned from a node.
         proxy: The node or virtual IP address, and the port, through which the leader is reached.
+        site: The site in which it runs, and with which it dies; None to be near all nodes.
     """
 
     pinned_to: str | None = None
@@ -64,6 +67,7 @@ class ClientSpec:
     rate: float | None = None
     own_network: bool = False
     proxy: tuple[str, int] | None = None
+    site: str | None = None
 
 
 class ClientProcess(ABC):
@@ -73,11 +77,13 @@ class ClientProcess(ABC):
         name: The client's name in the records.
         pinned_to: The only node that it connects to, if any.
         namespace: The network namespace in which it runs, if any.
+        site: The site to which that namespace belongs, if any.
         virtual_ip: The virtual IP address that it connects to, if any.
     """
 
     pinned_to: str | None = None
     namespace: str | None = None
+    site: str | None = None
     virtual_ip: str | None = None
     _exit_seconds = GRACE_SECONDS + 2
 
@@ -94,7 +100,8 @@ class ClientProcess(ABC):
     def start(self, log: Path) -> None:
         """Start the process, which appends its records to the file ``log``."""
 
-    def _spawn(self, argv: list[str], settings: str, log: Path, *, env: dict[str, str], **options: Any) -> None:
+    def _spawn(self, module: str, settings: str, log: Path, *, env: dict[str, str], **options: Any) -> None:
+        argv = argv_in(self.namespace, module) if self.namespace else python_argv(module)
         with contextlib.closing(RecordingWriter(log)) as file:
             self._process = subprocess.Popen(
                 argv, stdin=subprocess.PIPE, stdout=file.descriptor, stderr=subprocess.PIPE, env=env, **options
@@ -109,6 +116,11 @@ class ClientProcess(ABC):
         """True while the client's process is alive."""
         return self._process is not None and self._process.poll() is None
 
+    @property
+    def has_died(self) -> bool:
+        """True if the client's process has exited before it was asked to stop."""
+        return self._process is not None and not self._stopped and not self.running
+
     def check(self) -> None:
         """Verify that the client's process has not exited unexpectedly.
 
@@ -116,7 +128,7 @@ class ClientProcess(ABC):
             LabError: The process exited before it was asked to stop.
         """
         process = self._process
-        if process is None or self._stopped or process.poll() is None:
+        if process is None or not self.has_died:
             return
         lines = (process.stderr.read() if process.stderr else b"").decode("utf-8", "replace").splitlines()
         raise LabError(
@@ -164,6 +176,7 @@ class Client(ClientProcess):
         name: The prefix of the client's name, to which a random suffix is added.
         rate: Commits a second; by default ``RATE``, or ``PINNED_RATE`` for a pinned client.
         namespace: The network namespace to run in, if any.
+        site: The site to which that namespace belongs, if any.
         statement_timeout_seconds: The time to wait for a silent server or, with ``proxy``, for any commit. A pinned
             client has no timeout.
         proxy: The node or virtual IP address, and the port, to connect to instead of the PostgreSQL nodes.
@@ -180,6 +193,7 @@ class Client(ClientProcess):
         name: str | None = None,
         rate: float | None = None,
         namespace: str | None = None,
+        site: str | None = None,
         statement_timeout_seconds: float = STATEMENT_TIMEOUT_SECONDS,
         proxy: tuple[str, int] | None = None,
     ) -> None:
@@ -187,10 +201,11 @@ class Client(ClientProcess):
         if pinned_to is not None:
             topology.node(pinned_to)
         self.pinned_to = pinned_to
-        self.namespace = namespace
+        self.namespace, self.site = namespace, site
         self.virtual_ip = proxy[0] if proxy and proxy[0].startswith(f"{topology.network}.") else None
         self.rate = rate if rate is not None else (PINNED_RATE if pinned_to else RATE)
-        super().__init__(f"{name or (f'at-{pinned_to}' if pinned_to else ORDINARY_CLIENT)}-{secrets.token_hex(3)}")
+        prefix = f"at-{pinned_to}" if pinned_to else f"{ORDINARY_CLIENT}-in-{site}" if site else ORDINARY_CLIENT
+        super().__init__(f"{name or prefix}-{secrets.token_hex(3)}")
         if pinned_to is None:
             if proxy is None:
                 base = lab.postgres.conninfo(list(topology.postgres), attributes="read-write")
@@ -214,7 +229,7 @@ class Client(ClientProcess):
 
     def info(self) -> ClientInfo:
         """Return the record that describes this client, stamped with the current time."""
-        return ClientInfo(time.monotonic(), self.name, self.pinned_to, self.rate, self.namespace)
+        return ClientInfo(time.monotonic(), self.name, self.pinned_to, self.rate, self.namespace, site=self.site)
 
     def start(self, log: Path) -> None:
         """Start the client's process.
@@ -225,18 +240,7 @@ class Client(ClientProcess):
         Raises:
             HostError: Entering the network namespace requires root, which is not available.
         """
-        argv = python_argv("labhelpers.recording.collectors.workload")
-        if self.namespace:
-            env_argv = ["env", *(f"{name}={value}" for name, value in PYTHON.items())]  # sudo drops them
-            argv = root_argv(["ip", "netns", "exec", self.namespace, *_as_this_user([*env_argv, *argv])])
-        self._spawn(argv, self.settings.to_line(), log, **as_child(for_python()))
-
-
-def _as_this_user(argv: list[str]) -> list[str]:
-    """Wrap a command so that it runs as this user after root has entered the network namespace."""
-    if os.geteuid() == 0:
-        return argv
-    return ["setpriv", f"--reuid={os.getuid()}", f"--regid={os.getgid()}", "--init-groups", *argv]
+        self._spawn("labhelpers.recording.collectors.workload", self.settings.to_line(), log, **as_child(for_python()))
 
 
 def make_client(lab: Lab, spec: ClientSpec | Client) -> Client:
@@ -250,8 +254,32 @@ def make_client(lab: Lab, spec: ClientSpec | Client) -> Client:
     """
     if isinstance(spec, Client):
         return spec
-    namespace = ClientNetwork(lab.topology).ensure() if spec.own_network else None
-    return Client(lab, spec.pinned_to, name=spec.name, rate=spec.rate, namespace=namespace, proxy=spec.proxy)
+    namespace = namespace_of(lab, spec.site) if spec.own_network or spec.site is not None else None
+    return Client(
+        lab, spec.pinned_to, name=spec.name, rate=spec.rate, namespace=namespace, site=spec.site, proxy=spec.proxy
+    )
+
+
+def namespace_of(lab: Lab, site: str | None) -> str:
+    """Return the network namespace of a site's clients, or that of the client in no site. Create it if necessary.
+
+    Raises:
+        UsageError: The lab has no such site.
+        LabError: The site has no power.
+    """
+    network = ClientNetwork(lab.topology, site)
+    if site is not None and power_cut_of(lab, site):
+        heal = command_hint("heal", lab.name)
+        raise LabError(
+            tr("Site {site} has no power, so no client can run there. Restore it: {heal}", site=site, heal=heal)
+        )
+    return network.ensure()
+
+
+def power_cut_of(lab: Lab, site: str) -> Incident | None:
+    """Return the incident that has cut a site's power, or is doing so; None if it has power."""
+    cuts = (entry for entry in incidents.active(lab) if entry.kind == SITE_POWER_CUT)
+    return next((entry for entry in cuts if site in lab.topology.sites.within(entry.nodes)), None)
 
 
 def leave_client_network(lab: Lab) -> None:

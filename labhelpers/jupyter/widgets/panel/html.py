@@ -5,6 +5,8 @@ The style uses JupyterLab's own CSS variables, so that light and dark themes nee
 
 from __future__ import annotations
 
+from itertools import groupby
+from operator import attrgetter
 from pathlib import Path
 
 from markupsafe import Markup
@@ -20,9 +22,19 @@ _SYMBOLS = {"frozen": "❄", "stopped": "□", "unknown": "○", "running": "●
 
 
 def chips_html(state: PanelState, topology: Topology) -> Markup:
-    """Render the row of node chips."""
-    chips = Markup().join(_chip_html(chip, colour_of(chip.node, topology)) for chip in state.chips)
+    """Render the row of node chips, with a frame around those of each site."""
+    chips = Markup()
+    for site, own in groupby(state.chips, attrgetter("site")):
+        html = Markup().join(_chip_html(chip, colour_of(chip.node, topology)) for chip in own)
+        chips += _site_html(site, html) if site else html
     return markup('<div class="workshop-chips" role="list" aria-label="{}">{}</div>', tr("The nodes now"), chips)
+
+
+def _site_html(site: str, chips: Markup) -> Markup:
+    template = (
+        '<div class="workshop-site" role="listitem"><b>{}</b><div class="workshop-chips" role="list">{}</div></div>'
+    )
+    return markup(template, tr("Site {site}", site=site), chips)
 
 
 def _chip_html(chip: Chip, colour: str) -> Markup:

@@ -5,7 +5,8 @@ Nothing here tells what an incident will do: the chapters ask the trainee to pre
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import chain
 from typing import Literal
 
 from labhelpers.common.i18n import state_text, tr
@@ -26,11 +27,13 @@ class Chip:
         node: The node's name.
         status: Its role or state, in a word or two.
         shape: The chip's style, which tells the state without relying on colour.
+        site: Its site, if any.
     """
 
     node: str
     status: str
     shape: Shape
+    site: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +67,7 @@ class PanelState:
     """The chips and buttons of the panel at one moment.
 
     Attributes:
-        chips: One chip for each node.
+        chips: One chip for each node, site by site.
         buttons: The catalogue's buttons, then those of other running incidents.
         anything_to_heal: True if an incident is running, or a node is not.
     """
@@ -80,8 +83,10 @@ def panel_state(lab_state: LabState, *, busy: str = "") -> PanelState:
     Args:
         busy: A sentence about the work in progress, during which no button can be pressed; empty if there is none.
     """
+    sites = lab_state.topology.sites
+    nodes = dict.fromkeys([*chain.from_iterable(sites.nodes.values()), *lab_state.topology.names])
     return PanelState(
-        chips=tuple(_chip(node, lab_state) for node in lab_state.topology.names),
+        chips=tuple(replace(_chip(node, lab_state), site=sites.site_of(node)) for node in nodes),
         buttons=tuple(_button(kind, lab_state, busy) for kind in CATALOGUE.values())
         + tuple(_undo_button(entry.id, entry, busy) for entry in _incidents_without_button(lab_state)),
         anything_to_heal=bool(lab_state.active) or any(state != "running" for state in lab_state.states.values()),

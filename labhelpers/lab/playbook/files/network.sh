@@ -56,7 +56,8 @@ delete table ip $table
 table ip $table {
   chain postrouting {
     type nat hook postrouting priority srcnat;
-    ip saddr { $nodes } ip daddr != $subnet masquerade
+    # Also for a program in a site. On lxc-net's bridge, lxc-net does that.
+    ip saddr { $protected } ip daddr != $subnet masquerade
   }
   chain forward {
     type filter hook forward priority filter;
