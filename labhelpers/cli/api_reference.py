@@ -86,7 +86,7 @@ or when the process that injected it has exited.""",
 The simulation runs the code of Patroni on virtual time, with a simulated etcd, PostgreSQL and network. It needs neither
 a lab nor root. The same seed gives the same result.""",
     "sites": """\
-A site's name stands for its nodes, and clients can run in a site. [Sites](../sites.md) describes what can happen to them.""",
+A site's name stands for its nodes, and clients can run in a site. See [Sites](../sites.md).""",
     "widgets": """\
 The widgets need a notebook. `panel` is the incident panel, `nodemap` a map of the nodes, `partition` the explorer of
 network partitions, `quorum` the explorer of etcd majorities, and `simulator` a simulated cluster that needs no lab.""",

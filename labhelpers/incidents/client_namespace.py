@@ -33,6 +33,10 @@ class ClientNetwork:
         self._link = self._endpoint.link
         self.namespace = f"{topology.group}.{site}" if site else f"{topology.group}-client"
 
+    def in_site(self, site: str | None) -> ClientNetwork:
+        """Return the namespace of one of the same lab's sites."""
+        return ClientNetwork(self._topology, site)
+
     @property
     def exists(self) -> bool:
         """True if the namespace exists."""
@@ -91,10 +95,10 @@ class ClientNetwork:
         """Remove the namespace and its link, if they exist."""
         _remove(NETWORK_DEVICES.glob(self._link), NAMESPACES.glob(self.namespace))
 
-
-def remove_site_namespaces(topology: Topology) -> None:
-    """Remove the namespaces and links of all sites that a lab has, or has had."""
-    _remove(NETWORK_DEVICES.glob(f"{topology.prefix}-{CLIENT}[0-9]"), NAMESPACES.glob(f"{topology.group}.*"))
+    def remove_sites(self) -> None:
+        """Remove the namespaces and links of all sites that the lab has, or has had."""
+        topology = self._topology
+        _remove(NETWORK_DEVICES.glob(f"{topology.prefix}-{CLIENT}[0-9]"), NAMESPACES.glob(f"{topology.group}.*"))
 
 
 def _remove(links: Iterable[Path], namespaces: Iterable[Path]) -> None:

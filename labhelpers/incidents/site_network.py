@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labhelpers.incidents.client_namespace import ClientNetwork, remove_site_namespaces
+from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.network_faults import endpoints, with_clients
 
@@ -54,7 +54,7 @@ def ensure(driver: LabDriver) -> None:
 def remove(driver: LabDriver) -> None:
     """Remove the relay and the namespaces, also those of sites that the lab no longer has."""
     stop_relay(driver, RELAY)
-    remove_site_namespaces(driver.topology)
+    driver.client_network.remove_sites()
 
 
 def _lacks_relay(driver: LabDriver) -> bool:
@@ -66,6 +66,6 @@ def _lacks_relay(driver: LabDriver) -> bool:
 
 def _client_networks(driver: LabDriver) -> list[ClientNetwork]:
     """Return the namespaces of the sites in which a node has power."""
-    state = driver.containers.state
-    powered = (site for site, nodes in driver.topology.sites.nodes.items() if set(map(state, nodes)) != {"stopped"})
-    return [ClientNetwork(driver.topology, site) for site in powered]
+    sites = driver.topology.sites.nodes
+    powered = (site for site, nodes in sites.items() if any(driver.containers.state(n) != "stopped" for n in nodes))
+    return [driver.client_network.in_site(site) for site in powered]

@@ -39,6 +39,9 @@ class ScriptedContainers(dict[str, str]):
         self.failing: dict[str, BaseException] = {}
         self.failing_once: dict[str, BaseException] = {}
 
+    def state(self, name: str) -> str:
+        return self[name]
+
     def states(self) -> Mapping[str, str]:
         return dict(self)
 
@@ -111,8 +114,8 @@ class ScriptedNetwork:
         self.output = ""
         """The output of any script on the host."""
 
-    def block(self, tag: str, directions: Iterable[Direction], percent: float = 100) -> None:
-        self.cuts[tag] = set(directions)
+    def block(self, tag: str, directions: Iterable[Direction], percent: float = 100, periods=()) -> None:
+        self.cuts[tag], self.periods = set(directions), periods
 
     def unblock(self, tag: str) -> None:
         self.cuts.pop(tag, None)
@@ -156,6 +159,9 @@ class ScriptedNetwork:
     def set_link(self, node: str, *, up: bool) -> None:
         (self.down.discard if up else self.down.add)(node)
 
+    def unplug(self, names: Sequence[str]) -> None:
+        self.down.update(name for name in names if not name.startswith("client"))
+
     def run(self, scripts: Mapping[str, str]) -> str:
         self.scripts += scripts.items()
         return self.output
@@ -194,13 +200,26 @@ class ScriptedCpuLimits(dict[str, float]):
 
 class ScriptedClientNetwork:
     def __init__(self) -> None:
-        self.left = False
+        self.left = self.is_whole = self.was_killed = False
+        self.sites: dict[str, ScriptedClientNetwork] = {}
+
+    def in_site(self, site: str) -> ScriptedClientNetwork:
+        return self.sites.setdefault(site, ScriptedClientNetwork())
 
     def is_left_behind(self) -> bool:
         return self.left
 
+    def ensure(self) -> None:
+        self.is_whole = True
+
+    def kill_processes(self) -> None:
+        self.was_killed = True
+
     def remove(self) -> None:
-        self.left = False
+        self.left = self.is_whole = False
+
+    def remove_sites(self) -> None:
+        self.sites.clear()
 
 
 class ScriptedCluster:

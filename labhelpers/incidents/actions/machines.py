@@ -17,7 +17,6 @@ from labhelpers.incidents.actions.base import (
     start_or_thaw,
     wait_until_reachable,
 )
-from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.network_faults import with_clients
 from labhelpers.simulation import Fault
@@ -100,7 +99,7 @@ class SitePowerCut(BaseAction, frozen=True, tag="site-power-cut"):
         sites = driver.topology.sites
         driver.network.unplug(with_clients(sites, self.nodes))
         silent_since = time.monotonic()
-        clients = ClientNetwork(driver.topology, sites.site_of(self.nodes[0]))
+        clients = driver.client_network.in_site(sites.site_of(self.nodes[0]))
         clients.kill_processes()
         clients.remove()  # or its closed sockets would send their FIN when the power is back
         with ThreadPoolExecutor(len(self.nodes)) as pool:

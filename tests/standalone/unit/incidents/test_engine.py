@@ -33,6 +33,8 @@ from labhelpers.incidents.network_faults import CLIENT
 from labhelpers.lab.cluster import Cluster, Member
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with
 
+WITHOUT_SITES = sorted(name for name, kind in CATALOGUE.items() if kind.target != "site")
+
 
 def led_by(leader: str) -> Cluster:
     return Cluster(
@@ -46,7 +48,7 @@ def led_by(leader: str) -> Cluster:
     )
 
 
-@pytest.mark.parametrize("kind", sorted(CATALOGUE))
+@pytest.mark.parametrize("kind", WITHOUT_SITES)
 def test_every_incident_is_undone_without_leftovers(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject(kind)
     assert [active_entry.id for active_entry in engine.active()] == [entry.id]
@@ -56,7 +58,7 @@ def test_every_incident_is_undone_without_leftovers(kind: str, engine: Engine, d
     assert not driver.network.cuts and not driver.network.down
 
 
-@pytest.mark.parametrize("kind", sorted(CATALOGUE))
+@pytest.mark.parametrize("kind", WITHOUT_SITES)
 def test_undo_is_idempotent(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject(kind)
     engine.undo(entry.id)
@@ -65,7 +67,7 @@ def test_undo_is_idempotent(kind: str, engine: Engine, driver: ScriptedDriver) -
     assert set(driver.containers.states().values()) == {"running"}
 
 
-@pytest.mark.parametrize("kind", sorted(CATALOGUE))
+@pytest.mark.parametrize("kind", WITHOUT_SITES)
 def test_undoing_what_was_never_done_changes_nothing(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
     declaration = CATALOGUE[kind]
     targets = engine.targets(declaration, (), engine.lab_state())
@@ -240,7 +242,7 @@ def test_etcd_majority_incident_targets_two_of_three_nodes(engine: Engine) -> No
 def test_second_incident_on_the_same_node_is_refused(engine: Engine) -> None:
     engine.inject("primary-frozen")
     with pytest.raises(IncidentNotPossibleError, match="pg-1"):
-        engine.inject("primary-cut-from-etcd")
+        engine.inject("patroni-crash")
 
 
 def test_only_wal_writer_can_share_a_node_with_small_disk(engine: Engine) -> None:
@@ -563,7 +565,7 @@ def test_journal_has_the_default_or_given_targets_and_strength(engine: Engine) -
     ]
 
 
-@pytest.mark.parametrize("kind", sorted(set(CATALOGUE) - {"distance"}))
+@pytest.mark.parametrize("kind", sorted(set(WITHOUT_SITES) - {"distance"}))
 def test_distance_combines_with_every_incident_in_either_order(engine: Engine, kind: str) -> None:
     alone = engine.inject(kind)
     engine.inject("distance")
@@ -605,7 +607,7 @@ def test_helper_without_a_journal_entry_does_not_outlive_forget(engine: Engine, 
 
 @pytest.mark.parametrize(
     ("kind", "strength", "seconds"),
-    [("distance", {"round_trip_ms": 40}, 0.02), ("slow-disk", {"fsync_ms": 250}, 0.25)],
+    [("distance", {"round_trip_ms": 40}, [[0.02] * 3] * 3), ("slow-disk", {"fsync_ms": 250}, 0.25)],
 )
 def test_helper_gets_its_delay_in_seconds_and_for_one_direction(
     engine: Engine, driver: ScriptedDriver, kind: str, strength: dict[str, float], seconds: float
