@@ -5,7 +5,8 @@ Nothing here tells what an incident will do: the chapters ask the trainee to pre
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import Literal
 
@@ -46,7 +47,7 @@ class IncidentButton:
         label: The button's label, which names the present target.
         obstacle: A sentence that says why the button can't be pressed now; empty if it can.
         incident_id: The id of the running incident; otherwise None.
-        strength: The strength of the running incident, if it has one.
+        strength: The strengths of the running incident, by their names.
     """
 
     key: str
@@ -54,7 +55,7 @@ class IncidentButton:
     label: str
     obstacle: str = ""
     incident_id: str | None = None
-    strength: float | None = None
+    strength: Mapping[str, float] = field(default_factory=dict, hash=False)
 
     @property
     def runs(self) -> bool:
@@ -125,16 +126,17 @@ def _button(kind: IncidentSpec, lab_state: LabState, busy: str) -> IncidentButto
         groups = choose(kind.id, kind.target, lab_state)
     except IncidentNotPossibleError as error:
         return IncidentButton(kind.id, title, title, tr("Not possible now: {why}.", why=error.why))
-    return IncidentButton(kind.id, title, kind.button.translate(nodes=named(*groups)), busy)
+    sites = lab_state.topology.sites.names_of(groups) if kind.target == "site" else ()
+    return IncidentButton(kind.id, title, kind.button.translate(nodes=named(sites) or named(*groups)), busy)
 
 
 def _undo_button(key: str, entry: Incident, busy: str) -> IncidentButton:
     """Return the button of a running incident, whose kind need not be in the catalogue."""
-    kind, nodes = CATALOGUE.get(entry.kind), " ".join(entry.nodes)
+    kind, nodes = CATALOGUE.get(entry.kind), " ".join(entry.sites or entry.nodes)
     title = str(kind.title) if kind else title_of(entry.kind).capitalize()
     label = kind.undo_button.translate(nodes=nodes) if kind else tr("Thaw {nodes}", nodes=nodes)
     return IncidentButton(
-        key, f"{title} ({entry.where})", label, busy, entry.id, next(iter(entry.strength.values()), None)
+        key, f"{title} ({entry.where})", label, busy, entry.id, entry.strength
     )
 
 

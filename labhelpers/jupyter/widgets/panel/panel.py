@@ -101,9 +101,9 @@ class Panel:
         return self._submit(kind, lambda: self._inject(kind, nodes, strength))
 
     def _inject(self, kind: str, nodes: Sequence[str], strength: dict[str, float]) -> Incident:
-        if not strength and (own := next(iter(incidents.kind_of(kind).strengths), None)):
-            strength = {own.name: own.from_field(self.view.fields[kind].value)}
-        return incidents.inject(self.lab, kind, *nodes, owned=True, **strength)
+        missing = (one for one in incidents.kind_of(kind).strengths if one.name not in strength)
+        typed = {one.name: one.from_field(self.view.fields[one.name].value) for one in missing}
+        return incidents.inject(self.lab, kind, *nodes, owned=True, **typed, **strength)
 
     def _heal_clicked(self) -> Future[HealReport] | None:
         return self._submit("heal", self._heal)

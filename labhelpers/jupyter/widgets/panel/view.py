@@ -34,7 +34,7 @@ class PanelView:
         kinds: As above. A change takes effect at the next ``show``.
         buttons: The always visible buttons, by key.
         menu_buttons: The buttons in the menu, by key.
-        fields: The field for the strength of each incident that has one, shown before each of its buttons.
+        fields: The field for each strength, by its name. It is shown before each button of its incident.
     """
 
     def __init__(
@@ -48,10 +48,10 @@ class PanelView:
         self.buttons: dict[str, w.Button] = {}
         self.menu_buttons = {kind: self._new_button(kind) for kind in CATALOGUE}
         self._menu_texts = {kind: w.HTML() for kind in CATALOGUE}
-        self.fields = {kind: _new_field(spec.strengths[0]) for kind, spec in CATALOGUE.items() if spec.strengths}
-        self._pairs = {kind: w.HBox([field, self._new_button(kind)]) for kind, field in self.fields.items()}
-        columns = (self._menu_texts, self.fields, self.menu_buttons)
-        entries = [w.HBox([column[kind] for column in columns if kind in column]) for kind in CATALOGUE]
+        self.fields = {one.name: _new_field(one) for spec in CATALOGUE.values() for one in spec.strengths}
+        fields = {kind: [self.fields[one.name] for one in spec.strengths] for kind, spec in CATALOGUE.items()}
+        self._pairs = {kind: w.HBox([*own, self._new_button(kind)]) for kind, own in fields.items() if own}
+        entries = [w.HBox([self._menu_texts[kind], *own, self.menu_buttons[kind]]) for kind, own in fields.items()]
         self._menu = w.VBox(entries, layout=w.Layout(display="none")).add_class("workshop-menu")
         self._menu_toggle = w.Button(description=tr("All incidents") + " ▾").add_class("workshop-all")
         self._menu_toggle.on_click(lambda _: self._show_menu(self._menu.layout.display == "none"))
@@ -108,17 +108,17 @@ class PanelView:
             self._heading.value = markup("<b>{}</b>", tr("Incidents in this chapter")) if self.kinds else ""
             running = [button.key for button in state.buttons if button.runs]
             keys = list(dict.fromkeys([*self.kinds, *running]))
-            known = self.buttons | {kind: pair.children[1] for kind, pair in self._pairs.items()}
+            known = self.buttons | {kind: pair.children[-1] for kind, pair in self._pairs.items()}
             self.buttons = {key: known.get(key) or self._new_button(key) for key in keys}
             for button in state.buttons:
                 for widget in self._widgets_of(button.key):
                     self._show_button(widget, button, busy=button.key in busy)
                 if button.key in self._menu_texts:
                     self._menu_texts[button.key].value = menu_entry_html(button)
-                if field := self.fields.get(button.key):
-                    field.disabled = button.runs
-                    if button.strength is not None:
-                        field.value = short_decimal(button.strength)
+                    for name in (strength.name for strength in CATALOGUE[button.key].strengths):
+                        self.fields[name].disabled = button.runs
+                        if name in button.strength:
+                            self.fields[name].value = short_decimal(button.strength[name])
             self._row.children = tuple(self._pairs.get(key, widget) for key, widget in self.buttons.items())
             _set_class(self._heal, "workshop-busy", "heal" in busy)
             self.show_message(message)

@@ -320,7 +320,7 @@ def test_chip_translates_patronis_state(engine: Engine, state: str) -> None:
 
 def test_field_shows_the_strength_of_its_running_incident(engine: Engine, driver: ScriptedDriver) -> None:
     view = PanelView(driver.topology, [], on_incident=print, on_heal=print)
-    field = view.fields["slow-disk"]
+    field = view.fields["fsync_ms"]
     entry = engine.inject("slow-disk", strength={"fsync_ms": 250})
     view.show(state_of(engine), "", busy=set())
     assert (field.value, field.disabled) == ("250", True)
@@ -344,7 +344,7 @@ def test_field_shows_the_strength_of_its_running_incident(engine: Engine, driver
 def test_field_injects_what_was_typed_or_nothing(panel: Panel, engine: Engine, monkeypatch, typed, result) -> None:
     monkeypatch.setattr("labhelpers.incidents._refuse_while_busy", lambda _: None)
     panel.refresh()
-    panel.view.fields["packet-loss"].value = typed
+    panel.view.fields["loss_percent"].value = typed
     error = panel._button_clicked("packet-loss").exception(10)
     assert [entry.summary for entry in engine.active()] == ([] if error else [result])
     assert not error or panel._message.startswith(result)
