@@ -28,6 +28,7 @@ from labhelpers.jupyter.widgets.panel.panel import Panel, add_beside
 from labhelpers.jupyter.widgets.panel.view import PanelView
 from labhelpers.lab.cluster import Member
 from labhelpers.lab.lab import Lab
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.lifecycle.snapshots.records import Expected, Position, write_position
 from labhelpers.recording.monitor import Monitor
 from labhelpers.recording.records import KeyEvent, Mark, MemberSample, Record
@@ -55,7 +56,9 @@ def test_every_node_has_a_chip_and_every_incident_a_button(engine: Engine) -> No
     state = state_of(engine)
     assert [chip.node for chip in state.chips] == ["e1", "e2", "e3", "pg-1", "pg-2", "pg-3", "backup"]
     assert [button.key for button in state.buttons] == list(CATALOGUE)
-    assert all(not button.obstacle and "{nodes}" not in button.label for button in state.buttons)
+    assert all("{nodes}" not in button.label for button in state.buttons)
+    obstacles = {button.key: button.obstacle for button in state.buttons if button.obstacle}
+    assert obstacles == {"site-power-cut": "Not possible now: the lab has no sites."}
 
 
 def test_node_chips_show_the_role(engine: Engine) -> None:
@@ -348,3 +351,25 @@ def test_field_injects_what_was_typed_or_nothing(panel: Panel, engine: Engine, m
     error = panel._button_clicked("packet-loss").exception(10)
     assert [entry.summary for entry in engine.active()] == ([] if error else [result])
     assert not error or panel._message.startswith(result)
+
+
+@pytest.fixture
+def with_sites(monkeypatch: pytest.MonkeyPatch) -> None:
+    sites = Sites({"A": ("e1", "pg-1", "pg-2"), "B": ("e2", "pg-3")}, (("A", "B", 8.0),))
+    monkeypatch.setattr("labhelpers.lab.nodes.topology.read_sites", lambda _: sites)
+
+
+@pytest.mark.usefixtures("with_sites")
+def test_chips_and_buttons_know_the_sites(engine: Engine, driver: ScriptedDriver) -> None:
+    html = chips_html(state_of(engine), driver.topology).striptags().replace("★", "●")
+    assert html == "Site A● e1pg-1 leaderpg-2 replicaSite B● e2pg-3 replica● e3● backup"
+    assert button(engine, "site-power-cut").label == "Cut the power of A"
+
+
+def test_flapping_link_takes_each_strength_from_its_field_unless_it_is_given(panel: Panel, monkeypatch) -> None:
+    monkeypatch.setattr("labhelpers.incidents.inject", inject := Mock())
+    panel.view.fields["down_seconds"].value, panel.view.fields["times"].value = "4", "nonsense"
+    panel._toggle("link-flaps", None, "A", "B", times=2).result(10)
+    inject.assert_called_once_with(
+        panel.lab, "link-flaps", "A", "B", owned=True, down_seconds=4, up_seconds=20, times=2
+    )

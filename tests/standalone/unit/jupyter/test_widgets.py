@@ -20,6 +20,7 @@ from labhelpers.jupyter.widgets.question import question_text, render_outcome
 from labhelpers.jupyter.widgets.quorum import Quorum, picture_html, table_text
 from labhelpers.lab.cluster import Cluster, Member
 from labhelpers.lab.edition import DEFAULT_EDITION
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.status import LabStatus, NodeStatus
 
@@ -283,6 +284,12 @@ def test_the_map_names_state_role_and_address() -> None:
     assert "leader · TL 4" in text
     assert "replica · starting" in text
     assert map_html(STATUS, load_topology("test-unit")).count("running") >= 2
+
+
+def test_the_map_groups_the_nodes_by_site_and_the_others_by_role() -> None:
+    lines = map_text(STATUS, Sites({"A": ("e1", "pg-1"), "B": ("pg-2",)})).splitlines()
+    words = [line.split()[0] if line.startswith(" ") else line for line in lines]
+    assert words[:5] == ["Site A", "e1", "pg-1", "Site B", "pg-2"] and len(words) == len(set(words))
 
 
 def test_the_map_of_a_lab_without_cluster_says_nothing_of_roles() -> None:
