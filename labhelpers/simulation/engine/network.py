@@ -12,6 +12,23 @@ from labhelpers.simulation.engine.scheduler import Event, Process, Scheduler
 
 DELAY_SECONDS = (0.001, 0.008)
 """The range of the time for a request and its response on an ordinary network."""
+RTO_SECONDS = (0.204, 0.23)
+"""The range of TCP's first retransmission timeout on Linux: ``TCP_RTO_MIN`` of 200 ms plus the round trip, on a timer
+that may fire an eighth late."""
+LONGEST_RTO_SECONDS = 120.0
+"""Linux's ``TCP_RTO_MAX``."""
+
+
+def retransmission_after(silence_seconds: float, rto_seconds: float) -> float:
+    """Return when a lost segment is first sent again after a silence, in seconds from the start of that silence.
+
+    Linux sends a loss probe after one timeout and retransmits after another. It then doubles the timeout each time
+    (``tcp_retransmit_timer`` in net/ipv4/tcp_timer.c), so the time since the loss doubles too.
+    """
+    seconds = rto_seconds
+    while seconds <= silence_seconds:
+        seconds += min(seconds, LONGEST_RTO_SECONDS)
+    return seconds
 
 
 def response_waiter() -> Callable[..., bool]:

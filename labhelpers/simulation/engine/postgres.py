@@ -15,7 +15,7 @@ from functools import cache, cached_property
 from types import SimpleNamespace
 from typing import Any
 
-from labhelpers.simulation.engine.network import Network
+from labhelpers.simulation.engine.network import RTO_SECONDS, Network, retransmission_after
 from labhelpers.simulation.engine.replication import (
     ReplicationSettings,
     parse_standby_names,
@@ -122,6 +122,8 @@ class Server:
         self.can_log_in = True
         """True if this member can log in to the others, which Patroni needs for a rewind."""
         self._received_at = self._replayed_at = 0.0
+        self._cut_at = 0.0
+        """The last time at which the upstream server was out of reach."""
         self._upstream = ""
         self._reconnects_at: float | None = None
         self._releases_commits_at = self._single_user_until = 0.0
@@ -371,8 +373,11 @@ class Server:
     def _receive(self, source: Server, ends: bool = False) -> None:
         """Receive the missing WAL from the source, if possible. ``ends``: the source is sending its last WAL."""
         sends = source.runs and (source.accepts or ends) and source.process.runs
-        can_stream = sends and self.standby and self.up and self.network.connects(self.name, source.name)
-        if not can_stream or self.diverged(source) or self._waits_to_reconnect(source):
+        if not self.network.connects(self.name, source.name):
+            self._cut_at = self.scheduler.now
+            return
+        can_stream = sends and self.standby and self.up and not self.diverged(source)
+        if not can_stream or self._waits_to_reconnect(source) or self._waits_for_retransmission(source):
             return
         elapsed, self._received_at = self.scheduler.now - self._received_at, self.scheduler.now
         missing_bytes = max(source.lsn - self.bytes_behind - self.lsn, 0)
@@ -397,6 +402,17 @@ class Server:
             self._reconnects_at = self.scheduler.now + self.scheduler.random.uniform(*RECONNECT_SECONDS)
             source.senders.pop(self.name, None)
         return self.scheduler.now < self._reconnects_at
+
+    def _waits_for_retransmission(self, source: Server) -> bool:
+        """Return whether the connection has outlasted a network partition, and TCP has not tried again since."""
+        if self._cut_at <= self._received_at or self._upstream != source.name or self.name not in source.senders:
+            return False
+        due_at = retransmission_after(self._cut_at - self._received_at, self._rto_seconds) + self._received_at
+        return self.scheduler.now < due_at
+
+    @cached_property
+    def _rto_seconds(self) -> float:
+        return self.scheduler.random.uniform(*RTO_SECONDS)
 
     def _confirm(self, standby: Server) -> None:
         """Record a standby's positions, in a new WAL sender if it has none."""
