@@ -32,7 +32,7 @@ def standby_cut(at: float, until: float) -> Fault:
     return Fault("partition", groups=(("pg-1",), ("pg-2",)), at=at, until=until)
 
 
-@pytest.mark.parametrize(("seconds", "measured"), [(4, (6.7, 6.8)), (15, (26.7,)), (30, (52.9,))])
+@pytest.mark.parametrize(("seconds", "measured"), [(4, (6.6, 6.7, 6.8)), (15, (26.7, 26.8)), (30, (52.9, 54.4))])
 def test_commits_wait_for_the_retransmission_as_on_the_lab(seconds: int, measured: tuple[float, ...]) -> None:
     low, high = predict(SYNCHRONOUS, [standby_cut(0, seconds)], WITH_STANDBY, runs=4).interval
     assert seconds + 1 < low <= min(measured) and max(measured) <= high
