@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import permutations, product
 
 from labhelpers.incidents.driver import LabDriver
 from labhelpers.incidents.journal import DISTANCE, Incident
@@ -16,6 +17,8 @@ from labhelpers.lab.cluster import Cluster
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation import Fault
 
+LONGEST_ORDINARY_ROUND_TRIP_MS = 100
+"""A failover takes a handful of round trips. Up to this length, they disappear in a range of whole seconds."""
 _DELAY_ANSWERS = ("hang-postgres", "slow-link")
 """The faults under which asking a node for its details would last until the timeout."""
 
@@ -111,15 +114,26 @@ class LabState:
         if fault is None or any(entry.act.fault is None for entry in faults):
             return None
         query = replace(self, active=faults).as_predicted_from().ask(fault)
-        far = (
-            node
-            for entry in self.active
-            if entry.strength.get(ROUND_TRIP.name)
-            for site in entry.sides
-            for node in site
-        )
-        distance = (Unmodelled(DISTANCE, node, "always") for node in far)
-        return replace(query, unmodelled=(*query.unmodelled, *distance)) if query else None
+        if query is None:
+            return None
+        distance = (Unmodelled(DISTANCE, node, "always") for node in self._far_nodes())
+        out_of_reach = self._out_of_reach([fault, *(entry.act.fault for entry in faults if entry.act.fault)])
+        return replace(query, unmodelled=(*query.unmodelled, *distance), out_of_reach=tuple(out_of_reach))
+
+    def _far_nodes(self) -> list[str]:
+        """Return the nodes of a distance, or else those of the sites that are unusually far apart."""
+        if distance := next((entry for entry in self.active if entry.kind == DISTANCE), None):
+            return [node for side in distance.sides for node in side if distance.strength.get(ROUND_TRIP.name)]
+        sites = self.topology.sites
+        far_sites = (site for *pair, ms in sites.links if ms > LONGEST_ORDINARY_ROUND_TRIP_MS for site in pair)
+        return [node for site in far_sites for node in sites.nodes[site]]
+
+    def _out_of_reach(self, faults: Sequence[Fault]) -> Iterator[tuple[str, str]]:
+        """Yield each site with each member from which a partition separates it as a whole, and so its clients."""
+        sites = self.topology.sites
+        for fault in faults:
+            for side, other_side in permutations(fault.groups, 2):
+                yield from product(sites.within(side), (node for node in other_side if node in self.topology.postgres))
 
     def as_predicted_from(self) -> PredictionInput:
         """Return the state from which a further fault is simulated."""
@@ -128,7 +142,8 @@ class LabState:
         cluster = self.cluster or (earlier[-1] if earlier else Cluster(self.topology.scope))
         settings = replace(self.settings, paused=self.settings.paused or cluster.paused)
         faults, original = tuple(self._present_faults(cluster)), earlier[0] if earlier else None
-        is_repository_up = all(self.free([node]) for node in self.topology.backup)
+        affected = {node for entry in self.active for node in entry.nodes}
+        is_repository_up = all(self.running([node]) and node not in affected for node in self.topology.backup)
         return PredictionInput(
             cluster,
             settings,

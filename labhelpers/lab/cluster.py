@@ -50,6 +50,7 @@ class Member:
         restart_reasons: The changes that wait for the restart, such as ``max_connections: 100 → 200``.
         api_address: Its ``restapi.connect_address``, or None if unknown.
         postgres_address: Its ``postgresql.connect_address``, or None if unknown.
+        site: The ``site`` with which its Patroni has started, from version 5.0 on; None without one.
     """
 
     name: str
@@ -63,6 +64,7 @@ class Member:
     restart_reasons: tuple[str, ...] = ()
     api_address: Address | None = None
     postgres_address: Address | None = None
+    site: str | None = None
 
     def __post_init__(self) -> None:
         if not self.node:

@@ -137,7 +137,9 @@ class Marks:
     def _predict(self, identity: str, question: SimQuery) -> None:
         prediction = predict(question)
         with self._lock:
-            if prediction.has_interval and self.questions[identity] == question:
+            client = self._read().main_client
+            is_cut_off = client is not None and client.site in prediction.cut_off_sites
+            if prediction.has_interval and not is_cut_off and self.questions[identity] == question:
                 self.change(
                     identity,
                     low_seconds=prediction.low_seconds,

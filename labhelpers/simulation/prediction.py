@@ -70,6 +70,7 @@ class Prediction:
         refusal: The translated reason why nothing was simulated, if the nodes' Patroni could not be downloaded.
         unmodelled: Translated names of what the real cluster has, bears on this outcome, and was not simulated.
         other_patroni: The version of Patroni that was simulated, if the nodes run another.
+        cut_off_sites: The sites for whose clients it does not hold, because a partition cuts them from a leader.
     """
 
     mechanism: Mechanism
@@ -88,6 +89,7 @@ class Prediction:
     refusal: str = ""
     unmodelled: tuple[str, ...] = ()
     other_patroni: str = ""
+    cut_off_sites: tuple[str, ...] = ()
 
     @property
     def measure(self) -> Measure | None:

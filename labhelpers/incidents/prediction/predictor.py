@@ -72,7 +72,11 @@ def cached_prediction(query: SimQuery | None) -> Prediction | None:
     prediction = decode(query.with_names(answer), Prediction)
     if query.nodes_patroni not in ("", query.release, query.release.rpartition(".")[0]):
         prediction = replace(prediction, other_patroni=query.release)
-    return replace(prediction, unmodelled=describe(query.unmodelled, prediction))
+    leaders = {
+        name for outcome in (prediction, *prediction.otherwise) for name in (outcome.old_leader, *outcome.leaders)
+    }
+    cut_off_sites = tuple(sorted({site for site, member in query.out_of_reach if member in leaders}))
+    return replace(prediction, unmodelled=describe(query.unmodelled, prediction), cut_off_sites=cut_off_sites)
 
 
 @cache

@@ -27,12 +27,15 @@ class SimQuery:
         names: The real names of ``node0``, ``node1``, … in the text.
         unmodelled: What the real cluster has and the text leaves out, with real node names.
         nodes_patroni: The version of Patroni on the nodes, or only its series; empty if it is unknown.
+        out_of_reach: Each of the lab's sites with each member that its clients cannot reach. The simulated client
+            is near all members.
     """
 
     text: str
     names: tuple[str, ...]
     unmodelled: tuple[Unmodelled, ...] = ()
     nodes_patroni: str = ""
+    out_of_reach: tuple[tuple[str, str], ...] = ()
 
     @classmethod
     def of(cls, cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: InitialState) -> SimQuery:

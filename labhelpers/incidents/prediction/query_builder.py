@@ -147,9 +147,7 @@ class PredictionInput:
 
     def _own_settings(self, member: Member) -> dict[str, Any]:
         config = self._config(member.node)
-        settings = own_settings_of(
-            {"tags": member.tags, "watchdog": config.get("watchdog"), "site": config.get("site")}
-        )
+        settings = own_settings_of({"tags": member.tags, "watchdog": config.get("watchdog"), "site": member.site})
         postgresql = _parameter_sections(config)
         return {**settings, "postgresql": postgresql} if postgresql else settings
 

@@ -165,6 +165,7 @@ def _member(entry: object) -> Member | None:
         restart_reasons=_restart_reasons(entry.get("pending_restart_reason")),
         api_address=_api_address(_text(entry.get("api_url")) or ""),
         postgres_address=Address(host, integer(entry.get("port")) or POSTGRES_PORT) if host else None,
+        site=_text(entry.get("site")),
     )
 
 

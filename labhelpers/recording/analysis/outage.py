@@ -44,7 +44,8 @@ def measure_outage(
         recording: The recording, which may still be running.
         fault: The incident's mark. By default the latest marked incident, or else the first fault that the nodes,
             the leader key or a client's pause show.
-        prediction: That of this incident. It is left out if the outage counts from another, or further ones joined it.
+        prediction: That of this incident. It is left out if the outage counts from another, if further ones joined it,
+            or if a partition cuts the client's site from the leader.
         client: The client's name in the tables or in the records. By default the recording's ``main_client``.
 
     Returns:
@@ -59,6 +60,8 @@ def measure_outage(
     row = next(rows, timeline.rows[-1])
     outage, cause = outage_in(timeline, row, info), timeline.cause(row)
     is_simulated = cause is None or (cause is row.marks[-1] and (fault or cause).id == cause.id)
+    if prediction and info and info.site in prediction.cut_off_sites:
+        return outage
     return replace(outage, prediction=prediction) if outage and is_simulated else outage
 
 

@@ -11,7 +11,9 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.prediction import Prediction, Settings, predict
 from labhelpers.incidents.prediction.unmodelled import MemberDetails
+from labhelpers.lab.clients.patroni_responses import read_cluster
 from labhelpers.lab.cluster import Cluster
+from labhelpers.lab.nodes.sites import Sites
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver
 
 
@@ -176,3 +178,49 @@ def test_incident_without_a_simulation_can_still_be_injected(
 ) -> None:
     driver.cluster.set_to = Settings.from_config(config)
     assert engine.inject("primary-frozen").prediction == Prediction("unknown")
+
+
+@pytest.fixture(params=[20])
+def sites(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Two data centres and a witness. The parameter is the round trip between the data centres."""
+    nodes = {"A": ("e1", "pg-1", "pg-2"), "B": ("e2", "pg-3"), "C": ("e3",)}
+    monkeypatch.setattr(
+        "labhelpers.lab.nodes.topology.read_sites", lambda lab: Sites(nodes, (("A", "B", request.param),))
+    )
+
+
+@pytest.mark.usefixtures("sites")
+def test_site_power_cut_has_a_range_also_after_a_partition(engine: Engine) -> None:
+    plain = predicted(engine, "site-power-cut")
+    partition = engine.inject("partition", ["A", "B"])
+    engine.journal.write(replace(partition, since_monotonic=partition.since_monotonic - 10))
+    after_partition = predicted(engine, "site-power-cut")
+    for prediction in (plain, after_partition):
+        assert (prediction.leaders, prediction.caveat()) == (("pg-3",), "")
+        assert prediction.contains(35), "etcd's leader is lost too, and its successor renews the lease"
+    assert [one.cut_off_sites for one in (plain, partition.prediction, after_partition)] == [(), ("B",), ("A", "B")]
+
+
+@pytest.mark.parametrize("sites", [300], indirect=True)
+def test_prediction_names_an_unusual_round_trip_between_sites(engine: Engine, sites: None) -> None:
+    assert predicted(engine, "primary-frozen").unmodelled == ("distance (e1, e2, pg-1, pg-2, pg-3)",)
+
+
+@pytest.mark.usefixtures("sites")
+def test_nothing_is_predicted_for_a_flapping_link_or_during_one(engine: Engine) -> None:
+    assert engine.inject("link-flaps", ["A", "B"]).question is None
+    assert predicted(engine, "site-power-cut") == Prediction("unknown")
+
+
+@pytest.mark.parametrize(("site_of_pg_3", "leaders"), [("B", ("pg-3",)), ("A", ())])
+def test_prediction_uses_the_sites_that_the_members_report(
+    site_of_pg_3: str, leaders: tuple[str, ...], engine: Engine, driver: ScriptedDriver
+) -> None:
+    """The files may say otherwise, since Patroni reads ``site`` only when it starts."""
+    listed = (("pg-1", "leader", "A"), ("pg-2", "replica", "A"), ("pg-3", "replica", site_of_pg_3))
+    members = [{"name": name, "role": role, "state": "running", "site": site} for name, role, site in listed]
+    driver.cluster.seen = read_cluster({"members": members}, HEALTHY.scope)
+    driver.cluster.set_to = Settings.from_config({"synchronous_mode": True, "synchronous_cross_site": "remote_only"})
+    driver.cluster.details_of = {"pg-3": MemberDetails({"site": "B"}, patroni_version="5.0.0")}
+    prediction = predicted(engine, "primary-power-cut")
+    assert (prediction.leaders, prediction.otherwise) == (leaders, ())

@@ -20,6 +20,7 @@ from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.analysis.summary import summary_sentences
 from labhelpers.recording.archive import PastSession
 from labhelpers.recording.collectors.resolver import loopback_resolvers
+from labhelpers.recording.marks import Marks
 from labhelpers.recording.records import (
     Attempt,
     ClientEnd,
@@ -33,6 +34,7 @@ from labhelpers.recording.records import (
     to_json,
 )
 from labhelpers.recording.storage import Recording
+from labhelpers.simulation.prediction import Prediction
 from tests.support import scenes
 
 Z = scenes.ZERO
@@ -188,3 +190,17 @@ def test_chart_groups_its_lanes_by_site() -> None:
 def test_only_loopback_resolvers_need_forwarding(tmp_path: Path, text: str, servers: list[str]) -> None:
     (tmp_path / "resolv.conf").write_text(text)
     assert loopback_resolvers(tmp_path / "resolv.conf") == servers
+
+
+@pytest.mark.parametrize(("app_site", "has_range"), [("B", False), ("C", True)])
+def test_client_that_is_cut_from_the_leader_gets_no_range(
+    app_site: str, has_range: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    prediction = Prediction("failover", 23, 33, ("pg-2",), cut_off_sites=("B",))
+    monkeypatch.setattr("labhelpers.recording.marks.predict", lambda question: prediction)
+    recording, written = Recording(fire(app_site=app_site)), []
+    marks = Marks(lambda: recording, written.append, lambda mark, leader: object())
+    marks.add("site-power-cut", NODES["A"])
+    marks.wait_for_predictions()
+    outage = measure_outage(recording, prediction=prediction)
+    assert (outage.prediction is not None, written[-1].low_seconds is not None) == (has_range, has_range)
