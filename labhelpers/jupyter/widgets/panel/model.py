@@ -135,9 +135,7 @@ def _undo_button(key: str, entry: Incident, busy: str) -> IncidentButton:
     kind, nodes = CATALOGUE.get(entry.kind), " ".join(entry.sites or entry.nodes)
     title = str(kind.title) if kind else title_of(entry.kind).capitalize()
     label = kind.undo_button.translate(nodes=nodes) if kind else tr("Thaw {nodes}", nodes=nodes)
-    return IncidentButton(
-        key, f"{title} ({entry.where})", label, busy, entry.id, entry.strength
-    )
+    return IncidentButton(key, f"{title} ({entry.where})", label, busy, entry.id, entry.strength)
 
 
 def _incidents_without_button(lab_state: LabState) -> list[Incident]:
