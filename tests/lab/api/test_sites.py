@@ -90,8 +90,8 @@ def test_site_falls_silent_at_once_after_a_partition_and_sends_no_reset(lab):
             assert client.wait(timeout=1) == -9 and session.poll() is None
     finally:
         for process in (session, client, *pings):
-            process.kill()
-            process.communicate()
+            with process:
+                process.kill()
     print(f"the nodes fell silent within {max(last_answers) - min(last_answers):.3f} s")
     assert max(last_answers) - min(last_answers) < 0.2
     assert round_trip(lab, "A", "pg-3") == pytest.approx(8, abs=1.8)
