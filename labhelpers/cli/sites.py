@@ -20,7 +20,7 @@ from labhelpers.common.i18n import tr
     tr("A site's name then stands for its nodes. Sites outlast heal and stop, and a snapshot has its own."),
     examples={
         "sites": "",
-        "sites A=pg-1,pg-2,e1 B=pg-3,e2 C=e3 --round-trip-ms 20 --round-trip-ms A,B=8": "",
+        "sites A=pg-1,pg-2,e1 B=pg-3,e2 C=e3 --round-trip-ms 8": "",
         "sites --clear": "",
     },
 )

@@ -45,7 +45,7 @@ class LabOnly:
 
     Attributes:
         target: The nodes that it affects.
-        action: Returns its action. It is called with the tuple of nodes or of groups, and the strengths.
+        action: Returns its action. It is called with the node, or the tuple of nodes or of groups, and the strengths.
         strengths: Its parameters.
     """
 
@@ -138,6 +138,8 @@ class IncidentSpec:
         Returns:
             The action, not yet injected.
         """
+        if self.lab_only and self.target in ("leader", "replica", "postgres", "etcd-follower", "etcd-leader"):
+            return self.lab_only.action(*groups[0], **self.checked_strength(strength))
         if self.lab_only:
             targets = groups if self.target in ("sites", "groups") else groups[0]
             return self.lab_only.action(targets, **self.checked_strength(strength))

@@ -95,6 +95,7 @@ class Partition(BaseAction, frozen=True, tag="partition"):
 class LinkFlaps(Partition, frozen=True, tag="link-flaps", kw_only=True):
     """A partition that comes and goes. The rules have its timetable, so the kernel keeps the rhythm under any load."""
 
+    detection = None
     is_slowdown: ClassVar[bool] = True
 
     divides_clients: bool = True

@@ -76,14 +76,15 @@ def test_distance_replaces_the_round_trips_while_it_lasts(lab):
     assert round_trip(lab, "A", "pg-3") == pytest.approx(8, abs=1.8)
 
 
-def test_site_falls_silent_at_once_after_a_partition_and_sends_no_reset(lab):
+@pytest.mark.parametrize("kind", ["site-power-cut"])
+def test_site_falls_silent_at_once_after_a_partition_and_sends_no_reset(lab, kind):
     listen = f"exec 3<>/dev/tcp/{lab.topology.node('e1').address}/22; exec cat <&3"
     session = subprocess.Popen(["bash", "-c", listen], stdout=subprocess.PIPE)
     client = start_ping(lab, "A", "backup")
     pings = [start_ping(lab, None, node, "-i", "0.01") for node in ("pg-1", "pg-2", "e1")]
     try:
         assert session.stdout.readline().startswith(b"SSH") and client.stdout.readline()
-        with incidents.incident(lab, "partition", "A", "B"), incidents.incident(lab, "site-power-cut", "A"):
+        with incidents.incident(lab, "partition", "A", "B"), incidents.incident(lab, kind, "A"):
             for ping in pings:
                 ping.terminate()
             last_answers = [answer_times(ping.communicate()[0])[-1] for ping in pings]
@@ -97,11 +98,12 @@ def test_site_falls_silent_at_once_after_a_partition_and_sends_no_reset(lab):
     assert round_trip(lab, "A", "pg-3") == pytest.approx(8, abs=1.8)
 
 
-def test_link_flaps_on_time_on_a_busy_machine(lab):
+@pytest.mark.parametrize("kind", ["link-flaps"])
+def test_link_flaps_on_time_on_a_busy_machine(lab, kind):
     busy = [subprocess.Popen([sys.executable, "-c", "while True: pass"]) for _ in range(4)]
     ping = start_ping(lab, "A", "pg-3", "-i", "0.05")
     try:
-        incidents.inject(lab, "link-flaps", "A", "B", down_seconds=2, up_seconds=3, times=3)
+        incidents.inject(lab, kind, "A", "B", down_seconds=2, up_seconds=3, times=3)
         wait_until(lambda: not incidents.active(lab), goal="the end of the flapping", timeout=60)
     finally:
         for process in (*busy, ping):

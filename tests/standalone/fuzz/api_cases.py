@@ -10,7 +10,7 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from labhelpers import incidents, open_lab, recording
+from labhelpers import incidents, open_lab, recording, sites
 from labhelpers.common import waiting
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.paths import validate_lab_name
@@ -84,6 +84,11 @@ def _names(lab: Lab) -> dict[str, Any]:
         ),
         "lab_status": (lambda name: lab_status(load_topology(name)), (raw_words,)),
         "topology.node": (lab.topology.node, (raw_words,)),
+        "topology.site": (lab.topology.site, (raw_words,)),
+        "sites.define": (
+            lambda name, nodes, round_trip: sites.define(lab, {"A": "pg-1", name: nodes}, round_trip),
+            (raw_words, node, numbers),
+        ),
         "topology.node_at": (lab.topology.node_at, (raw_words,)),
         "topology.fill": (lab.topology.fill, (raw_words,)),
         "topology.expand": (lab.topology.expand, (some_nodes,)),

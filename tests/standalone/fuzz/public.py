@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import labhelpers
-from labhelpers import incidents, recording
+from labhelpers import incidents, recording, sites
 from labhelpers.common import waiting
 from labhelpers.course import checks
 from labhelpers.jupyter.widgets import quorum
@@ -27,7 +27,7 @@ from labhelpers.recording import experiment
 
 OWNERS: dict[str, Any] = {
     "": labhelpers, "recording": recording, "incidents": incidents, "checks": checks,
-    "experiment": experiment, "panel": panel,
+    "experiment": experiment, "panel": panel, "sites": sites,
     "quorum": quorum, "waiting": waiting, "lab": Lab, "lock": lock, "provision": playbook,
     "up": up, "down": down, "node": Node, "nodes": Nodes, "containers": Containers, "topology": Topology,
     "patroni": Patroni, "etcd": Etcd, "postgres": Postgres, "pgbackrest": PgBackRest,

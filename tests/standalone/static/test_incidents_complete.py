@@ -13,12 +13,13 @@ from labhelpers.course.authoring.catalogue import clone_root
 from labhelpers.incidents import actions, catalogue
 from labhelpers.incidents.actions import base
 from labhelpers.incidents.catalogue import CATALOGUE
-from tests.lab.api import test_incidents, test_slow_incidents
+from labhelpers.lab.nodes.topology import load_topology
+from tests.lab.api import test_incidents, test_sites, test_slow_incidents
 from tests.support.scripted_driver import ScriptedDriver
 
 
 def test_every_incident_has_a_test_on_real_nodes() -> None:
-    tests = [*vars(test_incidents).values(), *vars(test_slow_incidents).values()]
+    tests = [test for module in (test_incidents, test_sites, test_slow_incidents) for test in vars(module).values()]
     marks = [mark for test in tests for mark in getattr(test, "pytestmark", [])]
     tested_kinds = {kind for mark in marks if mark.args[:1] == ("kind",) for kind in mark.args[1]}
     assert tested_kinds == set(CATALOGUE)
@@ -45,7 +46,7 @@ def test_entry_and_test_in_the_contributors_recipe_use_names_that_exist() -> Non
     action_names = dict(vars(base))
     exec(action, action_names)
     [spec] = eval(entry, {**vars(catalogue), "BlockPort": action_names["BlockPort"]})
-    assert isinstance(spec, catalogue.IncidentSpec)
+    assert spec.action(load_topology("test-unit"), ("pg-3",)).node == "pg-3"
     [function] = symtable.symtable(test, "incident.md", "exec").get_children()[-1:]
     used_names = {symbol.get_name() for symbol in function.get_symbols() if symbol.is_global()}
     assert used_names

@@ -16,7 +16,7 @@ import labhelpers
 ROOT = Path(__file__).parents[3]
 PUBLIC_NAMES = {
     "labhelpers:": """
-        Lab current_lab open_lab chapter_tools charts experiment incidents simulation widgets
+        Lab current_lab open_lab chapter_tools charts experiment incidents simulation sites widgets
         BusyError CommandFailedError HostError LabError LabNotFoundError ServiceUnreachableError UnknownNodeError
         UsageError WaitTimeoutError
     """,
@@ -39,6 +39,7 @@ PUBLIC_NAMES = {
         CLIENT DcsSettings Durations Fault HealthCheck InitialState Outcome SimulatedCluster SimulationSummary Trace
         predict simulate ImpossibleStateError NotSimulatedError UnsupportedPatroniError
     """,
+    "labhelpers:sites": "Sites clear define",
     "labhelpers:widgets": "nodemap panel partition quorum simulator",
 }
 """Removing or renaming one of these names breaks the notebooks of trainers: say so in CHANGELOG.md."""
