@@ -7,6 +7,7 @@ where Patroni would survive it. There are no rows and no pages: the WAL is a pos
 from __future__ import annotations
 
 import itertools
+import random
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -412,7 +413,8 @@ class Server:
 
     @cached_property
     def _rto_seconds(self) -> float:
-        return self.scheduler.random.uniform(*RTO_SECONDS)
+        """The first timeout of the replication connection. A shared generator would change Patroni's own jitter."""
+        return random.Random(f"{self.scheduler.seed} {self.name}").uniform(*RTO_SECONDS)
 
     def _confirm(self, standby: Server) -> None:
         """Record a standby's positions, in a new WAL sender if it has none."""

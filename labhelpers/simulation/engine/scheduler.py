@@ -146,7 +146,7 @@ class Scheduler:
 
     def __init__(self, seed: int) -> None:
         self.now = START
-        self.random = random.Random(seed)
+        self.seed, self.random = seed, random.Random(seed)
         self.hub = getcurrent()
         self.fibers: list[Fiber] = []
         self.idle_fibers: list[Fiber] = []
