@@ -120,19 +120,27 @@ class HostNetwork:
             periods: The start and the end of each period in which the rules apply, as Unix time; by default always.
         """
         blocked = set(directions)
+        ends = endpoints(self._topology)
+        matches = [self._match(ends[one], ends[other], both=(other, one) in blocked) for one, other in sorted(blocked)]
+        chance = f"numgen random mod 10000 < {round(percent * 100)}" if round(percent * 100) < 10000 else ""
+        times = [f"meta time >= {begin} meta time < {end}" for begin, end in periods] or [""]
+        self._drop(tag, CHAIN, "forward", [f"{match} {when} {chance}" for when in times for match in matches])
+
+    def silence(self, tag: str, names: Iterable[str]) -> None:
+        """Drop all that these nodes and clients send, also to this machine, from one instant until ``unblock``."""
+        ends = map(endpoints(self._topology).__getitem__, names)
+        matches = [f'iifname "{end.link}"' if self._is_of_bridge else f"ip saddr {end.address}" for end in ends]
+        self._drop(tag, "silence", "prerouting", matches)
+
+    def _drop(self, tag: str, chain: str, hook: str, matches: Sequence[str]) -> None:
         if not self._is_of_bridge:
             as_root(["sh", "-c", SHOW_BRIDGED_TO_IP])
         lines = [
             f"add table {self.table}",
-            f"add chain {self.table} {CHAIN} {{ type filter hook forward priority 0; policy accept; }}",
+            f"add chain {self.table} {chain} {{ type filter hook {hook} priority 0; policy accept; }}",
         ]
         lines += [self._delete(handle) for handle, comment in self._rules() if comment == tag]
-        ends = endpoints(self._topology)
-        matches = [self._match(ends[one], ends[other], both=(other, one) in blocked) for one, other in sorted(blocked)]
-        chance = f"numgen random mod 10000 < {round(percent * 100)}" if round(percent * 100) < 10000 else ""
-        for when in [f"meta time >= {begin} meta time < {end}" for begin, end in periods] or [""]:
-            rule = f'{when} {chance} counter drop comment "{tag}"'
-            lines += [f"add rule {self.table} {CHAIN} {match} {rule}" for match in matches]
+        lines += [f'add rule {self.table} {chain} {match} counter drop comment "{tag}"' for match in matches]
         self._load(lines)
 
     def _match(self, sender: Endpoint, receiver: Endpoint, *, both: bool) -> str:
@@ -195,17 +203,17 @@ class HostNetwork:
         if self.has_relay_rules():
             self._load([f"table netdev {self.name}", f"delete table netdev {self.name}"])
 
-    def _delete(self, handle: int) -> str:
-        return f"delete rule {self.table} {CHAIN} handle {handle}"
+    def _delete(self, handle: str) -> str:
+        return f"delete rule {self.table} {handle}"
 
     def _load(self, lines: Sequence[str]) -> None:
         as_root(["nft", "-f", "-"], input="\n".join([*lines, ""]))
 
-    def _rules(self) -> list[tuple[int, str]]:
-        """Return the handle and the comment of each rule in our table."""
+    def _rules(self) -> list[tuple[str, str]]:
+        """Return the chain with the handle, and the comment of each rule in our table."""
         listing = self._listing() or {"nftables": []}
         rules = [item["rule"] for item in listing["nftables"] if "rule" in item]
-        return [(int(rule["handle"]), str(rule.get("comment", ""))) for rule in rules]
+        return [(f"{rule['chain']} handle {rule['handle']}", str(rule.get("comment", ""))) for rule in rules]
 
     def _listing(self) -> dict[str, Any] | None:
         result = as_root(["nft", "-j", "list", "table", *self.table.split()], check=False)
@@ -238,11 +246,6 @@ class HostNetwork:
         """
         if self.is_up(node) == (not up):
             as_root(["ip", "link", "set", "dev", self._links[node], "up" if up else "down"])
-
-    def unplug(self, names: Sequence[str]) -> None:
-        """Take the links of nodes and clients down with one command. A link that does not exist is left out."""
-        links = (end.link for name, end in endpoints(self._topology).items() if name in names and link_is_up(end.link))
-        as_root(["ip", "-batch", "-"], input="".join(f"link set dev {link} down\n" for link in links))
 
     def run(self, scripts: Mapping[str, str]) -> str:
         """Run shell scripts on this machine as root, each with its node's interface in ``$link``.

@@ -159,8 +159,8 @@ class ScriptedNetwork:
     def set_link(self, node: str, *, up: bool) -> None:
         (self.down.discard if up else self.down.add)(node)
 
-    def unplug(self, names: Sequence[str]) -> None:
-        self.down.update(name for name in names if not name.startswith("client"))
+    def silence(self, tag: str, names: Iterable[str]) -> None:
+        self.cuts[tag] = {(name, "host") for name in names}
 
     def run(self, scripts: Mapping[str, str]) -> str:
         self.scripts += scripts.items()

@@ -83,7 +83,10 @@ class PowerCut(NodeAction, frozen=True, tag="power-cut"):
 
 
 class SitePowerCut(BaseAction, frozen=True, tag="site-power-cut"):
-    """An action that cuts the power of a site's nodes and clients. All links go down first, as in ``PowerCut``."""
+    """An action that cuts the power of a site's nodes and clients.
+
+    Rules silence them before they are killed. Taking their links down, as in ``PowerCut``, needs 50 ms for each.
+    """
 
     detection = None
 
@@ -95,27 +98,28 @@ class SitePowerCut(BaseAction, frozen=True, tag="site-power-cut"):
         return Fault("power-cut", self.nodes)
 
     def inject(self, driver: LabDriver, tag: str) -> float:
-        """Take the links down, kill the clients and the nodes, and return the monotonic time of their silence."""
+        """Kill the clients and the nodes, and return the monotonic time of their silence."""
         sites = driver.topology.sites
-        driver.network.unplug(with_clients(sites, self.nodes))
+        driver.network.silence(tag, with_clients(sites, self.nodes))
         silent_since = time.monotonic()
         clients = driver.client_network.in_site(sites.site_of(self.nodes[0]))
         clients.kill_processes()
         clients.remove()  # or its closed sockets would send their FIN when the power is back
         with ThreadPoolExecutor(len(self.nodes)) as pool:
             list(pool.map(driver.containers.kill, self.nodes))
+        driver.network.unblock(tag)
         return silent_since
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Start the nodes, and wait until they accept commands. The clients stay dead."""
+        driver.network.unblock(tag)
         start_or_thaw(driver, self.nodes)
         site_network.ensure(driver)
         wait_until_reachable(driver.nodes, *self.nodes)
 
     def gone(self, driver: LabDriver, tag: str, since: datetime) -> bool:
-        """Return whether all nodes run, and no link of theirs is down."""
-        states = driver.containers.states()
-        return all(states[node] == "running" and driver.network.is_up(node) is not False for node in self.nodes)
+        """Return whether all nodes run, and are not silenced."""
+        return all(driver.containers.state(node) == "running" for node in self.nodes) and not driver.network.blocks(tag)
 
 
 class Shutdown(NodeAction, frozen=True, tag="shutdown"):

@@ -42,7 +42,7 @@ FEATURES = {
     "cuts": Feature(
         "br_netfilter", "sudo modprobe br_netfilter",
         ("primary-cut-from-etcd", "primary-cut-from-replicas", "primary-cut-from-client", "partition",
-         "one-way-partition", "link-flaps", "packet-loss"),
+         "one-way-partition", "link-flaps", "packet-loss", "site-power-cut"),
     ),
     "slow-link": Feature("tc tbf", None, ("replica-slow-link",)),
     "tap": Feature("tun", "sudo modprobe tun", ("distance",)),

@@ -57,7 +57,7 @@ def test_packet_loss_of_a_site_spares_its_inside(engine, sited):
     assert passes("client-A", "pg-1") and passes("pg-1", "pg-2") and passes("client-B", "e3")
 
 
-@pytest.mark.parametrize("order", permutations(range(3)))
+@pytest.mark.parametrize("order", list(permutations(range(3))))
 def test_power_cut_follows_faults_of_links_and_all_are_undone_in_any_order(engine, sited, order):
     entries = [engine.inject("partition", ["A", "B"]), engine.inject("distance"), engine.inject("site-power-cut")]
     assert [node for node, state in sited.containers.items() if state == "stopped"] == ["e1", "pg-1", "pg-2"]
