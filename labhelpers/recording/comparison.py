@@ -13,7 +13,6 @@ import pandas as pd
 
 from labhelpers.common.i18n import seconds, short_decimal, tr
 from labhelpers.common.patroni.settings import Settings
-from labhelpers.incidents.catalogue import STRENGTHS
 from labhelpers.incidents.strength import BY_NAME
 from labhelpers.recording.analysis.results import IncidentResult, results_of, total_lost
 from labhelpers.recording.analysis.summary import nodes_words, title_of_fault
@@ -48,7 +47,7 @@ def compare(*sessions: Recorded) -> TextTable:
     """
     check_sessions(sessions, "experiment.compare(frozen, crashed)")
     table = pd.DataFrame([row for session in sessions for row in _rows(session)])
-    settings = [*_settings(sessions[0]), *STRENGTHS]
+    settings = [*_settings(sessions[0]), *BY_NAME]
     left_out = [name for name in settings if table[name].replace(NOTHING, None).nunique() < 2]
     if table.groupby("kinds")["roles"].nunique().max() < 2:
         left_out.append(tr("nodes"))
@@ -106,7 +105,7 @@ def _rows(session: Recorded) -> Iterator[dict[str, Any]]:
             tr("nodes"): nodes_words(faults) or NOTHING,
             tr("recording"): session.name,
             **settings,
-            **dict.fromkeys(STRENGTHS, NOTHING),
+            **dict.fromkeys(BY_NAME, NOTHING),
             **{name: UNKNOWN if value is None else short_decimal(value) for name, value in incident.strengths.items()},
             "client": client_label(main.client) if (main := recording.main_client) else NOTHING,
             tr("who writes"): _writers(recording, first_repair(recording, incident.row)),

@@ -14,7 +14,7 @@ from typing import Any
 
 from labhelpers.common.i18n import LANGUAGES, Language, speaking, tr
 from labhelpers.incidents.catalogue import BY_HAND, CATALOGUE, DISTANCE
-from labhelpers.incidents.journal import Incident
+from labhelpers.incidents.journal import LINK_FAULTS, Incident
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import SimQuery, healthy, predict
 from labhelpers.lab.cluster import Cluster
@@ -157,6 +157,7 @@ def _mark_of(entry: Incident, recording: Recording) -> Mark:
         is_incident=entry.kind != DISTANCE or mark.at >= recording.begin,
         roles=_roles(mark, recording, entry.before),
         strength=entry.strength,
+        is_of_links=entry.kind in LINK_FAULTS,
     )
 
 

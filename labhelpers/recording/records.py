@@ -485,6 +485,7 @@ class Mark:
         unmodelled: The translated names of what bears on the prediction and was not simulated.
         roles: The role of each of ``nodes`` just before, such as ``synchronous standby``; None if it is unknown.
         strength: The incident's strength by its name, such as ``{"fsync_ms": 15000.0}``, if it has one.
+        is_of_links: Whether it affects only the links between its nodes, which may have another incident meanwhile.
     """
 
     kind: ClassVar[str] = "mark"
@@ -504,6 +505,12 @@ class Mark:
     unmodelled: tuple[str, ...] = ()
     roles: tuple[str | None, ...] = ()
     strength: dict[str, float] = field(default_factory=dict, hash=False)
+    is_of_links: bool = False
+
+    @property
+    def occupied(self) -> tuple[str, ...]:
+        """The nodes that it can have frozen or stopped, and that its undo starts."""
+        return () if self.is_of_links else self.nodes
 
     @property
     def begun_at(self) -> float:

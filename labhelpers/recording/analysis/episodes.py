@@ -72,7 +72,7 @@ class Events:
 
     def _is_late_duplicate(self, state_mark: Mark, incident_marks: Iterable[Mark]) -> bool:
         """Return whether a state mark repeats an incident after a sampler stall. The incident has the right time."""
-        causes = (mark for mark in incident_marks if set(state_mark.nodes) <= set(mark.nodes))
+        causes = (mark for mark in incident_marks if set(state_mark.nodes) <= set(mark.occupied))
         return self.seen_late(state_mark.at) and any(mark.begun_at <= state_mark.at for mark in causes)
 
     def shown_marks(self) -> list[Mark]:
@@ -102,7 +102,8 @@ def _is_caused_by(state_mark: Mark, incident_mark: Mark) -> bool:
     """Return whether the incident froze or stopped the node. After a clean shutdown the node stops some time later."""
     until = incident_mark.until if incident_mark.until is not None else float("inf")
     latest = until if state_mark.what == "stopped" else min(until, incident_mark.at + MAX_ACTION_SECONDS)
-    return set(state_mark.nodes) <= set(incident_mark.nodes) and incident_mark.begun_at - 1.0 <= state_mark.at <= latest
+    is_its_node = set(state_mark.nodes) <= set(incident_mark.occupied)
+    return is_its_node and incident_mark.begun_at - 1.0 <= state_mark.at <= latest
 
 
 def episode_starts(events: Events) -> list[float]:

@@ -128,7 +128,7 @@ def _marked_fault(recording: Recording, fault: Mark) -> tuple[float, str]:
     shutdown) or after its network link (in a power cut).
     """
     for change in between(recording.node_changes, fault.begun_at - MARK_DELAY_SECONDS, fault.at + MAX_ACTION_SECONDS):
-        if change.node in fault.nodes and change.state == "frozen":
+        if change.node in fault.occupied and change.state == "frozen":
             return (fault.at, "mark") if recording.stalls.hides(change.at) else (change.at, "lxc")
     return fault.at, "mark"
 

@@ -177,7 +177,7 @@ def undone_at(recording: Recording, fault: Mark) -> float | None:
     if fault.until is None:
         return None
     changes = between(recording.node_changes, fault.at, fault.until)
-    starts = (change.at for change in changes if change.node in fault.nodes and change.state == "running")
+    starts = (change.at for change in changes if change.node in fault.occupied and change.state == "running")
     return next(starts, fault.until)
 
 

@@ -8,6 +8,7 @@ from itertools import pairwise, product
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import in_seconds, plural, tr
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.recording.analysis.episodes import CONSEQUENCE_SECONDS
 from labhelpers.recording.analysis.outage import MAX_ACTION_SECONDS
 from labhelpers.recording.analysis.times import MARK_DELAY_SECONDS
@@ -95,7 +96,7 @@ def markers_of(chart_data: ChartData, zero: float | None = None) -> list[Marker]
     # A simulated run's marks have a label and no end, and must not be looked up: see _incident.
     freezes = [mark for mark in marks if mark.nodes and (mark.until is not None or not mark.label) and _is_freeze(mark)]
     markers = [Marker(mark.at, mark_words(mark)) for mark in marks if mark.label or mark not in freezes]
-    ends = [marker for mark in marks if mark not in freezes and (marker := _end_marker(mark))]
+    ends = [marker for mark in marks if mark not in freezes and (marker := _end_marker(mark, chart_data.sites))]
     markers += [Marker(at, text) for at, texts in _together((end.at, end.text) for end in ends) for text in texts]
     markers += _freezes_and_thaws(freezes, chart_data)
     for marker in _leader_changes(chart_data):
@@ -132,11 +133,12 @@ def _cause(marks: list[Mark], at: float) -> Mark | None:
     return None if mark.until is not None and mark.until < at and _is_freeze(mark) else mark
 
 
-def _end_marker(mark: Mark) -> Marker | None:
+def _end_marker(mark: Mark, sites: Sites) -> Marker | None:
     """Return the marker of an incident's end, unless it goes on or nothing was undone."""
     if mark.until is None or ((spec := _incident(mark)) is not None and spec.is_left_to_patroni):
         return None
-    nodes = " ".join(mark.nodes)
+    whole_sites = sites.within(mark.nodes)
+    nodes = " ".join([*whole_sites, *(node for node in mark.nodes if sites.site_of(node) not in whole_sites)])
     end = tr("{incident} ended", incident=spec.title) if spec is not None and spec.can_end_by_itself else tr("healed")
     return Marker(mark.until, f"{nodes}{tr(':')} {end}" if nodes else end)
 

@@ -62,7 +62,7 @@ def _listeners_in(namespace: str) -> list[socket.socket]:
     with ours:
         with theirs:
             done = subprocess.run(
-                argv, stdin=theirs, capture_output=True, text=True, check=False, **as_child(for_python())
+                argv, stdin=theirs.fileno(), capture_output=True, text=True, check=False, **as_child(for_python())
             )
         require_sudo_did_not_refuse(done.returncode, done.stderr)
         if done.returncode != 0:

@@ -18,7 +18,9 @@ from labhelpers.lab.nodes.sites import Sites
 from labhelpers.recording.analysis.audit import account_for
 from labhelpers.recording.analysis.outage import measure_outage
 from labhelpers.recording.analysis.summary import summary_sentences
+from labhelpers.recording.analysis.timeline import undone_at
 from labhelpers.recording.archive import PastSession
+from labhelpers.recording.charts.data import chart_data_of
 from labhelpers.recording.collectors.resolver import loopback_resolvers
 from labhelpers.recording.marks import Marks
 from labhelpers.recording.records import (
@@ -27,6 +29,7 @@ from labhelpers.recording.records import (
     ClientInfo,
     KeyEvent,
     Mark,
+    NodeChange,
     NodeEvent,
     ProgramEnd,
     Record,
@@ -145,6 +148,14 @@ def test_incident_before_the_power_cut_keeps_its_own_figures() -> None:
     assert shop.outage_seconds.tolist() == [0, pd.NA]
 
 
+def test_power_that_returns_does_not_end_a_partition() -> None:
+    partition = Mark(Z + 10, "partition", "partition", (*NODES["A"], *NODES["B"]), is_of_links=True)
+    states: list[tuple[float, Any]] = [(0, "running"), (21, "stopped"), (55, "running")]
+    recording = Recording(fire(partition, *(NodeChange(Z + at, "pg-1", state) for at, state in states)))
+    assert [mark.until for mark in chart_data_of(recording.records).shown_marks()] == [None, Z + 55]
+    assert undone_at(recording, replace(partition, until=Z + 58)) == Z + 58
+
+
 @pytest.mark.parametrize(
     ("sites", "round_trip_ms"),
     [(None, 0), (SITES, pd.NA), (replace(SITES, links=tuple((*link[:2], 8.0) for link in SITES.links)), 8)],
@@ -162,6 +173,12 @@ def flapping(until: float) -> list[Record]:
 def test_flapping_link_is_one_row_with_several_outages() -> None:
     (row,) = experiment.results(past(flapping(70))).itertuples()
     assert (row.incident, row.outages, row.outage_seconds, row.downtime_seconds) == ("link-flaps", 3, 7, 19)
+
+
+def test_comparison_shows_only_those_strengths_of_flapping_that_differ() -> None:
+    longer = [replace(FLAPS, strength=FLAPS.strength | {"times": 4}) if one is FLAPS else one for one in flapping(70)]
+    table = experiment.compare(past(flapping(70)), past(longer))
+    assert list(table["Times"]) == ["3", "4"] and "Down (s)" not in table
 
 
 def test_wait_for_writes_outlasts_the_flapping() -> None:
