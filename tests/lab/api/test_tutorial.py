@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers import Lab, experiment, incidents
+from labhelpers import Lab, experiment, incidents, sites
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.tutorial import GUIDES
 from labhelpers.incidents import auto_undo
@@ -29,6 +29,7 @@ def lab() -> Iterator[Lab]:
     rules = lab.patroni.config()["postgresql"]["pg_hba"]
     yield lab
     incidents.heal(lab)
+    sites.clear(lab)
     lab.patroni.patch_config({"synchronous_mode": None, "postgresql": {"pg_hba": rules}})
     drop = "drop database if exists shop with (force); drop role if exists shop;"
     lab.nodes[lab.patroni.wait_for_leader()].run("psql", input=drop, user="postgres")
@@ -77,6 +78,9 @@ def test_tutorial_gives_the_results_it_describes(lab: Lab, tmp_path: Path, monke
     assert namespace["costs"].round_trip_ms.tolist() == [8, 8] and synchronous_cost > max(near_cost, 8)
     switched = experiment.results(namespace["switched"]).set_index("client")
     assert switched.recovered[["shop", "proxied"]].all() and switched.outage_seconds["proxied"] > 0
+    flaps, fire = (experiment.results(run).set_index("site") for run in namespace["runs"])
+    assert flaps.latency_ms["A"] > 80 > fire.latency_ms["A"] and flaps.outages["A"] >= 2
+    assert fire.new_leader["B"] == "pg-3" and fire.outage_seconds.isna().to_dict() == {"A": True, "B": False}
     assert experiment.results(namespace["earlier"]).equals(experiment.results(namespace["cured"]))
     check_own_login(lab, namespace["login"])
     subprocess.run([sys.executable, "-m", "pytest", "-q", "test_shop.py"], check=True)
