@@ -30,8 +30,13 @@ def parse_shard(text: str) -> tuple[int, int]:
 
 
 def shard_of[T](chapters: Sequence[T], number: int, count: int) -> Sequence[T]:
-    """Consecutive chapters, because most of them continue where the previous one ended. ``number`` counts from 1."""
-    return chapters[round(len(chapters) * (number - 1) / count) : round(len(chapters) * number / count)]
+    """Consecutive chapters, because most of them continue where the previous one ended. ``number`` counts from 1.
+
+    The last chapters take longest, so the last shard leaves an eighth of its share to the first.
+    """
+    shift = len(chapters) // count // 8
+    start, end = (round(len(chapters) * shards / count) + shift for shards in (number - 1, number))
+    return chapters[start if number > 1 else 0 : end]
 
 
 def selected_chapters(config: pytest.Config) -> Sequence[ChapterFile]:
