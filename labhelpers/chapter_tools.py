@@ -17,6 +17,7 @@ _LOCATIONS = {
     "consumer": "labhelpers.course.chapters.ch24_logical_slot_failover.consumer_audit:",
     "designs": "labhelpers.course.chapters.ch27_cluster_design.simulated_designs:",
     "scratch_lab": "labhelpers.lab.lab:scratch_lab",
+    "site_loss": "labhelpers.course.chapters.ch92_sites.trials:",
     "slow_faults": "labhelpers.course.chapters.ch91_slow_faults.trials:",
     "virtual_ip": "labhelpers.course.chapters.ch25_virtual_ip.address_experiment:",
     "watchdog": "labhelpers.incidents.watchdog_process:",

@@ -226,6 +226,9 @@ has_leader_key() { members_match "any(.Member == \"$1\" and (.Role | test(\"Lead
 has_taken_over() { is_primary || [ "$(role_of "$HOSTNAME")" = 'Standby Leader' ]; }
 another_leads() { members_match "any(.Member != \"$HOSTNAME\" and .Role == \"Leader\" and .State == \"running\")"; }
 has_no_leader() { members_match 'all(.Role | test("Leader") | not)'; }
+has_decided() {  # the leader race has a winner, or this member has refused to be it
+  members_match 'any(.Role | test("Leader"))' || journalctl -u "$unit" -n 4 -o cat | grep 'not the healthiest node'
+}
 are_healthy() {  # MEMBER...: each is the leader or the standby leader, or streams with at most 16 MB of lag
   members_match "(\"$*\" / \" \") - map(select(.Role == \"Leader\" and .State == \"running\" or
     .Role == \"Standby Leader\" and (.State | IN(\"running\", \"in archive recovery\")) or

@@ -40,7 +40,7 @@ PATHS: Mapping[str, tuple[str, ...]] = {
     "two-hours": ("05", "07", "11"),
     "tutorial": ("01", "05", "06", "07", "11"),
     "one-day": ("00", "01", "03", "04", "05", "06", "07", "08", "09", "11"),
-    "three-days": tuple(f"{number:02}" for number in (0, 1, *range(3, 13), 14, 16, 17, 20, 23, 26, 91, 27, 90)),
+    "three-days": tuple(f"{number:02}" for number in (0, 1, *range(3, 13), 14, 16, 17, 20, 23, 26, 91, 92, 27, 90)),
     "second-year": ("07", "13", "15", "18", "19", "21", "22", "24", "25"),
 }
 """The chapters to take, by the time available. ``docs/trainers.md`` has the timetables."""

@@ -17,7 +17,7 @@ STOPS = "If a block stops"
 SECTIONS = ["Variables", "Preconditions", "Steps", "Verification", STOPS, "Rollback"]
 EMERGENCIES = {
     "full-wal-disk", "manual-failover", "point-in-time-recovery", "promote-standby-site", "replace-etcd-member",
-    "replace-replica", "restore-etcd", "split-brain", "stop-start-cluster",
+    "replace-replica", "restore-etcd", "site-loss", "split-brain", "stop-start-cluster",
 }  # fmt: skip
 PREPARES_THE_SHELL = re.compile(r"((\. /root/runbook\.sh |\w+=)[^\n]*\n)+", re.S)
 MISTAKES = {
@@ -36,7 +36,7 @@ MISTAKES = {
 }
 EMPTY_UNLOGGED_TABLES = [
     "convert-standalone", "major-upgrade", "manual-failover", "minor-update", "point-in-time-recovery",
-    "promote-standby-site", "restore-etcd", "site-switchover", "stop-start-cluster", "switchover",
+    "promote-standby-site", "restore-etcd", "site-loss", "site-switchover", "stop-start-cluster", "switchover",
 ]  # fmt: skip
 NEED_REPAIRS = sorted(EMERGENCIES - {"replace-etcd-member", "replace-replica"})
 
