@@ -121,7 +121,9 @@ jobs:
       - run: python -m pip install --require-hashes --no-build-isolation --use-pep517 -r labhelpers/requirements-simulate.lock
       - run: python -m pip install --no-deps --no-build-isolation .
       - run: python -m pip install pytest pytest-timeout
-      - run: python -m pip install --upgrade patroni
+      - run: | # the installed Patroni is simulated only on request
+          python -m pip install --upgrade patroni
+          python -c 'from patroni.version import __version__ as v; print(f"WORKSHOP_PATRONI={v}")' >> "$GITHUB_ENV"
         if: matrix.patroni == 'newest'
       - run: workshop simulate tests/standalone/simulation/patroni.yml
       - run: >-
