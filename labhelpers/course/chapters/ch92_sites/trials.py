@@ -160,14 +160,15 @@ def cut_power(lab: Lab) -> str | None:
     refusals = _count_in_log(lab, SURVIVOR, _NOT_PROMOTED)
     incidents.inject(lab, "site-power-cut", "A")
 
-    def is_promoted() -> bool:
-        return (lab.patroni.node_status(SURVIVOR) or {}).get("role") == "primary"
-
     def has_decided() -> bool:
-        return is_promoted() or _count_in_log(lab, SURVIVOR, _NOT_PROMOTED) >= refusals + 2
+        return _is_promoted(lab) or _count_in_log(lab, SURVIVOR, _NOT_PROMOTED) >= refusals + 2
 
     wait_until(has_decided, goal=tr("the leader race in B"), timeout=WAIT_SECONDS, every=1.0)
-    return SURVIVOR if is_promoted() else None
+    return SURVIVOR if _is_promoted(lab) else None
+
+
+def _is_promoted(lab: Lab) -> bool:
+    return not failing_nodes(lab, SURVIVOR, "holds 'select not pg_is_in_recovery()'")
 
 
 def missing_in_b(lab: Lab, session: Session) -> int | None:
@@ -178,7 +179,7 @@ def missing_in_b(lab: Lab, session: Session) -> int | None:
 
 def what_b_does(lab: Lab, session: Session) -> str:
     """Return ``replica`` unless pg-3 was promoted; then ``COMMIT`` if its client commits, or else ``SyncRep``."""
-    if not failing_nodes(lab, SURVIVOR, "holds 'select pg_is_in_recovery()'"):
+    if not _is_promoted(lab):
         return "replica"
     commits = len(_commits(session, "B"))
 
@@ -194,7 +195,11 @@ def what_b_does(lab: Lab, session: Session) -> str:
 def restore(lab: Lab, session: Session) -> None:
     """Bring A and the link back, and stop the recording once the cluster is healthy and its client commits."""
     with session:
-        incidents.heal(lab)
+        if _is_promoted(lab):  # healing the whole lab would copy a member again if its rewind is slow
+            for incident in incidents.active(lab):
+                incidents.heal(lab, incident)
+        else:
+            incidents.heal(lab)  # it lets the former leader win the race, so that no member needs a rewind
         lab.patroni.wait_for_healthy(timeout=REJOIN_SECONDS)
         await_commit(session)
 
