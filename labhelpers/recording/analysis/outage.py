@@ -187,7 +187,9 @@ def _with_writes(outage: Outage, timeline: Timeline, row: Row, client: ClientInf
     end = min(outage.observed_until, recording.client_ends.get(name, inf))
     outage = replace(outage, observed_until=end, program_end=ended if ended and ended.at <= row.end else None)
     if (death := recording.deaths.get(name)) and death.at < row.end:
-        return replace(outage, died_with_site=death.died_with_site, observed_until=min(row.end, recording.end))
+        before_death = tuple(pause for pause in row.pauses.get(name, ()) if pause.after)
+        outage = replace(outage, died_with_site=death.died_with_site, pauses=before_death or None)
+        return replace(outage, observed_until=min(row.end, recording.end))
     if not writes.commits or writes.commits[0].finished > outage.fault_at:
         return replace(outage, is_damaged=recording.is_damaged(recording.begin, outage.fault_at))
     pauses, gap = _pauses(outage, timeline, row, client)

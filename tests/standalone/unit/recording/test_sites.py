@@ -221,3 +221,15 @@ def test_client_that_is_cut_from_the_leader_gets_no_range(
     marks.wait_for_predictions()
     outage = measure_outage(recording, prediction=prediction)
     assert (outage.prediction is not None, written[-1].low_seconds is not None) == (has_range, has_range)
+
+
+def test_pause_before_a_clients_death_belongs_to_the_partition_that_the_power_cut_joined() -> None:
+    partition = Mark(Z + 5, "link", "partition")
+    paused = {APP: (5, 21), SHOP: (5, 15)}
+
+    def is_in_pause(record: Record) -> bool:
+        return isinstance(record, Attempt) and paused[record.client][0] < record.at - Z < paused[record.client][1]
+
+    session = past([record for record in fire(partition) if not is_in_pause(record)])
+    assert "outside any incident" not in " ".join(summary_sentences(session))
+    assert list(experiment.results(session).downtime_seconds) == [45, 10]
