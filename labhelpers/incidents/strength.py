@@ -54,7 +54,9 @@ class Strength:
             message = LazyText("{name} must be 0 or at least {smallest}: a smaller value would have no effect.")
             raise UsageError(message.translate(name=called, smallest=short_decimal(self.smallest)))
         if self.is_whole and not float(value).is_integer():
-            raise UsageError(tr("{name} must be a whole number, not {value}.", name=called, value=short_decimal(value)))
+            raise UsageError(
+                tr("{name} must be a whole number, not {value}.", name=called, value=short_decimal(float(value)))
+            )
         return float(value)
 
     def from_field(self, text: str) -> float:
