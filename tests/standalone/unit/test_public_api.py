@@ -21,7 +21,7 @@ PUBLIC_NAMES = {
         UsageError WaitTimeoutError
     """,
     "labhelpers:chapter_tools": """
-        commit_times slow_faults
+        commit_times site_loss slow_faults
         ChapterSpec NotDoneError task
         MONITORING PLAYBOOK alerts client_routing consumer designs scratch_lab virtual_ip watchdog
     """,

@@ -47,8 +47,7 @@ _ASYNCHRONOUS = dict.fromkeys(
 )
 _NOT_PROMOTED = "not the healthiest node"
 _COMMITS_DELAYED = "Commits will be delayed"
-_MOVE_ETCD_LEADER = f"""etcdctl --endpoints e1:2379,e2:2379,e3:2379 \
-    move-leader $(etcdctl member list | grep ', {WITNESS},' | cut -d , -f 1)"""
+_MOVE_ETCD_LEADER = f"etcdctl move-leader $(etcdctl member list | grep ', {WITNESS},' | cut -d , -f 1)"
 
 
 def set_up(lab: Lab) -> None:
@@ -136,8 +135,8 @@ def start(lab: Lab, name: str, in_a: experiment.ClientSpec | experiment.Program 
 
     etcd's leader is moved to the witness first. Elsewhere, an election would lengthen some runs and not others.
     """
-    if lab.etcd.leader() != WITNESS:
-        lab.nodes[WITNESS].run(_MOVE_ETCD_LEADER)
+    if (leader := wait_until(lab.etcd.leader, goal=tr("etcd to have a quorum"), timeout=WAIT_SECONDS)) != WITNESS:
+        lab.nodes[leader].run(_MOVE_ETCD_LEADER)
     return experiment.start(lab, name, others=[in_a], site="B")
 
 
