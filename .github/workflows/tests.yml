@@ -59,7 +59,7 @@ jobs:
           - notebooks
           - chapter_order tasks
           - api production random_incidents
-          - start_order
+          - start_order trial
           - runbooks
           - machine
           - lifecycle jupyterlab failover browser standalone coverage

@@ -59,7 +59,7 @@ GROUPS = {
     },
     tr("Snapshots"): {"goto": "snapshots:goto", "snapshot": "snapshots:snapshot", "snapshots": "snapshots:snapshots"},
     tr("Incidents"): {"break": "incidents:break_", "heal": "incidents:heal"},
-    tr("Your own cluster"): {"simulate": "simulate.command:simulate"},
+    tr("Your own cluster"): {"simulate": "simulate.command:simulate", "trial": "trial.command:trial"},
     tr("Trainers"): {
         "warmup": "lab:warmup",
         "run": "run:run",

@@ -375,6 +375,72 @@ class SimulateJson(SimulatedResultsJson):
     trace: NotRequired[list[LogLineJson]]
 
 
+class TrialJson(TypedDict):
+    """``trial``: the verdict, and each run. The exit status is 3 for ``missed``, and 1 for ``unknown``.
+
+    Attributes:
+        verdict: The worst of the runs' verdicts: ``passed``, ``unknown`` or ``missed``.
+        patroni: The version of Patroni that ran.
+        lab: The lab's name.
+        limits: An object of the class ``labhelpers.trial.plan.Limits``.
+        fault_seconds: The time after which a fault is undone.
+        settings: The dynamic configuration that the lab had.
+        left_out: What was not applied or not tried, as sentences.
+        runs: The runs, in their order.
+    """
+
+    verdict: str
+    patroni: str
+    lab: str
+    limits: object
+    fault_seconds: int
+    settings: Mapping[str, object]
+    left_out: list[str]
+    runs: list[TrialRunJson]
+
+
+class TrialRunJson(TypedDict):
+    """One run of a trial.
+
+    Attributes:
+        scenario: The scenario's name.
+        standbys: The synchronous standbys before the fault.
+        verdict: ``passed``, ``unknown`` or ``missed``.
+        writers: Who accepts writes: ``same-leader``, ``replica``, ``both``, ``nobody``, ``refused`` or ``unknown``.
+        clients: The figures of ``built-in`` and of ``program``.
+        simulated: The simulated outcomes with these standbys, the worst first.
+        disagrees: Whether the built-in client saw none of those outcomes.
+        busy: Whether the nodes waited for a processor for most of the time.
+        recording: The recording's file; None if the run failed.
+        failure: The error that ended the run, or an empty string.
+    """
+
+    scenario: str
+    standbys: list[str]
+    verdict: str
+    writers: str
+    clients: dict[str, TrialClientJson]
+    simulated: list[OutcomeSummaryJson]
+    disagrees: bool
+    busy: bool
+    recording: str | None
+    failure: str
+
+
+class TrialClientJson(TypedDict):
+    """What a run did to one client. As in ``SimulateJson``, no figure is None.
+
+    Attributes:
+        state: At the end of the fault: ``writes``, ``waits``, ``exited``, or ``died`` with its site.
+        outage_seconds: Its longest outage; 1e9 if that lasted until the fault was undone.
+        lost_commits: Its acknowledged commits that the leader lacks.
+    """
+
+    state: str
+    outage_seconds: SecondsOrUnknown
+    lost_commits: int | Literal["unknown"]
+
+
 class SurpriseJson(TypedDict):
     """A finding of the simulation.
 

@@ -15,7 +15,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.processes import Owner
 from labhelpers.common.suggested_commands import command_hint
 from labhelpers.incidents import errors, site_network, watchdog_device
-from labhelpers.incidents.actions import Freeze, Partition, PowerCut
+from labhelpers.incidents.actions import Action, Freeze, Partition, PowerCut
 from labhelpers.incidents.catalogue import BY_HAND, IncidentSpec, kind_of, label_of, title_of
 from labhelpers.incidents.deferred_signals import signals_blocked
 from labhelpers.incidents.driver import LabDriver
@@ -139,18 +139,30 @@ class Engine:
                 question=before.question(fault),
                 instance=(before.topology.instance, before.topology.port),
             )
-            try:
-                self.journal.write(entry)
-                self.ensure_auto_undo()
-                with signals_blocked():
-                    entry = self._run_action(entry)
-            except BaseException as error:  # also after an interrupt: a half-done incident is undone
-                is_undone = self._try_undo(entry)
-                was_refused = isinstance(error, _REFUSALS)
-                if not isinstance(error, Exception) or (is_undone and was_refused):
-                    raise
-                raise LabError(self._failure_message(name, str(error), is_undone)) from error
-        self.say(tr("{title}: {where}", title=kind.title, where=entry.summary))
+            return self._carry_out(entry)
+
+    def inject_action(self, name: str, targets: Sequence[Group], action: Action) -> Incident:
+        """Inject an action under an incident's name, until this process ends.
+
+        Unlike ``inject``, this neither examines the lab nor predicts, so it acts at once and on any nodes.
+        """
+        with self.journal.injecting(tr("injecting {name}", name=name)):
+            entry = new_incident(name, targets, action, minutes=None, owner=Owner.of())
+            return self._carry_out(replace(entry, sites=self.driver.topology.sites.names_of(targets)))
+
+    def _carry_out(self, entry: Incident) -> Incident:
+        try:
+            self.journal.write(entry)
+            self.ensure_auto_undo()
+            with signals_blocked():
+                entry = self._run_action(entry)
+        except BaseException as error:  # also after an interrupt: a half-done incident is undone
+            is_undone = self._try_undo(entry)
+            was_refused = isinstance(error, _REFUSALS)
+            if not isinstance(error, Exception) or (is_undone and was_refused):
+                raise
+            raise LabError(self._failure_message(entry.kind, str(error), is_undone)) from error
+        self.say(tr("{title}: {where}", title=title_of(entry.kind), where=entry.summary))
         return entry
 
     def _failure_message(self, kind: str, reason: str, is_undone: bool) -> str:

@@ -93,11 +93,12 @@ cd archives && tar -c *.deb
 """
 
 
-def provide(lab: Lab, name: str) -> int:
+def provide(lab: Lab, name: str, release: str | None = None) -> int:
     """Copy a set of packages and their dependencies into ``/srv/packages/<name>`` on the nodes that install them.
 
     Args:
         name: A key of ``PACKAGE_SETS``.
+        release: For Patroni, another release than the set's.
 
     Returns:
         The size of the packages' archive in bytes.
@@ -108,8 +109,8 @@ def provide(lab: Lab, name: str) -> int:
     """
     package_set, directory = PACKAGE_SETS[name], f"{DIRECTORY}/{name}"
     if package_set.patroni_version:
-        release = str(newest_release(package_set.patroni_version(lab.topology.edition)))
-        key, make = f"patroni-{release}", lambda: _repack(lab, release)
+        version = release or str(newest_release(package_set.patroni_version(lab.topology.edition)))
+        key, make = f"patroni-{version}", lambda: _repack(lab, version)
     else:
         key, make = "+".join(package_set.packages), lambda: _download(lab, package_set)
     cache_file = lab.paths.root / f"packages-{key}.tar"

@@ -83,6 +83,11 @@ def clear(lab: Lab) -> None:
         _apply(lab, Sites())
 
 
+def is_site_name(name: str, topology: Topology) -> bool:
+    """Return whether ``define`` accepts a name for a site."""
+    return bool(SITE_NAME.fullmatch(name)) and name.lower() not in (*topology.names, *_TARGETS)
+
+
 def _placed(topology: Topology, nodes: Mapping[str, str | Sequence[str]]) -> dict[str, tuple[str, ...]]:
     if not isinstance(nodes, Mapping) or len(nodes) < 2:
         raise UsageError(tr("Name at least two sites, each with its nodes."))
@@ -94,7 +99,7 @@ def _placed(topology: Topology, nodes: Mapping[str, str | Sequence[str]]) -> dic
                 "characters, such as 'paris'."
             )
             raise UsageError(message.translate(name=site))
-        if site.lower() in (*topology.names, *_TARGETS):
+        if not is_site_name(site, topology):
             raise UsageError(tr("{name!r} already stands for nodes. Give the site another name.", name=site))
         own = tuple(topology.expand(names_in(names)))
         if twice := [node for others in placed.values() for node in others if node in own]:

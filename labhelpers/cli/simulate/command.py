@@ -21,7 +21,7 @@ TABLE_RUNS = 8
 """The default for a plain table. A comparison depends on rare outcomes, and takes ``RUNS``."""
 
 
-def _complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+def complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Complete the name of a scenario, among those of a default cluster with three members."""
     from labhelpers.simulation import SimulatedCluster
     from labhelpers.simulation.report.scenarios import scenarios_for
@@ -30,6 +30,16 @@ def _complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: 
     default_spec = ClusterSpec(SimulatedCluster({f"pg-{number}": {} for number in range(1, 4)}), "pg-1")
     scenarios = (scenario for scenario in scenarios_for(default_spec) if scenario.name.startswith(incomplete))
     return [CompletionItem(scenario.name, help=scenario.title) for scenario in scenarios]
+
+
+sources_argument = click.argument(
+    "sources",
+    nargs=-1,
+    required=True,
+    metavar="SOURCE...",
+    type=click.Path(),
+    help=tr("A Patroni configuration file, or the address of a member's REST API."),
+)
 
 
 @workshop_command(
@@ -48,14 +58,7 @@ def _complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: 
         "simulate patroni.yml --tell primary-frozen": tr("trace a run"),
     },
 )
-@click.argument(
-    "sources",
-    nargs=-1,
-    required=True,
-    metavar="SOURCE...",
-    type=click.Path(),
-    help=tr("A Patroni configuration file, or the address of a member's REST API."),
-)
+@sources_argument
 @click.option(
     "--against", type=click.Path(), metavar="SOURCE", help=tr("A second configuration: show only the differences.")
 )
@@ -63,7 +66,7 @@ def _complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: 
 @click.option(
     "--tell",
     metavar="SCENARIO",
-    shell_complete=_complete_scenarios,
+    shell_complete=complete_scenarios,
     help=tr("Show the trace of one run: Patroni's log, with the lines of its source."),
 )
 @click.option(
@@ -71,7 +74,7 @@ def _complete_scenarios(ctx: click.Context, param: click.Parameter, incomplete: 
     "patterns",
     multiple=True,
     metavar="PATTERN",
-    shell_complete=_complete_scenarios,
+    shell_complete=complete_scenarios,
     help=tr("Simulate only these scenarios, such as 'primary-*'. Repeatable."),
 )
 @click.option(

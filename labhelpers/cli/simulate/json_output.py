@@ -58,7 +58,7 @@ def results_document(results: Sequence[ScenarioResult]) -> schemas.SimulatedResu
 
 
 def _scenario_document(result: ScenarioResult) -> schemas.ScenarioJson:
-    effects = [_outcome_document(effect) for effect in result.effects]
+    effects = [outcome_document(effect) for effect in result.effects]
     return {
         "name": result.scenario.name,
         "aliases": list(result.scenario.aliases),
@@ -71,7 +71,8 @@ def _scenario_document(result: ScenarioResult) -> schemas.ScenarioJson:
     }
 
 
-def _outcome_document(effect: OutcomeSummary) -> schemas.OutcomeSummaryJson:
+def outcome_document(effect: OutcomeSummary) -> schemas.OutcomeSummaryJson:
+    """Return the runs that ended alike."""
     lost: schemas.SecondsOrUnknown = UNKNOWN if effect.lost_seconds is None else _rounded(effect.lost_seconds)
     return {
         "kind": effect.kind,

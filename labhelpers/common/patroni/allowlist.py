@@ -30,6 +30,11 @@ SIMULATED_PARAMETERS = ("synchronous_commit", "synchronous_standby_names", "wal_
 """The PostgreSQL parameters that the simulation reads from ``postgresql.parameters``. A member's own value overrides
 the dynamic configuration's, as in Patroni. Values are written as in ``postgresql.conf``, such as ``5s``."""
 PARAMETERS = (*SIMULATED_PARAMETERS, *SHARED_PARAMETERS)
+TRIED_PARAMETERS = (
+    "tcp_keepalives_idle", "tcp_keepalives_interval", "tcp_keepalives_count", "tcp_user_timeout",
+    "wal_retrieve_retry_interval", "wal_receiver_status_interval", "max_slot_wal_keep_size",
+)  # fmt: skip
+"""Further parameters that a trial applies. They have no effect in a simulation."""
 ROLE_PARAMETERS = ("parameters_primary", "parameters_replica")
 """The sections that override ``postgresql.parameters`` in one role. Only their ``synchronous_commit`` is simulated."""
 TAGS = (
@@ -82,7 +87,7 @@ def role_parameters_of(document: Mapping[Any, Any]) -> dict[str, Any]:
 
 def _postgresql_of(document: Mapping[Any, Any], parameter_names: tuple[str, ...]) -> dict[str, Any]:
     postgresql = chosen(section(document, "postgresql"), OF_POSTGRESQL) | role_parameters_of(document)
-    parameters = _parameters_of(document, "parameters", parameter_names)
+    parameters = _parameters_of(document, "parameters", (*parameter_names, *TRIED_PARAMETERS))
     return {**postgresql, "parameters": parameters} if parameters else postgresql
 
 

@@ -120,6 +120,23 @@ def _umask() -> int:
     return int(status.partition(b"\nUmask:")[2].split()[0], 8)
 
 
+def program_environment(lab: Lab, env: Mapping[str, object]) -> dict[str, str]:
+    """Return this process's environment with the lab's libpq variables instead of its own, and with ``env``."""
+    topology = lab.topology
+    libpq = {
+        "PGHOST": ",".join(topology.node(member).address for member in topology.postgres),
+        "PGPORT": topology.port,
+        "PGUSER": CLIENT_ROLE,
+        "PGPASSWORD": lab.secret(CLIENT_ROLE),
+        "PGDATABASE": CLIENT_DATABASE,
+        # Through a proxy, it would reject a demoted leader on behalf of a program that does not do so itself.
+        "PGTARGETSESSIONATTRS": None if "PGHOST" in env else "read-write",
+    }
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
+    variables = {**inherited, **PLAIN_OUTPUT, **libpq, **env}
+    return {name: str(value) for name, value in variables.items() if value is not None}
+
+
 class UnknownLossError(LabError):
     """A program's keys cannot show which of its commits were lost."""
 
@@ -144,22 +161,10 @@ class ProgramClient(ClientProcess):
         self._resolver: Resolver | None = None
         if program.site is not None:
             self.namespace, self.site = namespace_of(lab, program.site), program.site
-        topology = lab.topology
-        libpq = {
-            "PGHOST": ",".join(topology.node(member).address for member in topology.postgres),
-            "PGPORT": topology.port,
-            "PGUSER": CLIENT_ROLE,
-            "PGPASSWORD": lab.secret(CLIENT_ROLE),
-            "PGDATABASE": CLIENT_DATABASE,
-            # Through a proxy, it would reject a demoted leader on behalf of a program that does not do so itself.
-            "PGTARGETSESSIONATTRS": None if "PGHOST" in program.env else "read-write",
-        }
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
-        variables = {**inherited, **PLAIN_OUTPUT, **libpq, **program.env}
-        environment = {name: str(value) for name, value in variables.items() if value is not None}
+        environment = program_environment(lab, program.env)
         argv = [str(word) for word in program.argv]
         self._settings = RelaySettings(self.name, argv, environment, program.pattern, program.failed, _umask())
-        self.postgres = Postgres(topology, lambda _: environment.get("PGPASSWORD") or lab.secret(CLIENT_ROLE))
+        self.postgres = Postgres(lab.topology, lambda _: environment.get("PGPASSWORD") or lab.secret(CLIENT_ROLE))
 
     def info(self) -> ClientInfo:
         """Return the record that describes this client, stamped with the current time."""

@@ -21,6 +21,7 @@ from labhelpers.simulation.report.results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.spec.cluster import ClusterSpec
 from labhelpers.simulation.tolerance import survival_limit
+from labhelpers.simulation.trace import Trace
 
 if TYPE_CHECKING:
     from labhelpers.simulation.engine.world_cache import WorldCache
@@ -72,6 +73,13 @@ class Simulator:
         order = [*scenarios[:split], *sorted(scenarios[split:], key=lambda scenario: not scenario.finds_limit)]
         futures = {scenario: self._submit_all(spec, scenario, seeds or self.seeds) for scenario in order}
         return (_merge(scenario, futures[scenario]) for scenario in scenarios)
+
+    def runs(self, spec: ClusterSpec, scenario: Scenario) -> list[tuple[Setup, Trace]]:
+        """Return the setup and the trace of each run behind a scenario's result, or raise as ``require_all`` does."""
+        results = [future.result() for future in self._submit_all(spec, scenario, self.seeds)]
+        require_all(results)
+        runs = zip(spread(scenario.setups(spec), self.seeds), results, strict=True)
+        return [(setup, result.typical) for (setup, _), result in runs if result.typical]
 
     def _submit_all(self, spec: ClusterSpec, scenario: Scenario, seeds: range) -> list[Future[ScenarioResult]]:
         if scenario.depends_on_pod:

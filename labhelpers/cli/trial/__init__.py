@@ -1,0 +1,1 @@
+"""``workshop trial``: its options, and its text, JSON and page."""

@@ -1,0 +1,1 @@
+"""``workshop trial`` from the command line, on a lab of its own."""

@@ -1,0 +1,1 @@
+"""The plan, the verdict and the report of ``workshop trial``."""
