@@ -1,9 +1,8 @@
-"""The lab's benchmarks with one report: ``python -m benchmarks [--only NAME…] [--loss] [--report FILE]``.
+"""The lab's benchmarks with one report: ``python -m benchmarks [--only NAME…] [--report FILE]``.
 
-It runs ``lab``, ``sizing``, ``goto`` and ``newcomer``, which takes about 20 minutes. ``--loss`` or ``--only loss`` adds
-``loss``, which takes about an hour and leaves its lab, ``test-los``. A failure is noted in the report, and the other
-benchmarks still run. The report is Markdown on stdout, and in FILE after each benchmark. The exit status is 1 if a
-benchmark failed.
+It runs ``lab``, ``sizing``, ``goto`` and ``newcomer``, which takes about 20 minutes. A failure is noted in the report,
+and the other benchmarks still run. The report is Markdown on stdout, and in FILE after each benchmark. The exit status
+is 1 if a benchmark failed.
 """
 
 from __future__ import annotations
@@ -32,7 +31,6 @@ class Benchmark:
     name: str
     title: str
     arguments: tuple[str, ...] = ()
-    long: bool = False
 
     def run(self) -> int:
         """Its table on stdout; its exit status."""
@@ -45,7 +43,6 @@ BENCHMARKS = (
     Benchmark("sizing", "Memory and processor for one trainee"),
     Benchmark("goto", "How long a return takes", ("--resets", "6")),
     Benchmark("newcomer", "The first start on a bare machine"),
-    Benchmark("loss", "What a failover loses", long=True),
 )
 
 
@@ -90,26 +87,16 @@ def report(sections: Sequence[Section]) -> str:
     return "\n".join([head, *(section.to_markdown() for section in sections)])
 
 
-def chosen(only: Sequence[str], loss: bool) -> list[Benchmark]:
-    """Those named, or else all that are not long; ``loss`` adds the long one."""
-    return [
-        benchmark
-        for benchmark in BENCHMARKS
-        if benchmark.name in only or (benchmark.long and loss) or (not only and not benchmark.long)
-    ]
-
-
 def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(
         prog="benchmarks", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     names = [benchmark.name for benchmark in BENCHMARKS]
     parser.add_argument("--only", nargs="+", choices=names, default=[], metavar="NAME", help=", ".join(names))
-    parser.add_argument("--loss", action="store_true", help="the failovers too (more than an hour)")
     parser.add_argument("--report", type=Path, metavar="FILE", help="write the report there too")
     options = parser.parse_args(arguments)
     sections: list[Section] = []
-    for benchmark in chosen(options.only, options.loss):
+    for benchmark in (one for one in BENCHMARKS if one.name in (options.only or names)):
         say(f"— {benchmark.name}: {benchmark.title}")
         sections.append(measure(benchmark))
         say(f"  {sections[-1].seconds / 60:.1f} min")
