@@ -1,4 +1,4 @@
-"""``workshop trial`` as a gate: what it passes and what it fails. A real loss is in ``tests/lab/failover``."""
+"""``workshop trial`` as a gate: what it passes and what it fails."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One scenario of ``workshop trial``, for every commit. The others are in ``tests/lab/trial``."""
+"""``workshop trial`` finds a real loss, and takes no command or address from the files."""
 
 from __future__ import annotations
 
@@ -22,7 +22,6 @@ FOREIGN = {
 }
 
 
-@pytest.mark.slow
 def test_trial_fails_on_a_real_loss_and_takes_no_command_or_address(tmp_path: Path) -> None:
     file = trials.member_file(tmp_path, "db1", FOREIGN, postgresql=POSTGRESQL, pause=True, primary_start_timeout=271)
     options = ["--members", "2", "--dcs-nodes", "db1,db2,witness", "--scenario", "primary-isolated", "--max-lost", "0"]
