@@ -6,6 +6,7 @@ import json
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.patroni.settings import Settings
+from labhelpers.common.suggested_commands import command_hint
 from labhelpers.course.chapters import ch11_synchronous_replication
 from labhelpers.course.chapters.ch04_patroni.cluster_checks import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME
@@ -35,7 +36,7 @@ def no_sites(lab: Lab) -> Findings:
             expected=tr("no sites"),
             hint=tr("Sites are no incident, so healing the lab keeps them."),
             remedy=tr("Clear the sites."),
-            command=host_cell("workshop sites --clear"),
+            command=host_cell(command_hint("sites --clear", lab.name)),
         )
 
 

@@ -18,6 +18,7 @@ from labhelpers.course.chapters.ch92_sites import SURVIVOR, WITNESS
 from labhelpers.course.toolkit.probes import failing_nodes, script_output
 from labhelpers.lab.edition import NEXT_EDITION
 from labhelpers.lab.lab import Lab
+from labhelpers.lab.nodes.cgroups import allow_for_pressure_of
 from labhelpers.lifecycle import packages, sites
 from labhelpers.lifecycle.requirements import features_lacking_for
 from labhelpers.recording import experiment
@@ -193,7 +194,7 @@ def what_b_does(lab: Lab, session: Session) -> str:
 
 def restore(lab: Lab, session: Session) -> None:
     """Bring A and the link back, and stop the recording once the cluster is healthy and its client commits."""
-    with session:
+    with session, allow_for_pressure_of(lab.name):  # three nodes boot at once
         if _is_promoted(lab):  # healing the whole lab would copy a member again if its rewind is slow
             for incident in incidents.active(lab):
                 incidents.heal(lab, incident)

@@ -34,6 +34,7 @@ from labhelpers.lab import exam
 from labhelpers.lab.clients.commit_probe import UsedXids, next_xid_without_test_commits
 from labhelpers.lab.configuration import baseline
 from labhelpers.lab.lab import Lab
+from labhelpers.lab.nodes.sites import Sites, read_sites
 from labhelpers.lab.nodes.topology import LabConfig, LabConfigDamagedError, load_topology, read_lab_config
 from labhelpers.lab.playbook.files import preflight
 from labhelpers.lifecycle.snapshots import compatibility
@@ -178,6 +179,7 @@ FILES = [
         baseline.Baseline(1e9, "salt", (), {"pg-1": {}}),
         lambda paths: baseline.read_baseline(Lab(load_topology(paths.lab))),
     ),
+    Kept("current/sites.json", Sites({"A": ("e1",)}), lambda paths: read_sites(paths.lab), damaged=Sites()),
     Kept("challenge.json", CHALLENGE, read_challenge),
     Kept("recordings/moved.json", LabChange("goto"), change_seen, damaged=LabChange("down", done=True)),
     Kept("test-commits-17-main.json", UsedXids("1.5", 700, 704), next_xid, 700, 704),
