@@ -34,7 +34,7 @@ from labhelpers.lab import exam
 from labhelpers.lab.clients.commit_probe import UsedXids, next_xid_without_test_commits
 from labhelpers.lab.configuration import baseline
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.nodes.sites import Sites, read_sites
+from labhelpers.lab.nodes.sites import Sites
 from labhelpers.lab.nodes.topology import LabConfig, LabConfigDamagedError, load_topology, read_lab_config
 from labhelpers.lab.playbook.files import preflight
 from labhelpers.lifecycle.snapshots import compatibility
@@ -179,13 +179,23 @@ FILES = [
         baseline.Baseline(1e9, "salt", (), {"pg-1": {}}),
         lambda paths: baseline.read_baseline(Lab(load_topology(paths.lab))),
     ),
-    Kept("current/sites.json", Sites({"A": ("e1",)}), lambda paths: read_sites(paths.lab), damaged=Sites()),
     Kept("challenge.json", CHALLENGE, read_challenge),
     Kept("recordings/moved.json", LabChange("goto"), change_seen, damaged=LabChange("down", done=True)),
     Kept("test-commits-17-main.json", UsedXids("1.5", 700, 704), next_xid, 700, 704),
     Kept("journal/1.notebook", KERNEL, lambda paths: Journal(paths.journal).notebooks(), [KERNEL], []),
 ]
-ELSEWHERE = {LabConfig, RunRequest, RunRecord, Holder, Batch, ClassLinks, Bookmark, exam.Heal, archive._AuditFile}
+ELSEWHERE = {
+    Sites,
+    LabConfig,
+    RunRequest,
+    RunRecord,
+    Holder,
+    Batch,
+    ClassLinks,
+    Bookmark,
+    exam.Heal,
+    archive._AuditFile,
+}
 """Tested separately: here, a lock's holder in ``test_locks.py``, and a class's in
 ``test_classroom_batches.py`` and ``test_classroom_links.py``."""
 

@@ -39,6 +39,17 @@ def test_wrong_sites_are_refused(nodes, round_trip, message):
         sites.define(Lab(load_topology("test-unit")), nodes, round_trip)
 
 
+@pytest.mark.parametrize("content", ["", '{"nodes": {"A"', '{"nodes": ["A"]}'])
+def test_damaged_file_is_set_aside_and_leaves_no_sites(tmp_path, monkeypatch, capsys, content):
+    monkeypatch.setattr("labhelpers.common.paths.STATE", tmp_path)
+    file = tmp_path / "labs/test-unit/current/sites.json"
+    file.parent.mkdir(parents=True)
+    file.write_text(content)
+    assert not load_topology("test-unit").sites
+    assert "sites.json" in capsys.readouterr().err
+    assert [kept.read_text() for kept in file.parent.glob("sites.json.damaged-*")] == [content]
+
+
 def set_site(directory, site, version="5.0.0-1"):
     (directory / "dpkg-query").write_text(f"#!/bin/sh\necho {version}")
     (directory / "dpkg-query").chmod(0o755)
