@@ -305,11 +305,15 @@ class Engine:
             Whether the entry was removed from the journal.
         """
         driver = self.driver.of_instance(entry.instance)
-        if entry.effective_seconds > 0 and not entry.act.gone(driver, entry.id, entry.since):
+
+        def is_over(incident: Incident) -> bool:
+            return incident.effective_seconds <= 0 or incident.act.gone(driver, incident.id, incident.since)
+
+        if not is_over(entry):
             return False
         with self.journal.locked("close"):
             current = self.journal.find(entry.id)
-            if current is None or (current.effective_seconds > 0 and not entry.act.gone(driver, entry.id, entry.since)):
+            if current is None or not is_over(current):
                 return False
             if entry.act.is_slowdown:
                 entry.act.undo(driver, entry.id)

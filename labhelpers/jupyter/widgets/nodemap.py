@@ -18,7 +18,6 @@ from labhelpers.common.i18n import short_decimal, state_text, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.jupyter.widgets import display
 from labhelpers.jupyter.widgets.display import BAD, GOOD, LINE, markup
-from labhelpers.lab.nodes.sites import Sites
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.lifecycle.status import LabStatus, NodeStatus, lab_status
 
@@ -38,8 +37,9 @@ def group_titles() -> dict[str, tuple[str, str]]:
     }
 
 
-def _groups(status: LabStatus, sites: Sites) -> Iterator[tuple[str, str, list[NodeStatus]]]:
+def _groups(status: LabStatus) -> Iterator[tuple[str, str, list[NodeStatus]]]:
     """Yield the title, the subtitle and the nodes of each site, and then of each role for the nodes in no site."""
+    sites = status.sites
     for site, names in sites.nodes.items():
         others = (other for other in sites.nodes if other != site)
         trips = (tr("{ms} ms to {site}", ms=short_decimal(sites.round_trip_ms(site, one)), site=one) for one in others)
@@ -104,13 +104,13 @@ def map_html(status: LabStatus, topology: Topology) -> Markup:
 
     Args:
         status: The state of the lab's nodes and cluster.
-        topology: The lab's nodes, which determine the colours, and its sites.
+        topology: The lab's nodes, which determine the colours.
 
     Returns:
         The groups of nodes, and a line about the lab.
     """
     groups = Markup()
-    for title, purpose, nodes in _groups(status, topology.sites):
+    for title, purpose, nodes in _groups(status):
         groups += markup(
             '<div style="background-color:{FAINT};border-radius:8px;padding:8px 3px 2px 10px;margin:0 9px 9px 0">'
             '<div style="margin:0 0 6px 0"><b>{}</b> <span style="{MUTED};font-size:0.9em">{}</span></div>'
@@ -131,18 +131,17 @@ def map_html(status: LabStatus, topology: Topology) -> Markup:
     )
 
 
-def map_text(status: LabStatus, sites: Sites | None = None) -> str:
+def map_text(status: LabStatus) -> str:
     """Render the map as plain text.
 
     Args:
         status: The state of the lab's nodes and cluster.
-        sites: The lab's sites, if it has any.
 
     Returns:
         A title for each group, and a line for each node.
     """
     lines = []
-    for title, _, nodes in _groups(status, sites or Sites()):
+    for title, _, nodes in _groups(status):
         lines.append(title)
         for node in nodes:
             words = _member_words(status, node.name)
@@ -169,7 +168,7 @@ def show(lab: Lab) -> None:
 
     def draw() -> None:
         status = lab_status(lab.topology, find_problems=False)
-        canvas.draw(map_html(status, lab.topology), map_text(status, lab.topology.sites))
+        canvas.draw(map_html(status, lab.topology), map_text(status))
 
     draw()
     if not in_batch():

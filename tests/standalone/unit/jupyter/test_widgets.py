@@ -287,7 +287,7 @@ def test_the_map_names_state_role_and_address() -> None:
 
 
 def test_the_map_groups_the_nodes_by_site_and_the_others_by_role() -> None:
-    lines = map_text(STATUS, Sites({"A": ("e1", "pg-1"), "B": ("pg-2",)})).splitlines()
+    lines = map_text(replace(STATUS, sites=Sites({"A": ("e1", "pg-1"), "B": ("pg-2",)}))).splitlines()
     words = [line.split()[0] if line.startswith(" ") else line for line in lines]
     assert words[:5] == ["Site A", "e1", "pg-1", "Site B", "pg-2"] and len(words) == len(set(words))
 
