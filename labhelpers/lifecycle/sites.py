@@ -44,7 +44,11 @@ echo "site=$(sed -n "s/^site:[ '\\"]*\\([^ '\\"#]*\\).*/\\1/p" $file)"
 
 
 def define(
-    lab: Lab, nodes: Mapping[str, str | Sequence[str]], round_trip_ms: float | Mapping[tuple[str, str], float] = 0
+    lab: Lab,
+    nodes: Mapping[str, str | Sequence[str]],
+    round_trip_ms: float | Mapping[tuple[str, str], float] = 0,
+    *,
+    ask_for_restart: bool = True,
 ) -> Sites:
     """Give a lab these sites in place of any others. A change of the sites ends a running recording.
 
@@ -57,6 +61,7 @@ def define(
             near all of them.
         round_trip_ms: The round trip in milliseconds, at most 1,000: one number for all links, or one for each pair
             of sites, such as ``{("A", "B"): 8}``.
+        ask_for_restart: False to leave out that warning, if you restart Patroni anyway.
 
     Returns:
         The sites, which ``lab.topology.sites`` has from now on.
@@ -67,20 +72,21 @@ def define(
         HostError: This machine's kernel can't delay packets. The lab keeps its earlier sites.
     """
     placed = _placed(lab.topology, nodes)
-    return _apply(lab, Sites(placed, _links(list(placed), round_trip_ms)))
+    return _apply(lab, Sites(placed, _links(list(placed), round_trip_ms)), ask_for_restart)
 
 
-def clear(lab: Lab) -> None:
+def clear(lab: Lab, *, ask_for_restart: bool = True) -> None:
     """Remove a lab's sites, if it has any, and the ``site`` that ``define`` gave its members.
 
     Args:
         lab: A running lab without incidents.
+        ask_for_restart: As for ``define``.
 
     Raises:
         LabError: A node does not run, or an incident does.
     """
     if lab.topology.sites:
-        _apply(lab, Sites())
+        _apply(lab, Sites(), ask_for_restart)
 
 
 def is_site_name(name: str, topology: Topology) -> bool:
@@ -126,7 +132,7 @@ def _links(
     return tuple(links)
 
 
-def _apply(lab: Lab, sites: Sites) -> Sites:
+def _apply(lab: Lab, sites: Sites, ask_for_restart: bool) -> Sites:
     with locked(lab.name, say_waiting):
         _require_whole(lab)
         driver, earlier = incidents.engine(lab).driver, lab.topology.sites
@@ -145,7 +151,7 @@ def _apply(lab: Lab, sites: Sites) -> Sites:
             switch_to(earlier)
             site_network.ensure(driver)
             raise HostError(tr("The sites could not be set up: {reason}.", reason=error)) from error
-        _tell_patroni(lab, sites)
+        _tell_patroni(lab, sites, ask_for_restart)
     return sites
 
 
@@ -160,7 +166,7 @@ def _require_whole(lab: Lab) -> None:
         raise LabError(message.translate(cause=causes[0], heal=heal))
 
 
-def _tell_patroni(lab: Lab, sites: Sites) -> None:
+def _tell_patroni(lab: Lab, sites: Sites, ask_for_restart: bool) -> None:
     topology, to_restart = lab.topology, []
     for node in topology.postgres:
         site = sites.site_of(node) or ""
@@ -173,7 +179,7 @@ def _tell_patroni(lab: Lab, sites: Sites) -> None:
             warn(message.translate(node=node, site=site, other=in_file, file=topology.patroni_config))
         elif (status := lab.patroni.node_status(node, timeout=5)) and status.get("site", "") != in_file:
             to_restart.append(node)
-    if to_restart:
+    if to_restart and ask_for_restart:
         message = LazyText(
             "Patroni reads its site only when it starts. Restart it on {nodes}, one after the other; on the leader "
             "that causes a failover, unless the cluster is paused: systemctl restart {unit}"

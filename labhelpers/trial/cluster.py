@@ -210,7 +210,7 @@ def start(lab: Lab, layout: Layout, case: Case) -> None:
     """Start the cluster with the leader, the standbys and etcd's leader of a case."""
     leader = layout.spec.leader
     with allow_for_pressure_of(lab.name):
-        _move_etcd_leader(lab, layout.etcd[case.etcd_leader])
+        lab.etcd.move_leader(layout.etcd[case.etcd_leader])
         start_members(lab, layout, [leader])
         lab.patroni.wait_for_leader(layout.members[leader], timeout=START_SECONDS)
         start_members(lab, layout, case.standbys)
@@ -233,12 +233,3 @@ def _await_members(lab: Lab, layout: Layout, members: Collection[str], standbys:
 
     goal = tr("the cluster {scope} to be healthy", scope=lab.topology.scope)
     wait_until(is_ready, goal=goal, timeout=START_SECONDS, last_state=lambda: str(lab.patroni.cluster()))
-
-
-def _move_etcd_leader(lab: Lab, node: str) -> None:
-    def leads() -> bool:
-        if (leader := lab.etcd.leader()) and leader != node:  # this fails while the node is catching up
-            lab.nodes[leader].try_run(f"etcdctl move-leader {lab.etcd.status(node).member_id}")
-        return leader == node
-
-    wait_until(leads, goal=tr("{node} to be etcd's leader", node=node), timeout=START_SECONDS)

@@ -8,17 +8,17 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 from http import HTTPStatus
+from itertools import compress
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError, PatroniUnreachableError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.common.waiting import extended, wait_until
+from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.actions import Action, Partition, action_for
 from labhelpers.incidents.actions.machines import SitePowerCut
 from labhelpers.incidents.journal import Incident
-from labhelpers.lab.clients.commit_probe import commit_as_client
-from labhelpers.lab.clients.postgres import answer_within
+from labhelpers.lab.diagnosis.leader_commit import commits
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.analysis.results import results_of
 from labhelpers.recording.analysis.timeline import Timeline
@@ -169,20 +169,9 @@ class _Player:
 
     def writers(self) -> list[str]:
         """Return the members on which a commit succeeds now."""
-        import psycopg
-
-        def commits(node: str) -> bool:
-            with (
-                suppress_and_log(LabError, psycopg.Error),
-                self._lab.postgres.connect(node) as connection,
-                answer_within(connection, node, extended(2 * COMMIT_SECONDS)),
-            ):
-                return commit_as_client(connection, self._lab.topology, COMMIT_SECONDS) is not None
-            return False
-
         nodes = [node for node in self._layout.members.values() if self._lab.containers.state(node) == "running"]
         with ThreadPoolExecutor() as pool:
-            return [node for node, does in zip(nodes, pool.map(commits, nodes), strict=True) if does]
+            return list(compress(nodes, pool.map(lambda node: commits(self._lab, node, COMMIT_SECONDS), nodes)))
 
     def role_of(self, writers: Sequence[str]) -> Writers:
         """Name these writers by their role before the fault."""

@@ -18,7 +18,7 @@ import httpx2
 from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError, LabError
 from labhelpers.common.i18n import LazyText, in_seconds, tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.common.waiting import extended
+from labhelpers.common.waiting import extended, wait_until
 from labhelpers.lab.clients.transport import etcd_service, is_of_tls
 from labhelpers.lab.nodes.network import may_send
 from labhelpers.lab.nodes.topology import Topology
@@ -266,6 +266,26 @@ class Etcd:
     def leader(self) -> str | None:
         """Return the name of the node whose etcd is the Raft leader, or None if no node says that it is."""
         return next((status.node for status in self._statuses() if status.is_leader), None)
+
+    def move_leader(self, node: str, timeout: float = 90.0) -> None:
+        """Make a node's etcd the Raft leader.
+
+        Args:
+            node: The name of an etcd node.
+            timeout: Seconds to keep trying: a member refuses while it is catching up.
+
+        Raises:
+            WaitTimeoutError: Another member, or none, still leads.
+        """
+
+        def leads() -> bool:
+            if (leader := self.leader()) and leader != node:
+                with suppress_and_log(EtcdUnreachableError):
+                    target = {"targetID": str(int(self.status(node).member_id, 16))}
+                    self._ask(leader, "maintenance/transfer-leadership", target)
+            return leader == node
+
+        wait_until(leads, goal=tr("{node} to be etcd's leader", node=node), timeout=timeout)
 
     def has_quorum(self) -> bool:
         """Test whether a majority of the members answers, agrees and can serve a read.

@@ -9,11 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.lab.clients.commit_probe import commit_as_client
 from labhelpers.lab.clients.etcd import Etcd
-from labhelpers.lab.clients.postgres import answer_within
 from labhelpers.lab.diagnosis.commit_failures import client_problem
-from labhelpers.lab.diagnosis.leader_commit import COMMIT_SECONDS
+from labhelpers.lab.diagnosis.leader_commit import commits
 from labhelpers.lab.diagnosis.node_reports import SECONDS, Runs
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.lab import Lab
@@ -71,7 +69,7 @@ def slow_postgres_disks(lab: Lab, leader: str, nodes: Runs, names: Sequence[str]
     script = f'yes "{_SAMPLE}" | head -n {SAMPLES} | runuser -u postgres -- psql -p {lab.topology.port} -XAtq'
     with ThreadPoolExecutor() as pool:
         sampling = pool.submit(nodes.try_run, names, script, timeout=SECONDS)
-        _commit(lab, leader)
+        commits(lab, leader)  # from this machine, because a node runs one script at a time
     return [
         client_problem(
             "postgres-slow-disk",
@@ -88,18 +86,6 @@ def slow_postgres_disks(lab: Lab, leader: str, nodes: Runs, names: Sequence[str]
         for result in sampling.result()
         if (count := result.stdout.count("flushing")) >= LEAST_SAMPLES
     ]
-
-
-def _commit(lab: Lab, leader: str) -> None:
-    """Commit from this machine, because a node runs one script at a time. The first test commit has reported errors."""
-    import psycopg
-
-    with (
-        suppress_and_log(LabError, psycopg.Error),
-        lab.postgres.connect(leader) as connection,
-        answer_within(connection, leader, COMMIT_SECONDS),
-    ):
-        commit_as_client(connection, lab.topology, COMMIT_SECONDS)
 
 
 def _remedy() -> str:

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import io
 import sys
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager, redirect_stderr
+from contextlib import contextmanager
 from pathlib import Path
 
 from IPython.display import display
@@ -48,7 +47,6 @@ _ASYNCHRONOUS = dict.fromkeys(
 )
 _NOT_PROMOTED = "not the healthiest node"
 _COMMITS_DELAYED = "Commits will be delayed"
-_MOVE_ETCD_LEADER = f"etcdctl move-leader $(etcdctl member list | grep ', {WITNESS},' | cut -d , -f 1)"
 
 
 def set_up(lab: Lab) -> None:
@@ -70,8 +68,8 @@ def set_up(lab: Lab) -> None:
 def tear_down(lab: Lab) -> None:
     """Remove the sites and the chapter's settings, and return to the lab's own Patroni, with pg-1 as the leader."""
     lab.patroni.patch_config({**_ASYNCHRONOUS, **_wal_sender_timeout(None)})
-    with _restarting_patroni(lab), _without_warnings():
-        sites.clear(lab)
+    with _restarting_patroni(lab):
+        sites.clear(lab, ask_for_restart=False)
         _install(lab, lab.topology.fill("$patroni_deb"))
     return_home(lab)
     with lab.postgres.connect(attributes="read-write") as connection:
@@ -92,13 +90,8 @@ def tell_patroni_the_sites(lab: Lab) -> None:
 
 
 def _define_sites(lab: Lab) -> None:
-    with _without_warnings():
-        sites.define(lab, SITES, round_trip_ms=0 if features_lacking_for("distance") else ROUND_TRIP_MS)
-
-
-def _without_warnings() -> AbstractContextManager[object]:
-    """Hide the warning that asks for a restart of Patroni: the chapter has its own step for that."""
-    return redirect_stderr(io.StringIO())
+    round_trip_ms = 0 if features_lacking_for("distance") else ROUND_TRIP_MS
+    sites.define(lab, SITES, round_trip_ms, ask_for_restart=False)  # the chapter has its own step for that
 
 
 def _install(lab: Lab, package: str) -> None:
@@ -136,8 +129,7 @@ def start(lab: Lab, name: str, in_a: experiment.ClientSpec | experiment.Program 
 
     etcd's leader is moved to the witness first. Elsewhere, an election would lengthen some runs and not others.
     """
-    if (leader := wait_until(lab.etcd.leader, goal=tr("etcd to have a quorum"), timeout=WAIT_SECONDS)) != WITNESS:
-        lab.nodes[leader].run(_MOVE_ETCD_LEADER)
+    lab.etcd.move_leader(WITNESS)
     return experiment.start(lab, name, others=[in_a], site="B")
 
 
