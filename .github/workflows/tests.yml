@@ -26,26 +26,29 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/tools
-      - run: sudo env PATH="$PATH" WORKSHOP_CHROMIUM="$(command -v google-chrome)" .ci/run
+      - run: sudo env PATH="$PATH" .ci/run
       - if: failure()
         uses: actions/upload-artifact@v7
         with:
           name: checks
-          path: |
-            test-results
-            test-screenshots
+          path: test-results
 
-  simulation:
+  parts:
+    name: ${{ matrix.parts }}
     if: github.event_name == 'push' || github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
     timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        parts: [simulation, processes, extension, failover]
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/test
         with:
-          arguments: simulation
+          arguments: ${{ matrix.parts }}
 
   nightly:
     name: All of ${{ matrix.parts }}

@@ -22,7 +22,7 @@ QUICK_CASES = tuple(
     if case.check in (*_CHECKS_OF_FILES, "04.disabled", "04.enabled")
     and case.name != "clients are listened to at another port"  # it restarts etcd
 )
-"""The cases of chapters 03 and 04 that take seconds and need no later chapter. ``.ci/run`` runs them."""
+"""The cases of chapters 03 and 04 that take seconds and need no later chapter. The part ``failover`` runs them."""
 
 _STARTS_AT_ITS_PLACE = (
     "it passes before its chapter only; tests/lab/chapter_order/test_tour.py sees it pass there and fail later"
