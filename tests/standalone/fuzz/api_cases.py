@@ -165,6 +165,7 @@ def _services(lab: Lab) -> dict[str, Any]:
         "etcd.members": (lab.etcd.members, (node,)),
         "etcd.leader_key": (lab.etcd.leader_key, (node,)),
         "etcd.metrics": (lab.etcd.metrics, (node,)),
+        "etcd.move_leader": (lambda name: lab.etcd.move_leader(name, timeout=0), (node,)),
         "etcd.status": (lab.etcd.status, (node,)),
         "etcd.wants_password": (lab.etcd.wants_password, (node,)),
         "etcd.get": (lab.etcd.get, (raw_words, node)),

@@ -67,6 +67,7 @@ EXCUSED = {
     "experiment.writers": "takes a recording",
     "experiment.results": "takes recordings",
     "quorum.circles_html": "takes a Quorum",
+    "sites.clear": "takes a lab and a flag",
     "quorum.picture_html": "takes a Quorum",
     "quorum.table_html": "takes a Quorum",
 }

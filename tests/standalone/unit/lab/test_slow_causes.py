@@ -42,7 +42,7 @@ def assess(monkeypatch: pytest.MonkeyPatch):
 
         monkeypatch.setattr(assessment, "health_problems", lambda *_: list(known))
         monkeypatch.setattr(assessment, "with_start_order", lambda problems, *_: problems)
-        monkeypatch.setattr(slow_disk, "_commit", lambda *_: None)
+        monkeypatch.setattr(slow_disk, "commits", lambda *_: True)
         etcd = SimpleNamespace(metrics=lambda node: METRICS.format(7 + bool(printed.get("fdatasync", {}).get(node))))
         lab = scripted_lab.lab(reply, patroni=SimpleNamespace(), etcd=etcd)
         return {(problem.kind, problem.node): problem for problem in assessment.assess(lab, HEALTHY, lab.nodes)}
