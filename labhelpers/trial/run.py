@@ -35,7 +35,6 @@ from labhelpers.trial.plan import AFTER_SECONDS, Case, Plan
 from labhelpers.trial.verdict import Figures, Run, Writers
 
 POLL_SECONDS = 1.0
-COMMIT_SECONDS = 2.0
 
 
 def play(lab: Lab, plan: Plan, case: Case, delay_seconds: float, program: Program | None) -> Run:
@@ -171,7 +170,7 @@ class _Player:
         """Return the members on which a commit succeeds now."""
         nodes = [node for node in self._layout.members.values() if self._lab.containers.state(node) == "running"]
         with ThreadPoolExecutor() as pool:
-            return list(compress(nodes, pool.map(lambda node: commits(self._lab, node, COMMIT_SECONDS), nodes)))
+            return list(compress(nodes, pool.map(lambda node: commits(self._lab, node), nodes)))
 
     def role_of(self, writers: Sequence[str]) -> Writers:
         """Name these writers by their role before the fault."""

@@ -98,16 +98,16 @@ def _try_once(lab: Lab, node: Node, is_standby: bool) -> CommitResult:
         return _failed(lab, node.name, error.diag.message_primary or " ".join(str(error).split()))
 
 
-def commits(lab: Lab, node: str, timeout: float = COMMIT_SECONDS) -> bool:
-    """Return whether a client's test commit on a node succeeds within ``timeout`` seconds."""
+def commits(lab: Lab, node: str) -> bool:
+    """Return whether a client's test commit on a node succeeds within ``COMMIT_SECONDS``."""
     import psycopg
 
     with (
         suppress_and_log(LabError, psycopg.Error),
         lab.postgres.connect(node) as connection,
-        answer_within(connection, node, extended(timeout)),
+        answer_within(connection, node, extended(COMMIT_SECONDS)),
     ):
-        return commit_as_client(connection, lab.topology, timeout) is not None
+        return commit_as_client(connection, lab.topology, COMMIT_SECONDS) is not None
     return False
 
 
