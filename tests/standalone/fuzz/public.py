@@ -67,9 +67,9 @@ EXCUSED = {
     "experiment.writers": "takes a recording",
     "experiment.results": "takes recordings",
     "quorum.circles_html": "takes a Quorum",
-    "sites.clear": "takes a lab and a flag",
     "quorum.picture_html": "takes a Quorum",
     "quorum.table_html": "takes a Quorum",
+    "sites.clear": "takes a lab and a flag",
 }
 """The functions that are not fuzzed, each with the reason."""
 
