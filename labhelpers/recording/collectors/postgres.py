@@ -23,7 +23,6 @@ select pg_is_in_recovery(),
             else ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int end
 """
 """Without a WAL receiver, a replica's timeline is unknown: its last restartpoint may be on an earlier one."""
-TIMEOUT_SECONDS = 0.8
 
 
 class PostgresProbe:
@@ -34,19 +33,20 @@ class PostgresProbe:
         self._conninfo = conninfo
         self._connection: psycopg.AsyncConnection[tuple[Any, ...]] | None = None
 
-    async def sample(self, node_state: NodeState | None) -> MemberSample | None:
+    async def sample(self, node_state: NodeState | None, timeout: float) -> MemberSample | None:
         """Query the role, the timeline and the WAL positions.
 
         Args:
             node_state: The container's state, which is copied into the sample.
+            timeout: Seconds to wait.
 
         Returns:
-            The sample; None if PostgreSQL does not answer within ``TIMEOUT_SECONDS``.
+            The sample; None if PostgreSQL does not answer in time.
         """
         begin = time.monotonic()
         query = asyncio.create_task(self._query())
         try:
-            row = await asyncio.wait_for(asyncio.shield(query), TIMEOUT_SECONDS)
+            row = await asyncio.wait_for(asyncio.shield(query), timeout)
         except (TimeoutError, psycopg.Error, OSError):
             self.close()
             return None

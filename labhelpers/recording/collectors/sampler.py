@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any, cast
 import httpx2
 
 from labhelpers.common.pressure import read_pressure
+from labhelpers.common.waiting import slowness
 from labhelpers.lab.clients.etcd import REFUSED_LOGIN
 from labhelpers.lab.clients.transport import Service, etcd_service, patroni_service
 from labhelpers.lab.nodes.cgroups import StatesReader, lab_cgroup
@@ -107,7 +108,9 @@ class Sampler:
         self._may_send = may_send
         self._on_record = on_record
         self._on_poll = on_poll
-        self._every = every
+        # At the full rate, the requests alone would starve a lab whose machine is several times as slow.
+        self._factor = max(slowness() / 2, 1)
+        self._every, self._timeout = every * self._factor, ANSWER_TIMEOUT_SECONDS * self._factor
         self._states: dict[str, NodeState] = {}
         self._leader_position: tuple[float, int | None, int] | None = None  # at, timeline, location
         self._promoting: dict[str, float] = {}
@@ -231,7 +234,7 @@ class Sampler:
 
     async def _follow_states(self) -> None:
         while True:
-            await asyncio.sleep(STATES_SECONDS)
+            await asyncio.sleep(STATES_SECONDS * self._factor)
             self._poll_states()
             self._on_poll()
 
@@ -278,24 +281,24 @@ class Sampler:
             sample = EtcdSample(time.monotonic(), name, answered=False)
             if self._states.get(name) not in NOT_RUNNING and self._may_send():
                 with contextlib.suppress(httpx2.HTTPError, OSError, ValueError, KeyError):  # recorded as not answered
-                    body = await request_json(etcd, "POST", ETCD_STATUS, json={}, timeout=ANSWER_TIMEOUT_SECONDS)
+                    body = await request_json(etcd, "POST", ETCD_STATUS, json={}, timeout=self._timeout)
                     sample = read_etcd_status(body, name, time.monotonic())
             self._on_record(sample)
             self._update_quorum(name, answers=sample.answered and sample.has_leader is not False)
-            await asyncio.sleep(ETCD_SECONDS)
+            await asyncio.sleep(ETCD_SECONDS * self._factor)
 
     async def _follow_lease(self) -> None:
         members = deque(self._topology.etcd)
         while True:
             self._on_record(await self._sample_lease(members))
-            await asyncio.sleep(LEASE_SECONDS)
+            await asyncio.sleep(LEASE_SECONDS * self._factor)
 
     async def _sample_lease(self, members: deque[str]) -> LeaseSample:
         """Ask the etcd members in turn. The one that answers stays the first, for the next sample."""
 
         async def post(path: str, body: dict[str, str]) -> dict[str, Any]:
             etcd = etcd_service(self._topology, members[0])
-            return await request_json(etcd, "POST", path, json=body, timeout=ANSWER_TIMEOUT_SECONDS)
+            return await request_json(etcd, "POST", path, json=body, timeout=self._timeout)
 
         for _ in range(len(members)):
             if self._quorum.has_majority and self._states.get(members[0]) not in NOT_RUNNING and self._may_send():
@@ -313,7 +316,7 @@ class Sampler:
             sample = self._with_lag(await self._sample_member(patroni, name))
             self._on_record(sample)
             self._note_promotion(sample)
-            every = PROMOTION_SAMPLE_SECONDS if name in self._promoting else self._every
+            every = PROMOTION_SAMPLE_SECONDS * self._factor if name in self._promoting else self._every
             now = time.monotonic()
             due = max(due + every, now)
             await asyncio.sleep(max(due - now, 0.005))
@@ -325,14 +328,14 @@ class Sampler:
         if state in NOT_RUNNING or not self._may_send():
             return unanswered
         try:
-            body = await request_json(patroni, "GET", "patroni", timeout=ANSWER_TIMEOUT_SECONDS)
+            body = await request_json(patroni, "GET", "patroni", timeout=self._timeout)
             now = time.monotonic()
             return read_answer(body, at=now, member=name, node_state=state, took_seconds=now - begin)
         except (httpx2.HTTPError, OSError, ValueError):
             pass  # ask PostgreSQL directly, or record that the member did not answer
         state = self._states.get(name)
         probe = self._probes.get(name)
-        direct_sample = await probe.sample(state) if probe is not None and state not in NOT_RUNNING else None
+        direct_sample = await probe.sample(state, self._timeout) if probe and state not in NOT_RUNNING else None
         return direct_sample or replace(unanswered, at=time.monotonic(), node_state=state)
 
     def _with_lag(self, sample: MemberSample) -> MemberSample:
