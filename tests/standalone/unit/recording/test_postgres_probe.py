@@ -9,7 +9,6 @@ import struct
 import psycopg
 import pytest
 
-from labhelpers.recording.collectors import postgres
 from labhelpers.recording.collectors.postgres import PostgresProbe
 
 LOGIN = b"R" + struct.pack("!II", 8, 0) + b"K" + struct.pack("!III", 12, 1, 1) + b"Z" + struct.pack("!I", 5) + b"I"
@@ -30,7 +29,7 @@ def test_probe_gives_up_without_asking_the_silent_server_to_cancel(caplog: pytes
         port = server.sockets[0].getsockname()[1]
         probe = PostgresProbe("pg-1", f"host=127.0.0.1 port={port} sslmode=disable gssencmode=disable")
         try:
-            return await probe.sample(None)
+            return await probe.sample(None, 0.8)
         finally:
             for closable in (server, *connections):
                 closable.close()
@@ -41,7 +40,7 @@ def test_probe_gives_up_without_asking_the_silent_server_to_cancel(caplog: pytes
 
 @pytest.mark.parametrize("iterations", range(6))
 def test_query_that_fails_as_its_time_runs_out_prints_no_traceback(
-    iterations: int, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    iterations: int, caplog: pytest.LogCaptureFixture
 ) -> None:
     class LateProbe(PostgresProbe):
         async def _query(self) -> None:
@@ -49,7 +48,6 @@ def test_query_that_fails_as_its_time_runs_out_prints_no_traceback(
                 await asyncio.sleep(0)
             raise psycopg.OperationalError("the connection is lost")
 
-    monkeypatch.setattr(postgres, "TIMEOUT_SECONDS", 1e-9)
-    assert asyncio.run(LateProbe("pg-1", "").sample(None)) is None
+    assert asyncio.run(LateProbe("pg-1", "").sample(None, 1e-9)) is None
     gc.collect(1)  # asyncio reports the error when its task is destroyed
     assert not caplog.records

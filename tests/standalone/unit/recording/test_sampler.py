@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
 
 import pytest
@@ -34,6 +35,25 @@ def test_sampler_can_be_stopped_before_its_thread_starts() -> None:
     sampler.start()
     wait_until(lambda: not sampler.running, goal="the sampler's end", timeout=10)
     assert sampler.error is None
+
+
+@pytest.mark.slow
+def test_slow_machine_is_sampled_less_often(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("WORKSHOP_SLOWNESS", "8")
+    records = []
+    sampler = Sampler(load_topology("test"), "17-main", records.append, states=dict, may_send=lambda: False)
+
+    def two_samples() -> list[MemberSample] | None:
+        samples = [one for one in list(records) if isinstance(one, MemberSample) and one.member == "pg-1"]
+        return samples[:2] if len(samples) >= 2 else None
+
+    started_at = time.monotonic()
+    sampler.start()
+    try:
+        _, second = wait_until(two_samples, goal="two samples", timeout=5)
+    finally:
+        sampler.stop()
+    assert second.at - started_at >= 0.99
 
 
 def test_node_cgroup_is_found_while_any_subgroup_has_a_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
