@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from benchmarks.progress import say
 from tests.support.course_container import IMAGE, CourseContainer
 from tests.support.podman import Podman
+from tests.support.system_packages import install_for
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -23,6 +24,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--runs", type=int, default=3, metavar="N")
     runs = parser.parse_args(arguments).runs
     times: list[tuple[float, float, float]] = []
+    install_for(["tests/machine/container"])
     with Podman() as podman:
         podman("rmi", "--ignore", IMAGE)  # with its layers, which would shorten the build
         say("building the image")
