@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import shlex
+import shutil
 import signal
 import sys
 from contextlib import redirect_stdout
@@ -39,6 +40,8 @@ def _parse_command(ctx: click.Context, param: click.Parameter, value: str | None
         words = []
     if value is not None and not words:
         raise click.BadParameter(tr("Give a command, and close its quotes."))
+    if words and not shutil.which(words[0]):
+        raise click.BadParameter(tr("There is no command {name!r}. Install it, or give its path.", name=words[0]))
     return words
 
 
