@@ -41,7 +41,7 @@ def test_design_that_does_not_fail_over_misses_the_limit(tmp_path: Path) -> None
 
 def test_built_in_client_is_judged_where_the_program_dies(tmp_path: Path) -> None:
     files = [
-        member_file(tmp_path, name, {"site": site}, synchronous_mode=True, synchronous_cross_site="remote-only")
+        member_file(tmp_path, name, {"site": site}, synchronous_mode=True, synchronous_cross_site="remote_only")
         for name, site in (("db1", "A"), ("db2", "A"), ("db3", "B"))
     ]
     options = ["--program-site", "A", "--scenario", "site-A-lost", "--max-outage", "60", "--max-lost", "0"]
