@@ -49,7 +49,7 @@ def timeout_factor() -> float:
     Raises:
         UsageError: ``WORKSHOP_SLOWNESS`` is not a positive number.
     """
-    return round(slowness() / max(1 - pressure.recent_share(), slowness() / LARGEST_FACTOR), 3)
+    return round(_slowness() / max(1 - pressure.recent_share(), _slowness() / LARGEST_FACTOR), 3)
 
 
 def extended(seconds: float) -> float:
@@ -59,11 +59,18 @@ def extended(seconds: float) -> float:
 
 def at_most(seconds: float) -> float:
     """Return the longest that a ``Deadline`` of so many seconds can last."""
-    return seconds * (LARGEST_FACTOR if pressure.is_allowed_for() else slowness())
+    return seconds * (LARGEST_FACTOR if pressure.is_allowed_for() else _slowness())
 
 
-def slowness() -> float:
-    """Return the value of ``WORKSHOP_SLOWNESS``, else 1. Raises ``UsageError`` unless that is a positive number."""
+def sampling_factor() -> float:
+    """Return the factor for a sampler's intervals and limits: half of ``WORKSHOP_SLOWNESS``, and at least 1.
+
+    At the full rate, its requests alone would starve a lab whose machine is several times as slow.
+    """
+    return max(_slowness() / 2, 1)
+
+
+def _slowness() -> float:
     setting = os.environ.get("WORKSHOP_SLOWNESS") or "1"
     with suppress(ValueError):
         factor = float(setting)
@@ -76,7 +83,7 @@ class Deadline:
     """A time limit of ``seconds`` times ``WORKSHOP_SLOWNESS``, which does not count the lab's pressure."""
 
     def __init__(self, seconds: float) -> None:
-        self._seconds = bounded(seconds) * slowness()
+        self._seconds = bounded(seconds) * _slowness()
         self._began = self._read_at = time.monotonic()
         self._at, self._latest = self._began + self._seconds, self._began + at_most(seconds)
         self._pressure = pressure.total_seconds()
@@ -130,4 +137,4 @@ def wait_until(
         if remaining <= 0:
             raise WaitTimeoutError(goal, deadline.waited_seconds(), last_state() if last_state else None)
         # Polling takes from a lab under pressure what it lacks.
-        time.sleep(min(every * timeout_factor() / slowness(), remaining))
+        time.sleep(min(every * timeout_factor() / _slowness(), remaining))

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, cast
 import httpx2
 
 from labhelpers.common.pressure import read_pressure
-from labhelpers.common.waiting import slowness
+from labhelpers.common.waiting import sampling_factor
 from labhelpers.lab.clients.etcd import REFUSED_LOGIN
 from labhelpers.lab.clients.transport import Service, etcd_service, patroni_service
 from labhelpers.lab.nodes.cgroups import StatesReader, lab_cgroup
@@ -108,8 +108,7 @@ class Sampler:
         self._may_send = may_send
         self._on_record = on_record
         self._on_poll = on_poll
-        # At the full rate, the requests alone would starve a lab whose machine is several times as slow.
-        self._factor = max(slowness() / 2, 1)
+        self._factor = sampling_factor()
         self._every, self._timeout = every * self._factor, ANSWER_TIMEOUT_SECONDS * self._factor
         self._states: dict[str, NodeState] = {}
         self._leader_position: tuple[float, int | None, int] | None = None  # at, timeline, location

@@ -356,7 +356,7 @@ def test_replica_without_a_wal_receiver_has_no_timeline_rather_than_an_old_one(l
 
     def probed_timeline() -> int | None:
         with closing(PostgresProbe(node, lab.postgres.conninfo([node]))) as probe:
-            sample = wait_until(lambda: asyncio.run(probe.sample(None, 1)), goal=f"an answer of {node}", timeout=10)
+            sample = wait_until(lambda: asyncio.run(probe.sample(None, 0.8)), goal=f"an answer of {node}", timeout=10)
         return sample.timeline
 
     def alter_system(action: str) -> None:
